@@ -18,10 +18,11 @@ from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import VIOLATED, play_checked
 from tests.simulation.explore.every_point import WAYS, combinations_of, points_of, scenarios_in
 from tests.simulation.explore.findings import play_all
+from tests.simulation.explore.lasting import broken_hosts, latent_faults
 from tests.simulation.explore.one_change import Case, cases, play_cases
 from tests.simulation.explore.properties import Promise
 from tests.simulation.explore.rules import REPLACEMENTS
-from tests.simulation.explore.selection import EVERY_POINT, Selection, fault_scenarios, jobs_of
+from tests.simulation.explore.selection import EVERY_POINT, LASTING, Selection, fault_scenarios, jobs_of
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
 from tests.simulation.explore.syncs import IN_SYNC, play_pairs
@@ -91,7 +92,7 @@ def test_the_default_has_every_fault_with_every_way_to_continue(change):
     assert drawn == dict.fromkeys(expected, Selection().points)
 
 
-def test_the_default_has_every_exploration_and_takes_about_half_an_hour_on_two_cores():
+def test_the_default_has_every_exploration_and_takes_less_than_45_minutes_on_two_cores():
     jobs = jobs_of(Selection())
     sizes = Counter()
     for job in jobs:
@@ -102,10 +103,14 @@ def test_the_default_has_every_exploration_and_takes_about_half_an_hour_on_two_c
         "agreement": len(list(states())),
         "one-change": len(list(cases())),
         "withheld": len(withheld_cases.cases()),
+        "way-out": LASTING,
+        "latent": LASTING,
         "pairs": Selection().pairs,
         "sequences": Selection().sequences,
     }
-    assert sum(job.cost_s for job in jobs) / 2 < 35 * 60
+    lasting_s = sum(job.cost_s for job in jobs if job.exploration in ("way-out", "latent"))
+    assert (sum(job.cost_s for job in jobs) - lasting_s) / 2 < 35 * 60
+    assert lasting_s / 2 < 10 * 60
 
 
 def test_the_seed_draws_the_points_and_all_points_can_be_played():
@@ -175,6 +180,14 @@ def test_a_refusal_that_only_the_command_has_is_reported(monkeypatch):
 def test_a_withheld_answer_permits_nothing(draw, pytestconfig):
     findings = play_withheld(draw(withheld_cases.cases(), 8, 60), pytestconfig.option.seed)
     assert findings.scenarios
+    assert not findings.counts, findings.as_scenarios()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scenarios", [broken_hosts, latent_faults])
+def test_a_lasting_fault_breaks_no_promise(scenarios, pytestconfig):
+    findings = play_all(scenarios(5, pytestconfig.option.seed))
+    assert findings.changes
     assert not findings.counts, findings.as_scenarios()
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -12,21 +11,31 @@ from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
 from tests.support.plans import plan
 from tests.support.surveys import ZXID, healthy
+from zkprov.checks.needs import Needs
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, GateFailed, GateWaiter, leader_fields
-from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Options
 
 
+def run_of(parts: Parts, **options: float) -> SimpleNamespace:
+    return SimpleNamespace(
+        plan=plan(options=Options(**options)),
+        clock=parts.clock,
+        ensemble=parts.ensemble,
+        events=Events("4f1c00", parts.clock.now, [parts.events.append]),
+        stop=parts.process.stop,
+        needs=Needs(),
+        check_survey=lambda _: None,
+        leader_watch=SimpleNamespace(check=lambda: None),
+    )
+
+
 def gates_of(parts: Parts, **options: float) -> GateWaiter:
-    events = Events("4f1c00", parts.clock.now, [parts.events.append])
-    chosen = Options(**options)
-    run = SimpleNamespace(plan=plan(options=chosen), clock=parts.clock, ensemble=parts.ensemble)
-    return GateWaiter(parts.ensemble, chosen, events, parts.process.stop, partial(time_limit, run))
+    return GateWaiter(run_of(parts, **options))
 
 
 def under_load() -> Survey:

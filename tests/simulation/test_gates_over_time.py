@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
-from tests.simulation.test_gates import gates_of, under_load
+from tests.simulation.test_gates import gates_of, run_of, under_load
 from tests.simulation.world.oracle import live_config
 from tests.support.surveys import ZXID, ensemble, healthy, members, outage, serving
 from zkprov.checks.changes.data_size import time_for_data_s
@@ -16,7 +16,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import Restarts
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.run.ending import describe_failure
-from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, REPORT_EVERY_S, GateFailed, leader_fields
+from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, REPORT_EVERY_S, GateFailed, GateWaiter, leader_fields
 from zkprov.engine.run.time_limit import time_limit
 
 
@@ -61,11 +61,12 @@ def test_two_claims_to_lead_are_unsafe_once_they_have_lasted_without_a_break() -
 @pytest.mark.parametrize("look", ["survey_and_judge", "take_confirming_survey"])
 def test_each_survey_is_judged_for_a_change_and_for_this_run(look: str) -> None:
     parts = Parts()
-    gates = gates_of(parts)
+    run = run_of(parts)
+    gates = GateWaiter(run)
     parts.servers.script = [healthy(3).down(1).reading(2, release="3.8.6").survey]
     assert getattr(gates, look)().gate("members answer").stops
-    gates.always_excused = {1}
-    gates.releases = {number: {"3.8.6"} for number in (1, 2, 3)}
+    run.needs = run.needs._replace(excused={1})
+    run.needs = run.needs._replace(releases={number: {"3.8.6"} for number in (1, 2, 3)})
     health = getattr(gates, look)()
     assert not health.gate("members answer").stops
     assert health.gate("synced").required
@@ -209,11 +210,12 @@ def test_other_members_than_expected_fail_the_gates() -> None:
 def test_a_run_that_finishes_a_change_accepts_only_its_two_configurations() -> None:
     parts = Parts()
     live = live_config(parts.world)
-    gates = gates_of(parts, step_timeout_s=0.1)
-    gates.changing_between = (live.without(1), live)
+    run = run_of(parts, step_timeout_s=0.1)
+    gates = GateWaiter(run)
+    run.needs = run.needs._replace(changing_between=(live.without(1), live))
     gates.wait_until_passed(expect=live.without(1))
 
-    gates.changing_between = (live.without(1), live.without(1).without(2))
+    run.needs = run.needs._replace(changing_between=(live.without(1), live.without(1).without(2)))
     with pytest.raises(GateFailed) as failed:
         gates.wait_until_passed()
     assert str(failed.value) == "a server has the members {1,2,3}, but the plan was made for {2,3} and {3}"
@@ -230,11 +232,12 @@ def test_a_healthy_check_reports_how_long_its_survey_took() -> None:
 @pytest.mark.parametrize("look", ["survey_and_judge", "take_confirming_survey"])
 def test_during_an_upgrade_each_survey_accepts_both_releases(look: str) -> None:
     parts = Parts()
-    gates = gates_of(parts)
+    run = run_of(parts)
+    gates = GateWaiter(run)
     parts.servers.script = [healthy(3).reading(2, release="3.8.6").survey]
-    gates.releases = {1: {"3.9.5"}, 2: {"3.9.5"}, 3: {"3.9.5"}}
+    run.needs = run.needs._replace(releases={1: {"3.9.5"}, 2: {"3.9.5"}, 3: {"3.9.5"}})
     assert getattr(gates, look)().gate("release").stops
-    gates.releases = {**gates.releases, 2: {"3.8.6", "3.9.5"}}
+    run.needs = run.needs._replace(releases={**run.needs.releases, 2: {"3.8.6", "3.9.5"}})
     assert not getattr(gates, look)().gate("release").stops
 
 
@@ -242,9 +245,10 @@ def test_during_an_upgrade_each_survey_accepts_both_releases(look: str) -> None:
 def test_no_survey_stops_a_restart_for_a_fault_that_it_cures(look: str) -> None:
     scene = Scene("healthy 3")
     scene["zk2"].files[scene["zk2"].host.zoo_cfg] += "syncLimit=soon\n"
-    gates = gates_of(Parts(scene))
+    run = run_of(Parts(scene))
+    gates = GateWaiter(run)
     assert getattr(gates, look)().gate("next start").stops
-    gates.restarts = Restarts(pending=frozenset({2}), new_zoo_cfg=frozenset({2}))
+    run.needs = run.needs._replace(restarts=Restarts(pending=frozenset({2}), new_zoo_cfg=frozenset({2})))
     assert not getattr(gates, look)().gate("next start").stops
 
 
@@ -254,16 +258,18 @@ def test_only_a_run_that_finishes_a_static_change_accepts_its_two_configurations
     parts = Parts()
     half_done = ensemble(three, 3).without(1).also(serving(1, four, 3), serving(4, four, 3))
     parts.servers.script = [half_done.survey]
-    gates = gates_of(parts)
+    run = run_of(parts)
+    gates = GateWaiter(run)
     assert getattr(gates, look)().gate("same config").stops
-    gates.changing_between = (three, four)
+    run.needs = run.needs._replace(changing_between=(three, four))
     assert not getattr(gates, look)().gate("same config").stops
 
 
 def test_the_time_that_a_run_needs_before_a_pause_is_part_of_the_pause() -> None:
     parts = Parts()
-    gates = gates_of(parts)
-    gates.before_pause = lambda: parts.world.advance(3)
+    run = run_of(parts)
+    gates = GateWaiter(run)
+    run.leader_watch.check = lambda: parts.world.advance(3)
     gates.pause(5)
     assert parts.elapsed_s == pytest.approx(5)
 

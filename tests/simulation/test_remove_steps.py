@@ -285,7 +285,7 @@ def test_a_disk_that_stays_late_stops_the_removal_until_it_is_read(late) -> None
     scene = Scene("healthy 4")
     stopped = scene.play("remove zk2 --step-timeout 20s", at={"after journal advance #5": lambda: late.add("zk2")})
     assert stopped.exit_code == 7
-    assert list(stopped.commands) == ["resume"]
+    assert list(stopped.commands) == ["resume", "abort"]
     assert "set-aside zk2" not in scene.acts
     late.clear()
     assert scene.play("resume").exit_code == 0
@@ -320,7 +320,7 @@ def test_a_disk_that_was_late_once_is_read_again(late) -> None:
         (
             (REMOVE, "before step 2: cut off zk1"),
             "zk1 cannot be reached, but it served when the plan was made",
-            ("resume", "retired attest 1 --destroyed --reason …"),
+            ("resume", "retired attest 1 --destroyed --reason …", "abort"),
         ),
     ],
     ids=["requests lost", "newcomers", "may run again", "host lost"],

@@ -84,6 +84,12 @@ class Health(msgspec.Struct, frozen=True):
         return Overall(self.condition, quorum_state(self.topology), unfinished=run is not None and not run.running)
 
     @property
+    def unstartable(self) -> frozenset[str]:
+        """The hosts on which zkprov would refuse a start, as far as that was measured."""
+        starts = self.readiness.starts if self.readiness else {}
+        return frozenset(name for name, start in starts.items() if start.fatal.obstacles)
+
+    @property
     def headline(self) -> str:
         """The text after the verdict in the first line of `zkprov status`."""
         cause = self._worst_finding()
@@ -131,6 +137,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     earlier: Survey | None = None,
     doubted_s: float = 0.0,
     excused: Set[int] = frozenset(),
+    leaving: Set[int] = frozenset(),
     releases: Mapping[int, Set[str]] | None = None,
     confirmed: LastHealthy | None = None,
     commits: bool | None = None,
@@ -145,6 +152,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
 
     `doubted_s`: for how long more than one server has claimed to lead, in seconds
     `excused`: ids that need not answer now
+    `leaving`: ids whose hosts need not answer, and may have any fault that allows no second quorum
     `releases`: id → the releases that a member may run at this moment of an upgrade or downgrade;
         None if all must run the same one
     `credentials`: whether zkprov has any for this ensemble; None if unknown
@@ -161,7 +169,8 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         # only further restarts bring them back; the rules for a stop count them as down
         excused = excused | topology.change.locked_out
 
-    config = same_config(topology, purpose, excused, may_change=may_change, restarts=restarts)
+    excused_hosts = excused | leaving
+    config = same_config(topology, purpose, excused_hosts, may_change=may_change, restarts=restarts)
     # in the order in which they are shown
     results = [
         one_leader(topology, purpose, doubted_s=doubted_s, earlier=earlier),
@@ -169,24 +178,24 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         no_standalone(topology, purpose),
         members_answer(topology, purpose, excused),
         with_property_warnings(config, topology) if purpose is Purpose.LOOK else config,
-        next_start(topology, excused, readiness.starts if readiness else None, restarts),
+        next_start(topology, excused_hosts, readiness.starts if readiness else None, restarts),
         voting_as_planned(topology, purpose, excused, restarts),
         synced(topology, purpose, earlier, excused, restarts),
         same_history(topology, purpose, excused),
         digests_equal(topology, purpose, earlier),
         tolerates_failures(topology, purpose, excused, elsewhere),
         with_warnings(release_allowed(topology, purpose, excused, releases), topology),
-        certificates(topology, purpose, excused),
-        sasl(topology, purpose, excused),
-        enough_disk_space(topology, purpose, excused),
-        one_quorum(topology, purpose, excused),
+        certificates(topology, purpose, excused_hosts),
+        sasl(topology, purpose, excused_hosts),
+        enough_disk_space(topology, purpose, excused_hosts),
+        one_quorum(topology, purpose, excused_hosts),
     ]
     if readiness is not None:
         results += readiness_gates(topology, readiness)
     if has_containers(topology):
-        results.append(new_container(topology, purpose, excused))
+        results.append(new_container(topology, purpose, excused_hosts))
     if purpose is Purpose.CHANGE:
-        results.append(dynamic(topology, purpose, excused))
+        results.append(dynamic(topology, purpose, excused_hosts))
         results.append(ledger_read(topology, purpose))
     else:
         results.append(ledger_rights(topology, credentials))

@@ -16,11 +16,12 @@ from zkprov.engine.run.ending import aborted, fences_left
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestions
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
-from zkprov.plan.rules.refusals import replace_members, start_members
+from zkprov.plan.rules.refusals import start_members
+from zkprov.plan.rules.ways_out import replace_lost_hosts, replace_members
 from zkprov.plan.step import Step
 
 
@@ -57,7 +58,7 @@ def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> Outcome
         now += f"; {state.text}"
     now += _fences_left(run, fenced, known)
 
-    commands = list(_with_correction_of_files(run, state.needs)) if state.needs else []
+    commands = list(_accepted_commands(run, state.needs)) if state.needs else []
     if known:
         hosts = ", ".join(known)
         commands.append(NarrowSuggestion(f"make {hosts} reachable, then: zkprov abort", "cleans up there"))
@@ -70,13 +71,16 @@ def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> Outcome
     )
 
 
-def _with_correction_of_files(run: ActiveRun, needs: Suggestions) -> Suggestions:
-    """The commands for a member, which are refused as long as a zoo.cfg is overwritten or allows a second quorum."""
+def _accepted_commands(run: ActiveRun, needs: Suggestions) -> Suggestions:
+    """The commands for a member, which are refused as long as a host is lost, or a zoo.cfg is wrong."""
     health = check_health(run.ensemble.survey(clients=False))
     if any(REPAIR_ZOO_CFG in gate.next for gate in health.gates):
         return REPAIR_ZOO_CFG, STATUS  # the repair also starts the member
     if health.gate(Gate.ONE_QUORUM).is_danger:
         return *CORRECT_FILES, STATUS
+    if way_out := replace_lost_hosts(health):
+        lost = [facts.name for facts in health.topology.members if facts.disk.is_unanswered]
+        return *way_out, manual_step(f"otherwise make {', '.join(lost)} reachable for zkprov, then:"), *needs
     return needs
 
 

@@ -24,7 +24,9 @@ from typing import Any, Literal, NamedTuple
 
 import msgspec
 
+from zkprov.checks.changes.ok_to import OF_READINESS
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
+from zkprov.checks.health import Health, check_health
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
@@ -37,22 +39,25 @@ from zkprov.engine.run.ending import End, Ending, Stop, carry_out, report_failur
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.signals import signal_error
-from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for, suggestions_then
+from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for, suggestions_then, without_refused_resume
 from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions
-from zkprov.plan.excused import excused_ids, restarts_from
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, manual_step
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
+from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import LEAVING, StepKind
 from zkprov.system.tasks import at_once
 
 UNKNOWN_STATE = "unknown: see zkprov status"
+ACCEPT_IN_NEW_PLAN = manual_step(
+    "if you know that it would work, abort, and repeat the change with --accept next-start"
+)
 NO_LEADER_S = 0.5
 """Time limit for a write to the ledger while the ensemble is known to have no leader."""
 
@@ -158,12 +163,13 @@ class Executor(ActiveRun):
 
     def prepare(self, step: Step) -> Step:
         self.dependents.check_joiner(step)
-        self.gates.always_excused = excused_ids(self.plan, step.number)
-        self.gates.restarts = restarts_from(self.plan, step.number, stops_now=False)
         step = self.handler.prepare(self, step)
         self.current_step = step
         self._move_sessions(step)
         return step
+
+    def check_survey(self, health: Health) -> None:
+        self.handler.check_survey(self.plan, health)
 
     def act(self, step: Step) -> StepReport:
         self._run_hook("before", step)
@@ -214,7 +220,6 @@ class Executor(ActiveRun):
         self.enter_part(head)
         self.current_step = self.plan.step_numbered(head)
         self.phase = Phase.IN_STEP
-        self.gates.always_excused = excused_ids(self.plan, head)
         return carry_out(self, self._undo_for_abort, self._not_aborted)
 
     def _undo_for_abort(self) -> End:
@@ -332,7 +337,8 @@ class Executor(ActiveRun):
     def _undone(self, failure: _Failure) -> Outcome:
         """For a run that has left the ensemble as it was before the failed step."""
         remainder = self._read_remainder()
-        outcome = self._describe(failure, remainder.members, (*failure.advice, *remainder.commands))
+        suggestions = each_once(*failure.advice, *remainder.commands, *self._without_lost_hosts())
+        outcome = self._describe(failure, remainder.members, suggestions)
         return outcome._replace(exit_code=failure.exit_code)
 
     def _stop_without_leader(self, failure: _Failure) -> Stop:
@@ -355,10 +361,20 @@ class Executor(ActiveRun):
         if REPAIR_ZOO_CFG in failure.advice:
             # `adopt` cannot repair zoo.cfg while this run is unfinished
             return each_once(*self.handler.advice_before_repair(self), ABORT, REPAIR_ZOO_CFG)
+        if way_out := self._without_lost_hosts():
+            alternatives = (ABORT, *way_out)
         # `abort` ends a restart cleanly, but would leave a change of members half done
         if not alternatives and (failure.undone is not None or failure.step.kind is StepKind.RESTART):
             alternatives = (ABORT,)
+        if isinstance(failure.error, GateFailed) and failure.error.gate.gate in OF_READINESS:
+            alternatives = (*(alternatives or (ABORT,)), ACCEPT_IN_NEW_PLAN)
         return each_once(*failure.advice, RESUME, *alternatives)
+
+    def _without_lost_hosts(self) -> Suggestions:
+        """What leads out once the run has ended, if the hosts that give no answer now stay broken."""
+        with contextlib.suppress(ZkprovError):
+            return replace_lost_hosts(check_health(self.gates.take_survey()))
+        return ()
 
     def _stop_after_failed_undo(self, failure: _Failure, error: RunError) -> Stop:
         """Stops the run after a second error, during the undo or after it."""
@@ -375,7 +391,7 @@ class Executor(ActiveRun):
         if failure.undone:
             state = ""  # the text of an undo says the state already
         advice = suggestions_for(error) or failure.advice
-        outcome = self._describe(failure, state, each_once(*advice, RESUME, ABORT))
+        outcome = self._describe(failure, state, each_once(*advice, RESUME, ABORT, *self._without_lost_hosts()))
         return Stop(outcome.with_evidence(f"{problem}: {error}"), step)
 
     def _describe(self, failure: _Failure, state: str, suggestions: Suggestions) -> Outcome:
@@ -384,7 +400,7 @@ class Executor(ActiveRun):
             exit_code=failure.exit_code_if_unfinished,
             undone=failure.undone or "",
             stands=state,
-            next=self._with_longer_limit(suggestions, failure.error),
+            next=self._with_longer_limit(without_refused_resume(suggestions), failure.error),
         )
 
     def _with_longer_limit(self, suggestions: Suggestions, error: RunError) -> Suggestions:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from enum import Enum, auto
 from typing import Literal, NamedTuple, Protocol
 
+from zkprov.checks.health import Health
 from zkprov.engine.abort import Abort, ServerState, aborted_outcome
 from zkprov.engine.journal.result import Outcome, Result
 from zkprov.engine.journal.store import Run
@@ -136,6 +137,9 @@ class Handler:
     def prepare(self, run: ActiveRun, step: Step) -> Step:
         """Called before a step begins. Returns the step to run, because the order of the remaining ones may change."""
         return step
+
+    def check_survey(self, plan: Plan, health: Health) -> None:
+        """See `PlanRun.check_survey`."""
 
     # After the last step
 

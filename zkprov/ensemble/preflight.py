@@ -38,11 +38,14 @@ def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these value
 ) -> tuple[GateResult, ...]:
     """Names, connections and clocks are checked only if the hosts are separate machines.
 
-    `excused`: members that may have no files at present.
+    `excused`: members that may have no files at present, or whose hosts need not answer.
     """
     host = ensemble.inventory_host(name)
     certificates = joiner_certificates(topology, host, server, read_stores(ensemble, topology.survey, name), excused)
     gates = [joiner_sasl(topology, host, server, excused), certificates]
+    for facts in topology.members:
+        if topology.member_id(facts) in excused & live.ids and facts.disk.is_unanswered:
+            live = live.without(topology.member_id(facts))
     if host.quorum_sasl:
         gates.append(_compare_passwords(ensemble, name, live))
     if reachability := check_reachability(ensemble, topology.survey, name, live, server):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from msgspec.structs import replace
+
 from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.cluster.time_limits import cut_short
 from zkprov.checks.cluster.topology import topology_of
@@ -14,9 +16,10 @@ from zkprov.ensemble.targets import SurveyTargets
 from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import Dependent
-from zkprov.model.survey.facts import KEEPER, FactOutcome, Survey
+from zkprov.model.survey.facts import KEEPER, FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.questions import WORDS
+from zkprov.observe.target import Target
 
 MOST_SURVEYS = 3
 """How often a full survey is taken at most, while answers are late."""
@@ -71,6 +74,13 @@ class Surveys:
             return self.take_once(clients=clients)
         return survey
 
+    def repeat_answered(self, last: Survey) -> Survey:
+        """A survey of the servers that ran in `last`, without the AdminServers and the disks that were silent there."""
+        running = {facts.name: facts for facts in last.servers if facts.up}
+        questions = self.questions(list(running), clients=False)
+        targets = [_without_silent_parts(target, running.get(target.name)) for target in questions.targets]
+        return self._ask(questions._replace(targets=targets))
+
     def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
         """What `take` asks with these arguments."""
         is_full = names is None
@@ -119,6 +129,14 @@ class Surveys:
     def secrets_seen(self) -> tuple[Withheld, ...]:
         """For messages: the secrets on the servers' disks."""
         return tuple(self._secrets.values())
+
+
+def _without_silent_parts(target: Target, facts: ServerFacts | None) -> Target:
+    if facts is None:
+        return target
+    if all(fact.is_lost for fact in (facts.zabstate, facts.leader, facts.hash)):
+        target = replace(target, admin=None)
+    return replace(target, disk=None) if facts.disk.is_unanswered else target
 
 
 def should_ask_again(survey: Survey, taken: int) -> bool:

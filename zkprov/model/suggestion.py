@@ -36,11 +36,21 @@ class NarrowSuggestion(Suggestion):
         return super().line(NARROW_GAP)
 
 
+class InventoryEdit(Suggestion):
+    """A manual step after which `resume` refuses an unfinished run."""
+
+    __slots__ = ()
+
+
 Suggestions = tuple[Suggestion, ...]
 
 
 def manual_step(what_to_do: str) -> Suggestion:
     return Suggestion(command="", purpose=what_to_do)
+
+
+def inventory_edit(what_to_do: str) -> Suggestion:
+    return InventoryEdit(command="", purpose=what_to_do)
 
 
 def suggestion_lines(suggestions: Iterable[Suggestion], gap: str = WIDE_GAP) -> tuple[str, ...]:

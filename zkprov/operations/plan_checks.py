@@ -16,6 +16,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.digests import NOT_COMPARED
+from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.engine.steps.readiness import measure_for_steps
 from zkprov.ensemble.ensemble import Ensemble
@@ -34,18 +35,20 @@ from zkprov.operations.configure.request import render_files
 from zkprov.operations.hook_checks import check_hooks
 from zkprov.operations.local_archives import check_archives
 from zkprov.operations.registry import HANDLERS, traits_of
+from zkprov.operations.remove_node.election import with_possible_election
+from zkprov.operations.restart.restarted import STOPPED, process_of
 from zkprov.operations.start_checks import judge_planned_starts
 from zkprov.plan.difference import Difference
-from zkprov.plan.excused import excused_ids
 from zkprov.plan.kinds import PlanKind
+from zkprov.plan.needs import excused_ids
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_even_voters_warning, with_release_notes, with_setting_warnings
 from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.backup import refuse_backup
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
-from zkprov.plan.rules.readiness import refuse_silence, with_readiness
+from zkprov.plan.rules.readiness import refuse_silence, risks_of_plan, with_readiness
 from zkprov.plan.rules.server_settings import with_server_settings
-from zkprov.plan.rules.start_checks import with_start_checks
+from zkprov.plan.rules.start_checks import PlannedStart, with_start_checks
 from zkprov.plan.step_kinds import RECONFIGURING, StepKind
 from zkprov.plan.summary.complete import with_summary
 from zkprov.plan.summary.duration import Experience
@@ -83,6 +86,8 @@ def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) ->
         plan,
         partial(with_start_checks, verdicts=starts.result()),
         partial(_check_readiness, topology, readiness),
+        partial(_with_waived, topology, starts.result(), readiness),
+        partial(with_possible_election, ensemble, topology),
         partial(_check_server_settings, topology),
         partial(_check_clients, observation, clients),
     )
@@ -98,8 +103,10 @@ def _in_turn(plan: Plan, *checks: Callable[[Plan], Plan | Refusal]) -> Plan | Re
 
 
 def _check_silence(topology: Topology, plan: Plan) -> Plan | Refusal:
-    """The repair of a split lets the operator confirm a silent server instead."""
+    """The repair of a split lets the operator confirm a silent server instead. A start stops no server."""
     if plan.split is not None:
+        return plan
+    if plan.only_starts and all(process_of(topology.survey, name) == STOPPED for name in plan.hosts):
         return plan
     return refuse_silence(topology, plan.options.accepted, traits_of(plan).command(plan)) or plan
 
@@ -131,6 +138,18 @@ def _measure_readiness(ensemble: Ensemble, topology: Topology, plan: Plan) -> Re
 
 def _check_readiness(topology: Topology, readiness: Readiness | None, plan: Plan) -> Plan | Refusal:
     return plan if readiness is None else with_readiness(plan, topology, readiness, traits_of(plan).command(plan))
+
+
+def _with_waived(
+    topology: Topology, starts: Mapping[PlannedStart, StartVerdict], readiness: Readiness | None, plan: Plan
+) -> Plan:
+    """Limits `--accept` to the obstacles that the earlier checks have put into the notes."""
+    if not plan.options.accepted:
+        return plan
+    causes = {cause for start, verdict in starts.items() for cause in verdict.causes_on(start.host)}
+    for risk in risks_of_plan(plan, topology, readiness) if readiness else ():
+        causes |= risk.causes
+    return msgspec.structs.replace(plan, waived=tuple(sorted(causes)))
 
 
 def _check_server_settings(topology: Topology, plan: Plan) -> Plan | Refusal:

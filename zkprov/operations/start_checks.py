@@ -27,7 +27,7 @@ from zkprov.plan.rules.start_checks import (
     PlannedStart,
     judge_new_server,
     judge_planned,
-    not_accepted,
+    not_shown,
     planned_starts,
     start_after_undo,
 )
@@ -76,13 +76,13 @@ def why_former_start_fails(run: PlanRun, step: Step, topology: Topology) -> str:
     """Why the server would not start after the undo of `step`, in words; empty if it would."""
     start = start_after_undo(run.plan, step)
     facts = run.ensemble.hosts.read_next_start(start.host, start.change)
-    verdict = not_accepted(judge_planned(topology, start, facts), run.plan).only(*READ_FROM_HOST)
+    verdict = not_shown(judge_planned(topology, start, facts), run.plan, start).only(*READ_FROM_HOST)
     return f"after a rollback it {verdict.lines[0]}" if verdict.obstacles else ""
 
 
 def pass_start(run: PlanRun, start: PlannedStart, verdict: StartVerdict) -> None:
     """Raises `GateFailed` for an obstacle that the operator has not accepted. What is unknown is reported, and stops nothing."""
-    verdict = not_accepted(verdict, run.plan)
+    verdict = not_shown(verdict, run.plan, start)
     if verdict.obstacles:
         first, *others = verdict.lines
         evidence = tuple(Evidence(start.host, line) for line in others)

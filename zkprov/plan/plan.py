@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import msgspec
 
 from zkprov.checks.changes.data_size import DataSize
@@ -98,11 +100,13 @@ class Leaver(msgspec.Struct, frozen=True):
 
     `host`: its inventory host; empty if there is none
     `up`: whether it served when the plan was made
+    `keeps_running`: whether its host gave no answer then, so that the operator must stop the server
     """
 
     host: str
     server: Server
     up: bool
+    keeps_running: bool = False
 
 
 class Restarted(msgspec.Struct, frozen=True):
@@ -169,6 +173,7 @@ class Plan(msgspec.Struct, frozen=True):
     `differences`: what it changes, with old and new values; `differences_left_out`: how many more there are
     `forecast`: its duration and its weakest moment; null in a plan of an older zkprov
     `other_members`: during a change of a static configuration by one server, the configuration besides `base`
+    `waived`: the obstacles that `--accept` covers, each a host and a kind; null in a plan of an older zkprov, where it covers all
     """
 
     id: str
@@ -210,6 +215,7 @@ class Plan(msgspec.Struct, frozen=True):
     differences_left_out: int = 0
     forecast: Forecast | None = None
     other_members: Members | None = None
+    waived: tuple[tuple[str, str], ...] | None = None
 
     @property
     def final(self) -> Members:
@@ -265,6 +271,20 @@ class Plan(msgspec.Struct, frozen=True):
         return frozenset(leaver.server.id for leaver in self.leavers)
 
     @property
+    def only_removed(self) -> frozenset[int]:
+        """The ids of the servers that it removes, and does not restart before that. It can do without their hosts."""
+        removed = frozenset(step.server for step in self.steps if step.kind is StepKind.RETIRE)
+        return removed - {member.server.id for member in self.restarted}
+
+    @property
+    def only_starts(self) -> bool:
+        """Whether it starts members that are down while others serve, and changes nothing else."""
+        if self.kind != PlanKind.RESTART or self.other_members is not None:
+            return False
+        changes_hosts = self.options.configure or self.options.reboot or any(step.definition for step in self.steps)
+        return not changes_hosts and not any(member.up for member in self.restarted)
+
+    @property
     def stopped_leaders(self) -> frozenset[int]:
         """The ids of the leavers that the run may have stopped for an election, before they lost their votes."""
         return frozenset(step.server for step in self.steps if step.begun and step.kind in TAKING_VOTE)
@@ -287,8 +307,8 @@ class Plan(msgspec.Struct, frozen=True):
         return next(member for member in self.moved if member.server.id == server_id)
 
     def may_be_silent(self, host: str) -> bool:
-        """Whether this is the host of a leaving server that was down when the plan was made."""
-        return any(leaver.host == host and not leaver.up for leaver in self.leavers)
+        """Whether this is the host of a leaving server that was down or out of reach when the plan was made."""
+        return any(leaver.host == host and (leaver.keeps_running or not leaver.up) for leaver in self.leavers)
 
     def name_of(self, server_id: int) -> str:
         """The name of a server: its host, the name in its server line, or else `server 4`."""
@@ -357,6 +377,10 @@ class Plan(msgspec.Struct, frozen=True):
         """The plan with a note that a server may have been stopped for step `number`."""
         steps = [msgspec.structs.replace(step, begun=True) if step.number == number else step for step in self.steps]
         return msgspec.structs.replace(self, steps=tuple(steps))
+
+    def has_shown(self, obstacles: Iterable[tuple[str, str]]) -> bool:
+        """Whether `--accept` may cover these obstacles. See `waived`."""
+        return self.waived is None or set(obstacles) <= set(self.waived)
 
     def with_notes(self, *notes: str) -> Plan:
         """The plan with these notes after its own."""

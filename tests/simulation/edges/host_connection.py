@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Callable
 from typing import TypeVar
 
@@ -12,7 +13,7 @@ from tests.simulation.world.world import World
 from zkprov.hosts.transport import problem_of
 from zkprov.model.errors import UnreachableError
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.remote.problem import Problem
+from zkprov.remote.problem import Problem, disk_problem
 
 T = TypeVar("T")
 
@@ -27,7 +28,19 @@ NO_ANSWER = "no answer to SSH"
 def answering_machine(world: World, name: str) -> Machine | None:
     """The machine of the inventory host `name`; None if zkprov gets no answer from it."""
     machine = world.machines.get(name)
-    return machine if machine is not None and machine.answers else None
+    return machine if machine is not None and machine.answers and machine.has_ssh else None
+
+
+def _writes(act: str, machine: Machine, arguments: tuple[object, ...]) -> bool:
+    if act == "fence":
+        return machine.fence != arguments[0]
+    if act == "unfence":
+        return machine.fence is not None
+    return act not in ("stop", "start", "restart")
+
+
+def _fail_to_write(*_: object) -> None:
+    raise disk_problem(OSError(errno.EROFS, "Read-only file system", "/var/lib"))
 
 
 class HostConnection:
@@ -64,6 +77,8 @@ class HostConnection:
         self._process.spend(takes_s)
         machine = self._process.world.machines.get(self._name)
         is_ignored = machine is not None and what in machine.ignored_acts
+        if machine is not None and machine.is_read_only and _writes(what, machine, arguments):
+            program = _fail_to_write
         result = self.run((lambda *_: None) if is_ignored else program, *arguments)
         self._process.world.react()
         self._process.point(f"after {what} {self._name}")

@@ -93,6 +93,8 @@ def next_start(machine: Machine, change: StartChange) -> StartFacts:
         return StartFacts((Obstacle(StartPart.STARTER, f"there is no unit {host.unit}.service"),))
     if not machine.has_java:
         return StartFacts((Obstacle(StartPart.JAVA, f"{JAVA} does not exist"),), listeners=listeners)
+    if machine.is_read_only:
+        return StartFacts((Obstacle(StartPart.DATA, "version-2 is on a read-only file system"),))
     release = change.release or machine.release
     jar = ServerJar(f"{host.install_dir}/apache-zookeeper-{release}-bin/lib/zookeeper-{release}.jar", release)
     return StartFacts(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 from tests.simulation.explore import truth
@@ -11,8 +12,9 @@ from tests.simulation.explore.operator import Words, follow_all
 from tests.simulation.explore.permissions import check_withheld, decide, decision_of, excuses_for
 from tests.simulation.explore.properties import CheckedStage, Violation
 from tests.simulation.explore.rules import without_rule
+from tests.simulation.explore.way_out import WayOut
 from tests.simulation.language.play import Player
-from tests.simulation.language.script import Action, Command, FollowAll, Script, Show, parse
+from tests.simulation.language.script import Action, Command, FollowAll, GetOut, Operator, Script, Show, parse
 from tests.simulation.language.stage import Running
 from tests.simulation.language.views import view
 from tests.simulation.outcome import CommandOutcome
@@ -38,6 +40,9 @@ class CheckedPlayer(Player):
             last = self.outcomes[-1] if self.outcomes else CommandOutcome(())
             story = follow_all(self.stage, last, self._run_silently)
             self.lines.append(f"followed: {story}; members {self.stage.members()}")
+        elif isinstance(action, GetOut):
+            story = WayOut(self.stage, partial(self._run_on, action.operator)).follow()
+            self.lines.append(f"got out: {story}; members {self.stage.members()}")
         elif isinstance(action, Command) and action.words and self.stage.world.answers.withheld and not running:
             self._run_withheld(action)
         else:
@@ -53,6 +58,11 @@ class CheckedPlayer(Player):
         withheld = decision_of(self.outcomes[-1], self.stage, before)
         excuses = excuses_for(command, undisturbed.world, world.answers.missed)
         check_withheld(decide(undisturbed, command), withheld, excuses, is_once=world.answers.is_once)
+
+    def _run_on(self, operator: Operator, words: Words) -> CommandOutcome:
+        super().do(Command(words, operator))
+        self.lines.pop()
+        return self.outcomes[-1]
 
     def _run_silently(self, words: Words) -> CommandOutcome:
         self.do(Command(words))

@@ -50,7 +50,7 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
         stage.wait(READING_S)
         if _is_all_well(stage) and (done or not advice):
             return _story(done, "healthy")
-        state = _state(stage)
+        state = progress_state(stage)
         untried = [words for words in (*advice, STATUS) if words is None or (words, state) not in tried]
         if not untried and state in skipped_in:
             # the operator has skipped a manual step in this state, and that step may be the way out
@@ -148,10 +148,10 @@ def _is_rejected(stage: CheckedStage, outcome: CommandOutcome, *, was_first_sugg
         return False
     if outcome.exit_code in (ExitCode.FAILED, ExitCode.WRONG_USAGE):
         return True
-    return was_first_suggestion and _is_refused(outcome) and not _has_unseen_cut(stage)
+    return was_first_suggestion and is_refused(outcome) and not _has_unseen_cut(stage)
 
 
-def _is_refused(outcome: CommandOutcome) -> bool:
+def is_refused(outcome: CommandOutcome) -> bool:
     """Whether a command that should change something has not even begun."""
     has_begun = outcome.result is not None or any(event.kind == "mend" for event in outcome.events)
     # a recovery has no result; with exit code 7, it has met a problem that only the operator can solve
@@ -191,7 +191,7 @@ def _is_all_well(stage: CheckedStage) -> bool:
     return is_healthy(world) and not truth.open_run(world) and not truth.fenced_members(world)
 
 
-def _state(stage: CheckedStage) -> object:
+def progress_state(stage: CheckedStage) -> object:
     """What a command must change to count as progress. Versions and times are not part of it."""
     world = stage.world
     entries = truth.ledger(stage.world)

@@ -67,6 +67,8 @@ class Promise(StrEnum):
     NO_FALSE_ALARM = "false alarm"
     TRUE_RESULT = "wrong result"
     NO_DEAD_END = "dead end"
+    WAY_OUT = "no way out"
+    ACCEPTED_ADVICE = "status suggests a command that is refused"
     IN_SYNC = "not in sync"
     AGREEMENT = "two commands disagree"
     SAME_DECISION = "a sync decides otherwise than the command"
@@ -114,6 +116,7 @@ class CheckedStage(SimulatedStage):
         self.newcomers = truth.Newcomers(self.world)
         self.faults: list[Fault] = []
         self.fault_at = 0.0
+        self.first_voters = setup.voters
         self.commands = 0
         self.outcomes: list[CommandOutcome] = []
         self._may_lose_writes = False
@@ -207,6 +210,7 @@ class CheckedStage(SimulatedStage):
         was_well = is_healthy(world) and truth.is_undisturbed(world) and not self._may_lose_writes
         was_well = (
             was_well
+            and len({server.release for server in world.servers}) == 1
             and not truth.has_overwritten_zoo_cfg(world)
             and not any(fault.verb in DAMAGED_FILES for fault in self.faults)
             and not truth.open_run(world)
@@ -284,7 +288,7 @@ class CheckedStage(SimulatedStage):
 
     def before_act(self, words: Sequence[str]) -> None:
         self.note_purpose(words)
-        self.newcomers.note(founders=not truth.has_ledger(self.world))
+        self.newcomers.note(founders=words[0] == "recover" or not truth.has_ledger(self.world))
         self._before = self._now()
 
     def after_act(self, act: str) -> bool:
@@ -415,7 +419,9 @@ class CheckedStage(SimulatedStage):
             _require(None in (config, before) or config.same_servers(before), f"undone, with members {config}")
         if said := _MEMBERS.match(result.stands):
             _require(said[1] == str(config), f"it prints the members {said[1]}, but they are {config}")
-        held = [m.name for m in world.machines.values() if m.fence and m.fence[0] == result.run and m.answers]
+        held = [
+            m.name for m in world.machines.values() if m.fence and m.fence[0] == result.run and truth.can_be_changed(m)
+        ]
         if "--ledger-only" in outcome.words:
             return  # this option promises to leave the hosts alone
         # zkprov has no address for a host that the inventory lacks

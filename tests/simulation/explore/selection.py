@@ -15,6 +15,7 @@ from tests.simulation.explore.branches import batches_of, play_together
 from tests.simulation.explore.changes import CHANGES, Change
 from tests.simulation.explore.every_point import Scenario, combinations_of, draw_from
 from tests.simulation.explore.findings import Findings, play_all
+from tests.simulation.explore.lasting import broken_hosts, latent_faults
 from tests.simulation.explore.one_change import cases, play_cases
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import short_scenarios
@@ -28,13 +29,27 @@ SHORT = "short"
 AGREEMENT = "agreement"
 ONE_CHANGE = "one-change"
 WITHHELD = "withheld"
+WAY_OUT = "way-out"
+LATENT = "latent"
 PAIRS = "pairs"
 SEQUENCES = "sequences"
-COST_S = {FAULTS: 0.13, SHORT: 0.1, AGREEMENT: 0.5, ONE_CHANGE: 0.09, WITHHELD: 0.8, PAIRS: 3.0, SEQUENCES: 0.7}
+COST_S = {
+    FAULTS: 0.13,
+    SHORT: 0.1,
+    AGREEMENT: 0.5,
+    ONE_CHANGE: 0.09,
+    WITHHELD: 0.8,
+    WAY_OUT: 1.5,
+    LATENT: 0.4,
+    PAIRS: 3.0,
+    SEQUENCES: 0.7,
+}
 """Exploration → the usual CPU time of one scenario, state, case, pair or sequence. It only serves to estimate the time."""
 KINDS = (*COST_S, *(change.name for change in CHANGES))
 EVERY_POINT = sys.maxsize
 JOB_S = 10.0
+LASTING = 600
+"""The scenarios of each exploration in `lasting.py`."""
 
 
 class Selection(NamedTuple):
@@ -84,6 +99,9 @@ def jobs_of(selection: Selection) -> list[Job]:
     if WITHHELD in selection.kinds:
         play = partial(play_withheld, seed=selection.seed, is_complete=selection.points == EVERY_POINT)
         jobs += _divide(WITHHELD, sorted(_draw_share(withheld_cases.cases(), share, random)), play)
+    for kind, draw in ((WAY_OUT, broken_hosts), (LATENT, latent_faults)):
+        if kind in selection.kinds:
+            jobs += _divide(kind, draw(ceil(LASTING * share), selection.seed), play_all)
     if PAIRS in selection.kinds:
         seeds = Random(selection.seed).sample(range(1 << 32), selection.pairs)
         jobs += _divide(PAIRS, seeds, partial(play_pairs, kills=selection.kills))

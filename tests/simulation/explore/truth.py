@@ -102,10 +102,16 @@ def can_write(world: World) -> bool:
     return False
 
 
+def can_be_changed(machine: Machine) -> bool:
+    return machine.answers and machine.has_ssh and not machine.is_read_only
+
+
 def is_undisturbed(world: World) -> bool:
     """Whether no fault of a machine or of the network lasts."""
     machines = world.machines.values()
-    works = all(m.answers and m.shows_digests and m.has_java and not m.start_fails and m.sync_s < 1 for m in machines)
+    works = all(
+        can_be_changed(m) and m.shows_digests and m.has_java and not m.start_fails and m.sync_s < 1 for m in machines
+    )
     return (
         works
         and not any(machine.quorum_port_closed or machine.ignored_acts for machine in machines)

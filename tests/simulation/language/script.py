@@ -9,6 +9,7 @@ Commands, each of which gives one summary line:
     add zk4 | remove zk3 | replace … | restart | sync | resume | abort | status | zkprov ANY WORDS
     follow              the first zkprov command that the last command suggested
     follow all          all suggestions, as `explore/operator.py` describes
+    get out             the same, but broken hosts stay broken (`explore/way_out.py`); also `elsewhere get out`
     elsewhere COMMAND   on a second machine, which has a journal of its own
     The word `RUN` stands for the id of the unfinished run: `elsewhere resume RUN`.
     The word `BACKUP` stands for the name of the newest backup (not on real servers).
@@ -90,6 +91,9 @@ FAULTS = {
     "open quorum port": "SERVERS",
     "lose myid": "SERVERS",
     "lose java": "SERVERS",
+    "no ssh": "SERVERS",
+    "hang": "SERVERS",
+    "read only": "SERVERS",
     "outdate config": "SERVERS",
     "slow disk": "SERVERS DURATION",
     "withhold": "QUESTION of SERVERS WAY",
@@ -197,6 +201,13 @@ class Operator(StrEnum):
     ELSEWHERE = "elsewhere"
 
 
+@dataclass(frozen=True)
+class GetOut:
+    """An operator does what zkprov suggests, and repairs no host."""
+
+    operator: Operator
+
+
 class When(StrEnum):
     BEFORE_STEP = "before step"
     AFTER_STEP = "after step"
@@ -224,13 +235,13 @@ class Command:
     triggers: tuple[Trigger, ...] = ()
 
 
-Action = Command | Fault | Wait | Signal | FollowAll | Show
+Action = Command | Fault | Wait | Signal | FollowAll | GetOut | Show
 
 
 @dataclass
 class Script:
     setup: Setup = field(default_factory=Setup)
-    actions: list[Command | Fault | Wait | FollowAll | Show] = field(default_factory=list)
+    actions: list[Command | Fault | Wait | FollowAll | GetOut | Show] = field(default_factory=list)
 
 
 def parse(lines: Sequence[str]) -> Script:
@@ -306,6 +317,8 @@ def _action(text: str, operator: Operator) -> Action:
         return Signal(text)
     if text == "follow all":
         return FollowAll()
+    if text in ("get out", "elsewhere get out"):
+        return GetOut(Operator.ELSEWHERE if first == Operator.ELSEWHERE else Operator.HERE)
     if first == "show" and rest in tuple(Show):
         return Show(rest)
     if first == "wait":

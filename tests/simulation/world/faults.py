@@ -206,6 +206,24 @@ def lose_java(world: World, machine: Machine) -> None:
     world.react()
 
 
+def no_ssh(world: World, machine: Machine) -> None:
+    """Its sshd dies. The server keeps running."""
+    machine.has_ssh = False
+    world.react()
+
+
+def hang(world: World, machine: Machine) -> None:
+    """Neither its server nor its sshd answers."""
+    no_ssh(world, machine)
+    freeze(world, machine)
+
+
+def read_only(world: World, machine: Machine) -> None:
+    """Its disks become read-only. The server exits, as at its next write."""
+    machine.is_read_only = True
+    crash(world, machine)
+
+
 def outdate_config(world: World, machine: Machine) -> None:
     """The configuration on its disk lacks one other member, as before that one joined. The server keeps running."""
     others = [other for other in world.machines.values() if other is not machine and other.data is not None]
@@ -350,6 +368,8 @@ def repair(world: World) -> None:
     for machine in world.machines.values():
         machine.start_fails = False
         machine.has_java = True
+        machine.has_ssh = True
+        machine.is_read_only = False
         machine.sync_s = SYNC_S
         open_quorum_port(world, machine)
         world.power_on(machine)

@@ -70,6 +70,8 @@ class Machine:
     `quorum_port_closed`: whether a firewall drops new connections to its quorum port
     `firewall_rejects`: whether that firewall rejects them instead. Only a test of the links sees the difference.
     `has_java`: False if its Java was removed, which a running server does not notice
+    `has_ssh`: False if its sshd is dead, while its other ports work
+    `is_read_only`: whether its disks have become read-only
     `config_writable`: whether its server may write into the folder of zoo.cfg
     `start_fails`: whether its server ends at once, as without its jars
     `ignored_acts`: the acts of zkprov that succeed there and do nothing, by their names in points
@@ -101,6 +103,8 @@ class Machine:
     quorum_port_closed: bool = False
     firewall_rejects: bool = False
     has_java: bool = True
+    has_ssh: bool = True
+    is_read_only: bool = False
     config_writable: bool = True
     start_fails: bool = False
     ignored_acts: frozenset[str] = frozenset()

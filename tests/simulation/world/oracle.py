@@ -79,7 +79,7 @@ def has_lost_writes(world: World) -> bool:
 
 def live_config(world: World) -> Members | None:
     """The newest configuration of the one leader, or of any server or disk if there is no such leader."""
-    if len(world.leaders) == 1:
+    if len(world.leaders) == 1 and not world.leaders[0].frozen:
         return world.leaders[0].config
     configs = [server.config for server in world.servers]
     for machine in world.machines.values():

@@ -40,6 +40,8 @@ def read_startup(machine: Machine) -> Startup:
     host = machine.host
     if not machine.has_java:
         raise DoesNotStart("java: not found")
+    if machine.is_read_only:
+        raise DoesNotStart(f"Cannot write to data directory {host.data_dir}")
     if host.zoo_cfg not in files:
         raise DoesNotStart(f"{host.zoo_cfg} file is missing")
     try:

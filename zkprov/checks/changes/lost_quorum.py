@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from enum import StrEnum
+from functools import partial
 
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
@@ -106,13 +107,19 @@ def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Suggestion
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
 
 
-def ways_to_quorum(topology: Topology) -> Suggestions:
-    """What brings a quorum back. Empty if there is one, or if zkprov has no command for this state."""
+def ways_to_quorum(topology: Topology, unstartable: Collection[str] = ()) -> Suggestions:
+    """What brings a quorum back. Empty if there is one, or if zkprov has no command for this state.
+
+    `unstartable`: the hosts on which a start is known to fail. Like a silent host, they need the operator
+    """
     live = topology.live
     if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.members):
         return ()
     parts = member_states(topology)
-    is_quorum = live.quorums.contains_quorum
+    for server_id in ids_with(parts, MemberState.STARTABLE):
+        if topology.name_of(server_id) in unstartable:
+            parts[server_id] = MemberState.UNREAD
+    is_quorum = partial(_can_elect, topology, live)
     if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
         return _start_a_quorum(topology, live, parts)
     if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE, MemberState.UNFIT)):
@@ -120,6 +127,14 @@ def ways_to_quorum(topology: Topology) -> Suggestions:
     if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE, MemberState.UNFIT, MemberState.UNREAD)):
         return _bring_back_unread(topology, parts)
     return _replace_lost_data(topology, parts)
+
+
+def _can_elect(topology: Topology, live: Members, ids: frozenset[int]) -> bool:
+    """A server with a proposed configuration (`.next`) needs a quorum of that one too."""
+    disks = (facts.disk.value for facts in topology.members if topology.member_id(facts) in ids)
+    proposed = [disk.next.members for disk in disks if disk and disk.next and disk.reconfig_enabled]
+    shrinking = [config for config in proposed if config.version > live.version and config.voters < live.voters]
+    return all(config.quorums.contains_quorum(ids) for config in (live, *shrinking))
 
 
 def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberState]) -> Suggestions:

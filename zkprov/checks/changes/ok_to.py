@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence, Set
+from collections.abc import Callable, Collection, Sequence, Set
 
 import msgspec
 
@@ -41,8 +41,10 @@ OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
 """The gates of which an answer needs only a part. `readiness/risks.py` chooses it."""
 
 
-def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ()) -> Leave:
-    """`answer`: of `ok_to_stop`. `accepted`: the words for `--accept`."""
+def complete_stop(
+    answer: Leave, health: Health, accepted: Collection[str] = (), covers: Callable[[Risk], bool] = lambda _: True
+) -> Leave:
+    """`answer`: of `ok_to_stop`. `accepted`: the words for `--accept`, which count only if `covers` says so for each risk."""
     stopped = [leaver for leaver in answer.leavers if leaver.is_member and leaver.up]
     readiness = health.readiness or Readiness()
     risks = risks_of_stop(health.topology, readiness, {leaver.id for leaver in stopped if leaver.id is not None})
@@ -61,14 +63,22 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
         notes += [f"{leaver.name} {line}" for line in start.lines if line not in fatal]
         notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in start.unknown]
     answer = msgspec.structs.replace(answer, notes=(*answer.notes, *notes))
-    return _completed(answer, health, gates, risks, accepted)
+    return _completed(answer, health, gates, risks, accepted if all(map(covers, risks)) else ())
 
 
 def _risk_of_loss(name: str, loss: StartVerdict) -> Risk:
     what = f"{name} would start without a setting that the data needs"
     evidence = tuple(obstacle.text for obstacle in loss.obstacles)
     remedy = (*loss.next, ACCEPT_LOSS)
-    return Risk(Rule.ASK_EVERY_SERVER, Gate.NEXT_START, what, evidence, remedy, accepted_by=DATA_LOSS)
+    return Risk(
+        Rule.ASK_EVERY_SERVER,
+        Gate.NEXT_START,
+        what,
+        evidence,
+        remedy,
+        accepted_by=DATA_LOSS,
+        causes=loss.causes_on(name),
+    )
 
 
 def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
@@ -100,10 +110,11 @@ def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
     ]
 
 
-def _risks_of_unanswered(health: Health) -> list[Risk]:
-    """The questions of the survey that got no answer."""
+def _risks_of_unanswered(health: Health, removed: Set[int] = frozenset()) -> list[Risk]:
+    """The questions of the survey that got no answer, except those to members that are to be `removed`."""
+    unneeded = set(map(health.topology.name_of, removed))
     gates = [gate for gate in health.gates if gate.gate not in OF_READINESS]
-    missing = [str(reason) for gate in gates for reason in gate.unanswered]
+    missing = [str(reason) for gate in gates for reason in gate.unanswered if reason.server not in unneeded]
     return [unanswered_risk(Gate.MEMBERS_ANSWER, "a check gave no result", dict.fromkeys(missing))] if missing else []
 
 
@@ -120,7 +131,7 @@ def complete_removal(answer: Leave, health: Health) -> Leave:
             members = members.without(leaver.id)
             risks += risks_of_leaving(health.topology, health.readiness or Readiness(), {leaver.id}, members)
     risks += _risks_of_silent(health, answer.leavers)
-    risks += _risks_of_unanswered(health) if gone else []
+    risks += _risks_of_unanswered(health, gone) if gone else []
     return _completed(answer, health, _gates_about_hosts(health, gone) if gone else [], risks, accepted=())
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 
 
@@ -24,3 +25,7 @@ def was_checked_before(topology: Topology, entry: Retired | None, host: Inventor
     The entry never counts for the host of a member, whose server would be stopped and lose its data.
     """
     return entry is not None and bool(entry.where) and topology.member_on(host) is None
+
+
+def suggest_switching_off(name: str) -> Suggestion:
+    return manual_step(f"switch {name} off: it was removed, but still serves clients")

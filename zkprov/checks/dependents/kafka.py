@@ -12,7 +12,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import BrokerFacts, KafkaCluster, Mode
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import inventory_edit, manual_step
 
 T = TypeVar("T")
 
@@ -181,7 +181,7 @@ def brokers_know_members(
         if_failed=manual_step(
             "repair Kafka, or restart these brokers with the right zookeeper.connect: zkprov connect-string"
         ),
-        if_unanswered=manual_step("correct the brokers in zkprov_dependents; remove one that is gone for good"),
+        if_unanswered=inventory_edit("correct the brokers in zkprov_dependents; remove one that is gone for good"),
     )
 
 

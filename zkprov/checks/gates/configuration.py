@@ -45,7 +45,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import Remedy
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, inventory_edit, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 READ_DISKS = manual_step("make configuration and data of every member readable for zkprov (ansible_become)")
@@ -260,7 +260,7 @@ def _how_to_read(members: Sequence[ServerFacts]) -> Suggestion:
     if elsewhere:
         with_known_file = next((disk for disk in elsewhere if disk.server_file), None)
         correct = "correct zkprov_config_dir, zkprov_data_dir and zkprov_data_log_dir in the inventory"
-        return manual_step(how_to_find_server(with_known_file, correct))
+        return inventory_edit(how_to_find_server(with_known_file, correct))
 
     if any(map(_has_unknown_static_config, members)):
         return manual_step(
@@ -291,6 +291,9 @@ def _how_to_repair(topology: Topology, members: Sequence[CheckedMember]) -> Reme
     if live is not None and not live.version and any(_has_other_servers_on_disk(facts, live) for _, facts in members):
         return manual_step("write the correct server lines into every zoo.cfg before any server is restarted")
 
+    if edited := [facts.name for _, facts in members if live and facts and _has_edited_dynamic_file(facts, live)]:
+        return manual_step(f"replace the dynamic file on {listed(edited)} by that of another member; restart nothing")
+
     repeat = Suggestion("zkprov check", "repeat it when no change or election is in progress")
     outdated = {
         facts.name: facts.disk.value
@@ -303,6 +306,13 @@ def _how_to_repair(topology: Topology, members: Sequence[CheckedMember]) -> Reme
     restart = Suggestion(f"zkprov restart --only {','.join(outdated)}", "lets it write the live configuration")
     closed = [name for name, disk in outdated.items() if disk.config_writable is False]
     return (open_config_folder(closed), restart) if closed else (repeat, restart)
+
+
+def _has_edited_dynamic_file(facts: ServerFacts, live: Members) -> bool:
+    """ZooKeeper never writes other members under the same version, and so does not correct such a file either."""
+    on_disk = config_on_disk(facts)
+    has_version = on_disk is not None and on_disk.version == live.version
+    return has_version and _has_other_servers_on_disk(facts, live) and _check_memory(facts, live) is None
 
 
 def members_that_cannot_write_config(topology: Topology, excused: Set[int] = frozenset()) -> list[str]:

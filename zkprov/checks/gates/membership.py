@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Set
 
 from zkprov.checks.cluster.absent_members import suggest_asking_all, suggest_bringing_back
+from zkprov.checks.cluster.broken_members import has_all_hosts, releases_for_repair
 from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
 from zkprov.checks.cluster.server_reports import (
     client_of,
@@ -44,7 +45,7 @@ from zkprov.model.cluster.quorum import tolerated_failures, tolerated_text
 from zkprov.model.cluster.server import Server
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES, HIGHEST_WITH_TTL, has_extended_types
 from zkprov.model.release.release import TABLE, Release
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, manual_step
 from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, ZabState
 
 SERVED_IN_PART = "served during only a part of the survey"
@@ -76,7 +77,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
 
     if at_other_port:
         move = f"or, to move the server to that port: zkprov set-address {at_other_port[0]}"
-        remedy = manual_step(f"correct zkprov_client_port in the inventory; {move}")
+        remedy = inventory_edit(f"correct zkprov_client_port in the inventory; {move}")
     else:
         remedy = suggest_bringing_back(topology, excused)
     remedy_for_doubt = suggest_asking_all(topology) if unasked else REPEAT
@@ -309,7 +310,7 @@ def release_allowed(
     if planned is None:
         objections.extend(_mixed_releases(names_by_release))
         passed = f"all run {releases}"
-        remedy = (*_third_voter_first(topology), Suggestion(f"zkprov upgrade --to {_upgrade_target(names_by_release)}"))
+        remedy = _way_to_release(topology, _upgrade_target(names_by_release))
     else:
         passed = f"all run the planned release: {releases}"
         remedy = (Suggestion("zkprov status", "compare the releases of all members"),)
@@ -324,13 +325,21 @@ def release_allowed(
     )
 
 
+def _way_to_release(topology: Topology, target: Release) -> Suggestions:
+    if not has_all_hosts(topology):
+        return (manual_step(f"upgrade to {target} last, because that needs all members and their hosts"),)
+    return *_third_voter_first(topology), Suggestion(f"zkprov upgrade --to {target}")
+
+
 def _third_voter_first(topology: Topology) -> Suggestions:
     """Of two voters, none may restart. That is the state after an upgrade was aborted during its handover."""
     observers = [server.id for server in topology.live_servers if not server.votes]
-    if len(topology.live_voters) != 2 or not observers:
+    if len(topology.live_voters) != 2:
         return ()
-    name = topology.name_of(observers[0])
-    return (Suggestion(f"zkprov set-role {name} participant", "first, because none of two voters may restart"),)
+    why = "first, because none of two voters may restart"
+    if observers:
+        return (Suggestion(f"zkprov set-role {topology.name_of(observers[0])} participant", why),)
+    return (Suggestion("zkprov add-node NEW", why),) if releases_for_repair(topology) else ()
 
 
 def _check_planned_release(name: str, release: Release, allowed: Set[str] | None) -> Evidence | None:

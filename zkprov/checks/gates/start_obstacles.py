@@ -22,7 +22,7 @@ from zkprov.model.host.capacity import heap_by, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import JavaLimits, Obstacle, StartFacts, StartPart
 from zkprov.model.release.release import Release
-from zkprov.model.suggestion import NarrowSuggestion, Suggestions, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestions, inventory_edit, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.model.text.sizes import java_size, short_size
 
@@ -30,6 +30,8 @@ OLDEST_JAVA = 8
 """A Java without a file `release` is assumed to be at least this one."""
 NEXT_START = "next-start"
 """The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
+OTHER_RELEASE = "other-release"
+"""The word for `--accept` with which a restart may start another release."""
 REMEDIES = {
     StartPart.STARTER: NarrowSuggestion("zkprov discover", "writes the commands that start and stop only the server"),
     StartPart.DEFINITION: manual_step("correct the Compose file or the unit, or its variables in the inventory"),
@@ -41,7 +43,7 @@ REMEDIES = {
     StartPart.PORT: manual_step("stop that program; on the host, ss -ltnp shows its name"),
     StartPart.SETTINGS: manual_step("correct that setting (zoo.cfg, jvm_flags, java.env or the unit)"),
     StartPart.LOGINS: manual_step("correct the keytab or the JAAS file on that host"),
-    StartPart.LOGIN_FLAGS: manual_step("add that flag to zkprov_jvm_flags, or its setting to zkprov_settings"),
+    StartPart.LOGIN_FLAGS: inventory_edit("add that flag to zkprov_jvm_flags, or its setting to zkprov_settings"),
     StartPart.DATA: manual_step("correct the owner and the mode of these files, or their file system"),
     StartPart.DATA_LOSS: KEEP_SETTING,
     StartPart.TRIAL: manual_step("correct what this message names, in the inventory or on that host"),
@@ -94,6 +96,10 @@ class StartVerdict(msgspec.Struct, frozen=True):
 
     def only(self, *parts: StartPart) -> StartVerdict:
         return self.without(*(part for part in StartPart if part not in parts))
+
+    def causes_on(self, name: str) -> frozenset[tuple[str, str]]:
+        """The obstacles as `Plan.waived` has them."""
+        return frozenset((name, obstacle.part.value) for obstacle in self.obstacles)
 
     @property
     def fatal(self) -> StartVerdict:

@@ -86,6 +86,7 @@ class Link(NamedTuple):
     `is_about_address`: whether `target` would not listen at its address, which also concerns its next start
     `outcome`: for a failure that `is_about_files`, which one it is
     `is_unanswered`: for an unknown result, whether the test was tried. Otherwise the link is out of reach
+    `silent`: the names of its ends whose hosts gave no answer
     """
 
     source: int
@@ -97,6 +98,7 @@ class Link(NamedTuple):
     is_about_address: bool = False
     outcome: Outcome | None = None
     is_unanswered: bool = False
+    silent: tuple[str, ...] = ()
 
 
 def needed_links(peers: Sequence[Peer]) -> Iterator[tuple[Peer, Peer, PortKind]]:
@@ -210,7 +212,8 @@ def judge_links(
         if reasons := [*_why_untried(source, reports), *_why_untried(target, reports)]:
             # a link that is out of reach at one end would not have been tried anyway
             reason = min(reasons, key=lambda reason: isinstance(reason, Unanswered))
-            links.append(untried._replace(why=str(reason), is_unanswered=isinstance(reason, Unanswered)))
+            silent = tuple(end.name for end in (source, target) if _is_silent(end, reports))
+            links.append(untried._replace(why=str(reason), is_unanswered=isinstance(reason, Unanswered), silent=silent))
             continue
         results = [
             _judge_attempt(untried, source, target, attempt.at, outcome, reports[target.name])
@@ -227,6 +230,10 @@ def _why_untried(peer: Peer, reports: Mapping[str, LinkReport]) -> Iterator[Unkn
         yield unknown_from("", peer.why_untried, is_unanswered=peer.is_unanswered)
     elif report.problem:
         yield unknown_from(peer.name, report.problem, is_unanswered=not report.has_own_network)
+
+
+def _is_silent(peer: Peer, reports: Mapping[str, LinkReport]) -> bool:
+    return any(isinstance(reason, Unanswered) for reason in _why_untried(peer, reports))
 
 
 def better_result(first: Link, second: Link) -> Link:

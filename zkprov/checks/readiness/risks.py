@@ -84,6 +84,7 @@ class Risk(NamedTuple):
     `gate`: the gate of `zkprov check` that shows the fault
     `is_unanswered`: whether no fault was seen, but the check for it gave no result. Its rule is R8
     `accepted_by`: the word for `--accept` that waives a risk about a start
+    `causes`: each a host and the kind of its obstacle, as in `Plan.waived`
     """
 
     rule: Rule
@@ -93,6 +94,10 @@ class Risk(NamedTuple):
     next: Suggestions
     is_unanswered: bool = False
     accepted_by: str = NEXT_START
+    causes: frozenset[tuple[str, str]] = frozenset()
+
+    def caused_by(self, causes: Iterable[tuple[str, str]]) -> Risk:
+        return self._replace(causes=self.causes.union(causes))
 
     def is_waived(self, accepted: Iterable[str], overrides: Iterable[str]) -> bool:
         if self.rule is Rule.SPARE_VOTER and Rule.SPARE_VOTER in overrides:
@@ -157,7 +162,8 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
     elif has_quorum(staying) and not has_quorum(staying - slow.keys() - unanswered.keys()):
         what = f"cannot determine whether the others keep pace without {names}"
         evidence = tuple(f"{topology.name_of(server_id)}: {why}" for server_id, why in sorted(unanswered.items()))
-        risks.append(unanswered_risk(Gate.PACE, what, evidence))
+        causes = ((topology.name_of(server_id), Gate.PACE.value) for server_id in unanswered)
+        risks.append(unanswered_risk(Gate.PACE, what, evidence).caused_by(causes))
 
     if _leader_of(topology) in ids:
         # ZooKeeper chooses the next leader, so each voter must be able to lead
@@ -201,9 +207,9 @@ def _risks_of_leading(
     if start.is_only_unanswered:
         yield unanswered_risk(
             Gate.NEXT_START, f"cannot determine whether the others can lead after {without}", evidence
-        )
+        ).caused_by(start.causes_on(name))
     elif start.obstacles:
-        yield Risk(Rule.SPARE_VOTER, Gate.NEXT_START, what, evidence, start.next)
+        yield Risk(Rule.SPARE_VOTER, Gate.NEXT_START, what, evidence, start.next, causes=start.causes_on(name))
     if name not in readiness.renewed and (why := _why_no_commit_as_leader(topology, server_id)):
         yield Risk(
             Rule.SPARE_VOTER, Gate.LINKS, f"without {without}, writes might stop", (why,), UPGRADE_OR_NAME_ITSELF
@@ -250,27 +256,48 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
     evidence = tuple(obstacle.text for obstacle in start.obstacles)
     if start.is_only_unanswered:
         risks.insert(
-            0, unanswered_risk(Gate.NEXT_START, f"cannot determine whether {name} would start again", evidence)
+            0,
+            unanswered_risk(Gate.NEXT_START, f"cannot determine whether {name} would start again", evidence).caused_by(
+                start.causes_on(name)
+            ),
         )
     elif start.obstacles:
         risks.insert(
-            0, Risk(Rule.ASK_EVERY_SERVER, Gate.NEXT_START, f"{name} would not start again", evidence, start.next)
+            0,
+            Risk(
+                Rule.ASK_EVERY_SERVER,
+                Gate.NEXT_START,
+                f"{name} would not start again",
+                evidence,
+                start.next,
+                causes=start.causes_on(name),
+            ),
         )
     disk = topology.survey.disk(name)
     if disk and (locked := store_obstacles(disk, gets_zoo_cfg=name in readiness.new_zoo_cfgs)):
         what = f"{name} could not load its certificates"
-        risks.insert(0, Risk(Rule.ASK_EVERY_SERVER, Gate.LINKS, what, locked, CORRECT_STORE))
+        risks.insert(
+            0,
+            Risk(Rule.ASK_EVERY_SERVER, Gate.LINKS, what, locked, CORRECT_STORE).caused_by(
+                [(name, Gate.CERTIFICATES.value)]
+            ),
+        )
     return risks
 
 
 def _link_risks(
     rule: Rule, what: str, topology: Topology, readiness: Readiness, is_needed: Callable[[Link], bool]
 ) -> list[Risk]:
-    needed = list(filter(is_needed, readiness.links))
-    failed = [link for link in needed if link.verdict is Verdict.FAIL]
-    risks = [Risk(rule, Gate.LINKS, what, (link.why,), _remedy_for(link, topology, readiness)) for link in failed]
-    unknown = "cannot determine whether the servers reach each other"
-    risks += [unanswered_risk(Gate.LINKS, unknown, (link.why,)) for link in needed if link.is_unanswered]
+    risks = []
+    for link in filter(is_needed, readiness.links):
+        if link.verdict is Verdict.FAIL:
+            risk = Risk(rule, Gate.LINKS, what, (link.why,), _remedy_for(link, topology, readiness))
+        elif link.is_unanswered:
+            risk = unanswered_risk(Gate.LINKS, "cannot determine whether the servers reach each other", (link.why,))
+        else:
+            continue
+        ends = (topology.name_of(end) for end in (link.source, link.target) if topology.live_server(end))
+        risks.append(risk.caused_by((name, f"{Gate.LINKS} {link.verdict}") for name in link.silent or ends))
     return _merged(risks)
 
 
@@ -296,7 +323,7 @@ def _merged(risks: Iterable[Risk]) -> list[Risk]:
         earlier = merged.setdefault((risk.gate, risk.what), risk)
         evidence = tuple(dict.fromkeys((*earlier.evidence, *risk.evidence)))
         remedies = tuple(dict.fromkeys((*earlier.next, *risk.next)))
-        merged[risk.gate, risk.what] = earlier._replace(evidence=evidence, next=remedies)
+        merged[risk.gate, risk.what] = earlier._replace(evidence=evidence, next=remedies).caused_by(risk.causes)
     return list(merged.values())
 
 

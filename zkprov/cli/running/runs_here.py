@@ -12,6 +12,7 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
 from zkprov.plan.step_kinds import WITHOUT_QUORUM
@@ -108,6 +109,9 @@ def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
     from zkprov.operations.registry import HANDLERS
 
     remedies = {}
+    ledger = ledger_of(survey)
+    # their disks may be read-only, and the `remove-node` that finishes their removal cleans up too
+    left_behind = {disk.host for disk in ledger.retired if disk.fate == LEFT_BEHIND} if ledger else set()
     serves = any(facts.serving for facts in survey.servers)
     for name, holder in fence_holders(survey).items():
         if serves and is_rebuild(holder):
@@ -117,6 +121,6 @@ def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
             remedies[name] = f"{remedy_text(continuation)}: run {holder} is unfinished"
         elif last_attempt_of_ended(holder, survey, journal, HANDLERS) is None:
             remedies[name] = remedy_of_unknown_run(holder, name)
-        elif serves:
+        elif serves and name not in left_behind:
             remedies[name] = f"zkprov abort  cleans up on {name}, where run {holder} has left its fence"
     return remedies

@@ -13,15 +13,17 @@ from zkprov.engine.admission.open_run import begins_without_quorum, find_open_ru
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.active_run import RunContext
+from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
-from zkprov.model.errors import BusyError, ZkprovError
+from zkprov.model.errors import BusyError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
 from zkprov.model.suggestion import Suggestions
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.plan import Plan
+from zkprov.plan.rules.ways_out import suggest_giving_up
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.system.tasks import at_once
 
@@ -42,7 +44,13 @@ def check_no_other_fence(runner: _Runner, plan: Plan, hosts: Sequence[str]) -> N
     for name, holder in zip(hosts, holders, strict=True):
         if holder is None:
             continue
-        remaining = holder_after_release(runner.ensemble.host(name), survey, runner.journal, runner.handlers)
+        try:
+            remaining = holder_after_release(runner.ensemble.host(name), survey, runner.journal, runner.handlers)
+        except NotHealthyError:
+            has_ended = last_attempt_of_ended(holder, survey(), runner.journal, runner.handlers) is not None
+            if _needs_host(plan, name) or not has_ended:
+                raise
+            continue
         if remaining is not None and remaining != plan.id:
             raise _fenced_host_error(runner, survey(), name, remaining)
 
@@ -51,10 +59,16 @@ def _read_fence_holder(runner: _Runner, plan: Plan, name: str) -> str | None:
     """The id of the run that has the fence of this host; None if there is none."""
     try:
         return runner.ensemble.host(name).fence.held_by()
-    except ZkprovError:
+    except ZkprovError as error:
         if plan.may_be_silent(name):
             return None
+        if isinstance(error, UnreachableError) and name in plan.names.values() and len(plan.base.voters) > 2:
+            error.remedy = (*suggestions_for(error), *suggest_giving_up([name]))
         raise
+
+
+def _needs_host(plan: Plan, name: str) -> bool:
+    return name in plan.hosts and not plan.may_be_silent(name)
 
 
 def _fenced_host_error(runner: _Runner, survey: Survey, name: str, holder: str) -> BusyError:

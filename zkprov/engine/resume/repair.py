@@ -14,6 +14,7 @@ from zkprov.engine.journal.store import Run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
 from zkprov.engine.resume.stopped_server import await_leader, can_start, start_stopped
 from zkprov.engine.run.active_run import PlanRun, RunContext
+from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import NewLimits
 from zkprov.engine.steps.uncommitted_reconfig import start_joiner, unblock_if_reconfig_is_stuck
 from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
@@ -21,7 +22,7 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import RESUME
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.excused import excused_ids
+from zkprov.plan.needs import excused_ids
 from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
@@ -93,11 +94,17 @@ def repair_leftovers(runner: _Runner, run_id: str = "", *, aborts: bool = False,
     if names_another_run(run_id, record.id):
         return survey
 
-    run = InterruptedPlanRun(runner, record)
+    try:
+        return _repair(InterruptedPlanRun(runner, record), step, survey, aborts=aborts)
+    except GateFailed as failure:
+        raise NotHealthyError(failure.gate.summary, remedy=failure.gate.next) from None
+
+
+def _repair(run: PlanRun, step: Step, survey: Survey, *, aborts: bool) -> Survey:
     if run.leader_watch.recall(step):
         run.ensure_alone()
         run.events.step = step.number
-        survey = ensemble.survey() if run.leader_watch.release() else survey
+        survey = run.ensemble.survey() if run.leader_watch.release() else survey
     if not endpoints_of(survey):
         survey = _restore_quorum(run, step, survey, aborts=aborts)
     if run.plan.reconfigures:

@@ -11,6 +11,7 @@ from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.resume.stopped_server import member_serves
 from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.steps.member_start import start_with_members
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError
@@ -50,7 +51,7 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     host.service.stop(STOP_S)
     if not vote.is_written:
         host.files.rewrite_dynamic_file(vote.path, vote.text, run.holder)
-    host.service.start()
+    start_with_members(ensemble, host, run.plan.server(step.server), step.after)
 
     served = run.survey_until(member_serves)
     if served is None:

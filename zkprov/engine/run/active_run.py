@@ -19,11 +19,12 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator
 from enum import Enum, auto
-from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 import msgspec
 
+from zkprov.checks.health import Health
+from zkprov.checks.needs import Needs
 from zkprov.engine.journal.event_kinds import RunBegun, StepBegun, StepDone, Undoing
 from zkprov.engine.journal.events import Event, Events, longest_write_pause_s
 from zkprov.engine.journal.progress import Meters, ProgressMeter
@@ -43,6 +44,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.suggestion import RESUME, Suggestion
 from zkprov.model.survey.facts import Survey
+from zkprov.plan.needs import needs_after, needs_in
 from zkprov.plan.parts import part_at, with_part
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
@@ -167,6 +169,8 @@ class PlanRun(BaseRun):
         self.journal = context.journal
         self.who = context.who
         self.events = Events(plan.id, self.clock.now, context.readers)
+        self.first = 1
+        """The number of the first step of this attempt."""
         self.current_step = plan.steps[0]
         self.phase = Phase.BEFORE_STEP
         self.step_began_at = self.clock.monotonic()
@@ -203,6 +207,24 @@ class PlanRun(BaseRun):
     @property
     def traits(self) -> Traits:
         return self._context.traits_of(self.plan)
+
+    def is_resumed_at(self, step: Step) -> bool:
+        """Whether an earlier attempt of the run was interrupted at this step."""
+        return self.is_retry and step.number == self.first
+
+    @property
+    def needs(self) -> Needs:
+        """What the present step needs from the gates."""
+        step = self.current_step
+        return needs_in(self.whole_plan, step, self.traits, is_resumed=self.is_resumed_at(step))
+
+    @property
+    def needs_after_step(self) -> Needs:
+        """The same, once that step has brought its server back."""
+        return needs_after(self.whole_plan, self.current_step, self.traits)
+
+    def check_survey(self, health: Health) -> None:
+        """Gets each survey during a wait for the gates, and raises an error if more waiting is pointless."""
 
     def pause(self, wait_s: float) -> None:
         """Also raises `Outage`, if a step has begun the `leader_watch`."""
@@ -353,30 +375,15 @@ class ActiveRun(PlanRun):
         super().__init__(plan, context, attempt)
         self.client = client
         self.ledger = ledger
-        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.stop, partial(time_limit, self))
-        self.gates.unneeded = self.traits.unneeded_gates(self.plan)
-        self.gates.before_pause = self.leader_watch.check
+        self.gates = GateWaiter(self)
         ledger.call_while_waiting(self.leader_watch.check_during_request)
-        if plan.other_members is not None:
-            self.gates.changing_between = (plan.base, plan.other_members)
         self.canary: RunCanary | None = None
-        self.first = 1
-        """The number of the first step of this attempt."""
         self.promoted_at: dict[int, float] = {}
         """The servers that this run made voters, and when by the monotonic clock."""
         self.server_state = ""
         """The state of the server that is being changed, in words; empty once that server is complete."""
         self.hosts_to_restart: list[str] = []
         """Hosts that got their former files back after another client had started the server with the new ones."""
-
-    def enter_part(self, number: int) -> None:
-        """The gates are then those of that change."""
-        former = self.plan
-        super().enter_part(number)
-        self.gates.unneeded = self.traits.unneeded_gates(self.plan)
-        if self.plan.first_number != former.first_number:
-            self.gates.releases = None
-            self.gates.check_survey = None
 
     @property
     def judged_survey(self) -> Survey:

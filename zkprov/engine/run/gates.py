@@ -2,32 +2,32 @@
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Callable, Mapping, Sequence, Set
-from typing import NamedTuple, TypedDict
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, NamedTuple, TypedDict
 
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.time_limits import QUICK_S, allowed_age_s, patience_s
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import NO_RESTARTS
-from zkprov.checks.health import Condition, Health, check_health
-from zkprov.checks.verdict import GateResult, Purpose, Verdict, failed_gate, first_stop
+from zkprov.checks.health import Condition, Health
+from zkprov.checks.needs import Needs
+from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking, GatesPassed, HealthyCheck
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
-from zkprov.engine.run.time_limit import TimeLimit
-from zkprov.ensemble.ensemble import Ensemble
+from zkprov.engine.run.time_limit import TimeLimit, time_limit
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.plan import Options
 from zkprov.plan.summary.watching import unchecked_gates
 from zkprov.system.clock import Clock
 from zkprov.system.waiting import Deadline
+
+if TYPE_CHECKING:
+    from zkprov.engine.run.active_run import PlanRun
 
 POLL_S = 0.05
 """Shortest time between two surveys while a gate fails."""
@@ -83,36 +83,12 @@ class _KeptSurvey(NamedTuple):
 class GateWaiter:
     """Takes and judges the surveys of one run. Each one is compared with the one before."""
 
-    def __init__(
-        self,
-        ensemble: Ensemble,
-        options: Options,
-        events: Events,
-        stop: threading.Event,
-        new_limit: Callable[[], TimeLimit],
-    ) -> None:
-        self._ensemble = ensemble
-        self._options = options
-        self._events = events
-        self._clock = ensemble.clock
-        self._stop = stop
-        self._new_limit = new_limit
+    def __init__(self, run: PlanRun) -> None:
+        self._run = run
+        self._ensemble = run.ensemble
+        self._events = run.events
+        self._clock = run.clock
 
-        # What the run sets
-        self.unneeded: Set[Gate] = frozenset()
-        """The gates that may fail."""
-        self.always_excused: Set[int] = frozenset()
-        """Servers that need not answer in any survey, such as those being removed (R8). A single wait can excuse more."""
-        self.restarts = NO_RESTARTS
-        self.releases: Mapping[int, Set[str]] | None = None
-        """The releases that each member may run during an upgrade; None if all must run the same."""
-        self.changing_between: tuple[Members, ...] = ()
-        """Both configurations of the change by one server that the run finishes; empty if it finishes none."""
-        self.check_survey: Callable[[Health], None] | None = None
-        """Is called for each survey during a wait, and raises an error if more waiting is pointless."""
-        self.before_pause: Callable[[], None] = lambda: None
-
-        # What the run reads
         self.unchecked: dict[str, str] = {}
         """Gate → a line, for each gate that has never passed, and was skipped because its result is unknown."""
         self.max_age_of_second_survey_s = QUICK_S
@@ -130,6 +106,8 @@ class GateWaiter:
         """A survey that the next gate may use instead of a new one; see `keep`."""
         self._last_survey: Survey | None = None
         """The last survey of all servers that was judged. A confirming survey never replaces it."""
+        self._last_needs: Needs | None = None
+        """Those by which it was judged."""
         self._survey_before_last: Survey | None = None
         """The survey that `_last_survey` was compared with."""
         self._survey_began_at = 0.0
@@ -173,24 +151,16 @@ class GateWaiter:
             return self._last_survey
         return self._kept.survey if self._kept is not None else self.take_survey()
 
-    def survey_and_judge(self, excused: Set[int] = frozenset()) -> Health:
-        """Takes a survey, or the one that was kept, and judges it for a change. Members in `excused` need not answer.
+    def survey_and_judge(self, needs: Needs | None = None) -> Health:
+        """Takes a survey, or the one that was kept, and judges it by `needs`; by default by those of the present step.
 
         It becomes the last survey: `age_s` is its age, and the next one is compared with it.
         """
         survey, began_at = self._next_survey()
         # a kept survey may have been judged already, and must not be compared with itself
         earlier = self._survey_before_last if survey is self._last_survey else self._last_survey
-        health = check_health(
-            survey,
-            Purpose.CHANGE,
-            earlier=earlier,
-            doubted_s=self._two_leaders_for_s(),
-            excused=excused | self.always_excused,
-            releases=self.releases,
-            restarts=self.restarts,
-            may_change=bool(self.changing_between),
-        )
+        self._last_needs = needs or self._run.needs
+        health = self._last_needs.judge(survey, earlier, self._two_leaders_for_s())
         log_gates(health)
 
         self._note_leaders(health)
@@ -224,28 +194,22 @@ class GateWaiter:
     def take_confirming_survey(self) -> Health:
         """Takes and judges a second survey, to confirm a last survey that has become too old to act on.
 
-        It asks only the servers that answered last time, because a silent one takes the whole time limit.
+        It asks only the servers, AdminServers and hosts that answered last time, because a silent one takes the whole time limit.
         So it renews `age_s`, but later surveys are still compared with the last complete one.
         """
         last = self._last_survey
-        names = None if last is None else [facts.name for facts in last.servers if facts.up]
-        survey = self.take_survey(names)
+        survey = self.take_survey() if last is None else self._ensemble.surveys.repeat_answered(last)
         self._survey_began_at = self._clock.monotonic() - survey.took
         self.max_age_of_second_survey_s = allowed_age_s(survey)
-        return check_health(
-            survey,
-            Purpose.CHANGE,
-            earlier=last,
-            excused=self.always_excused,
-            releases=self.releases,
-            restarts=self.restarts,
-            may_change=bool(self.changing_between),
-        )
+        return self._judged_by.judge(survey, earlier=last)
+
+    @property
+    def _judged_by(self) -> Needs:
+        return self._last_needs or self._run.needs
 
     def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
-        """The first gate that stops the run."""
-        needed = [result for result in gates if result.gate not in self.unneeded]
-        return first_stop(needed)
+        """The first of the last survey's gates that stops the run."""
+        return self._judged_by.first_stop(gates)
 
     @property
     def age_s(self) -> float:
@@ -268,8 +232,8 @@ class GateWaiter:
     def pause(self, wait_s: float) -> None:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
         end = Deadline(wait_s, self._clock)
-        self.before_pause()
-        if self._clock.wait(self._stop, end.left_s):
+        self._run.leader_watch.check()
+        if self._clock.wait(self._run.stop, end.left_s):
             raise signal_error()
 
     def wait_until_passed(
@@ -277,29 +241,28 @@ class GateWaiter:
         *,
         samples: int = 1,
         expect: Members | None = None,
-        excused: Set[int] = frozenset(),
+        needs: Needs | None = None,
         also: ExtraGate | None = None,
         while_failing: Callable[[Health], None] = lambda _: None,
     ) -> Health:
         """Waits until all gates pass in `samples` surveys in a row.
 
         `expect`: the members that the configuration must have
-        `excused`: members that need not answer now
+        `needs`: by default those of the present step
         `also`: a gate that is asked when all others pass
         `while_failing`: gets each survey in which a gate fails, and raises an error if more waiting is pointless
 
         Raises `GateFailed` when time runs out, or at once if the ensemble is unsafe.
         """
-        limit = self._new_limit()
+        limit = time_limit(self._run)
         failures = _FailureWatch(self._events, self._clock, limit)
         self.failure = None
         self.failing_s = 0.0
         healthy_checks = 0
 
         while True:
-            health = self.survey_and_judge(excused)
-            if self.check_survey is not None:
-                self.check_survey(health)
+            health = self.survey_and_judge(needs)
+            self._run.check_survey(health)
             began_at = self._survey_began_at
 
             if failure := self._first_failure(health, expect, also):
@@ -320,13 +283,13 @@ class GateWaiter:
                 self._report_passed(health)
                 return health
             elapsed_s = self._clock.monotonic() - began_at
-            self.pause(max(0.0, self._options.interval_s - elapsed_s))
+            self.pause(max(0.0, self._run.plan.options.interval_s - elapsed_s))
 
     def _first_failure(self, health: Health, expect: Members | None, also: ExtraGate | None) -> GateResult | None:
         if failure := self.first_stop(health.gates):
             return failure
         live = health.topology.live
-        if self.changing_between:
+        if self._judged_by.changing_between:
             if failure := self._other_change(health):
                 return failure
         elif expect is not None and (live is None or not live.same_list(expect)):
@@ -338,8 +301,8 @@ class GateWaiter:
         change = health.topology.change
         configs = (health.topology.live,) if change is None else (change.smaller, change.larger)
         for config in configs:
-            if config is None or not any(same_members(config, planned) for planned in self.changing_between):
-                planned_text = " and ".join(map(str, self.changing_between))
+            if config is None or not any(same_members(config, planned) for planned in self._judged_by.changing_between):
+                planned_text = " and ".join(map(str, self._judged_by.changing_between))
                 summary = f"a server has the members {config}, but the plan was made for {planned_text}"
                 return failed_gate(Gate.SAME_CONFIG, summary, remedy=STATUS)
         return None

@@ -7,6 +7,9 @@ from collections.abc import Iterable
 from zkprov.engine.run.gates import GateFailed
 from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
 from zkprov.model.suggestion import (
+    ABORT,
+    RESUME,
+    InventoryEdit,
     Suggestion,
     Suggestions,
     manual_step,
@@ -41,6 +44,14 @@ def suggestions_then(error: RunError, *following: Suggestion) -> Suggestions:
         return first
     missing = [suggestion for suggestion in following if not mentions(first, suggestion.command)]
     return (*first, *missing)
+
+
+def without_refused_resume(suggestions: Suggestions) -> Suggestions:
+    """If the inventory must change, the run must end first."""
+    if RESUME not in suggestions or not any(isinstance(suggestion, InventoryEdit) for suggestion in suggestions):
+        return suggestions
+    others = (suggestion for suggestion in suggestions if suggestion.command not in (RESUME.command, ABORT.command))
+    return Suggestion(ABORT.command, "first, because the run cannot continue with another inventory"), *others
 
 
 def mentions(suggestions: Iterable[Suggestion], command: str) -> bool:

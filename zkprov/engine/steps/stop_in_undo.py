@@ -7,6 +7,7 @@ from zkprov.checks.changes.stop_or_remove import Reason, ok_to_stop
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.health import check_health
+from zkprov.checks.readiness.risks import Risk
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.surveys.readiness import measure_readiness
 from zkprov.hosts.host import Host
@@ -35,7 +36,11 @@ def _stop_blocker(run: ActiveRun, name: str) -> Reason | None:
     readiness = measure_readiness(run.ensemble, health.topology)
     # the measurements take longer than a survey may be old at a stop
     health = check_health(run.ensemble.survey(clients=False), earlier=health.topology.survey, readiness=readiness)
-    reasons = complete_stop(ok_to_stop(health, [name]), health, options.accepted).reasons
+
+    def was_shown(risk: Risk) -> bool:
+        return bool(risk.causes) and run.plan.has_shown(risk.causes)
+
+    reasons = complete_stop(ok_to_stop(health, [name]), health, options.accepted, was_shown).reasons
     if accepts_outage:
         reasons = tuple(reason for reason in reasons if reason.rule is not Rule.SPARE_VOTER)
     return next(iter(reasons), None)

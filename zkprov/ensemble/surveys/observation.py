@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Set
 from typing import Generic, NamedTuple, TypeVar
 
 from zkprov.checks.changes.lost_quorum import lacks_quorum
+from zkprov.checks.cluster.broken_members import releases_for_repair
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.time_limits import patience_s
 from zkprov.checks.cluster.topology import Topology, topology_of
@@ -44,6 +45,7 @@ class Observation(NamedTuple):
         excused: Set[int] = frozenset(),
         releases: Mapping[int, Set[str]] | None = None,
         *,
+        leaving: Set[int] = frozenset(),
         may_change: bool = False,
         restarts: Restarts = NO_RESTARTS,
     ) -> Health:
@@ -53,10 +55,15 @@ class Observation(NamedTuple):
             Purpose.CHANGE,
             earlier=self.earlier,
             excused=excused,
+            leaving=leaving,
             releases=releases,
             may_change=may_change,
             restarts=restarts,
         )
+
+    def judge_for_members(self, excused: Set[int] = frozenset(), leaving: Set[int] = frozenset()) -> Health:
+        """The health for adding, removing or replacing members, which may be a repair."""
+        return self.judge(excused, releases_for_repair(self.topology), leaving=leaving)
 
     def status(self) -> Health:
         """The health as `status` judges it."""

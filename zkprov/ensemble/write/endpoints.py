@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Set
 
-from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.server_reports import client_of, leads, own_config
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
@@ -18,7 +18,7 @@ def endpoints_of(survey: Survey, without: Set[int] = frozenset()) -> tuple[HostP
     if topology.live is None:
         return ()
 
-    left_out = {*without, *_observers_without_lock(topology, topology.live)}
+    left_out = {*without, *_observers_without_lock(topology, topology.live), *_on_other_side(topology, topology.live)}
     members = [facts for facts in topology.members if topology.member_id(facts) not in left_out]
     serving = [facts.client for facts in members if facts.client is not None and facts.serving]
     if not serving:
@@ -36,3 +36,11 @@ def _observers_without_lock(topology: Topology, live: Members) -> set[int]:
     """The ids of observers at which the lock cannot be taken, because they allow only local sessions."""
     forbidding = {topology.member_id(facts) for facts in topology.members if forbids_ephemeral_znodes(facts)}
     return forbidding.intersection(live.observers)
+
+
+def _on_other_side(topology: Topology, live: Members) -> set[int]:
+    """While two members lead, those with other members than `live`. They have a copy of the ledger, which must not count."""
+    if sum(map(leads, topology.members)) < 2:
+        return set()
+    configs = {topology.member_id(facts): own_config(facts) for facts in topology.members}
+    return {server_id for server_id, config in configs.items() if config is not None and config.ids != live.ids}

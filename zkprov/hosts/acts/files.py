@@ -87,6 +87,10 @@ class CheckVoters(HostAct[None], tag="check_voters", frozen=True):
         return cls(server_id, others)
 
 
+class ReadAttempt(HostAct[int | None], tag="attempt_for_start", frozen=True):
+    """The attempt that has the fence. None if its run has disabled the server, which must then stay down."""
+
+
 class HasReplaced(HostAct[bool], tag="has_former", frozen=True):
     run: str
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.hosts.acts.files import ReadFence, ReleaseFence, TakeFence
+from zkprov.hosts.acts.files import ReadAttempt, ReadFence, ReleaseFence, TakeFence
 from zkprov.hosts.transport import NO_HOLDER, FenceHolder, Transport
 
 
@@ -20,6 +20,13 @@ class HostFence:
         had_it = self._transport.perform(TakeFence(holder))
         self._transport.holder = holder
         return had_it
+
+    def borrow(self, run: str) -> bool:
+        """Act in the name of `run`, which has the fence and keeps it. Returns False if that run has disabled the server."""
+        attempt = self._transport.perform(ReadAttempt())
+        if attempt is not None:
+            self.take(FenceHolder(run, attempt))
+        return attempt is not None
 
     def release(self, holder: FenceHolder) -> None:
         """Remove the fence, unless a later attempt has it."""

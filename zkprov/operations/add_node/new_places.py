@@ -165,7 +165,14 @@ class _Checker:
         for server_id in gone & live.ids:
             live = live.without(server_id)
         if not self._changes_security:
-            return run_preflight(ensemble, self._topology, name, live, server, excused={*gone, *self._plan.stay_down})
+            return run_preflight(
+                ensemble,
+                self._topology,
+                name,
+                live,
+                server,
+                excused={*gone, *self._plan.stay_down, *self._plan.only_removed},
+            )
 
         # The members do not have their future settings yet, so the hosts are compared as the inventory describes them.
         # The run compares the joiner with the real members.

@@ -54,7 +54,8 @@ from zkprov.plan.rules.promotion import (
     short_period_without_digests,
 )
 from zkprov.plan.rules.quorum_groups import SeatCandidate, group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
-from zkprov.plan.rules.refusals import failed_safety_gate, replace_members, start_members
+from zkprov.plan.rules.refusals import failed_safety_gate, start_members
+from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits

@@ -7,11 +7,13 @@ from difflib import get_close_matches
 
 import msgspec
 
+from zkprov.checks.changes.stop_or_remove import current_blockers
+from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.preflight import next_container
-from zkprov.ensemble.surveys.observation import Decision, observe
+from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.ensemble.surveys.reachability import members_on_hosts
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, NotHealthyError
@@ -19,13 +21,13 @@ from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import NarrowSuggestion, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.rules.new_service import NewContainer, misfits_of_joiner
-from zkprov.plan.rules.refusals import SHOW_SERVERS
+from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS
 
 MAX_HOSTS_IN_ERROR = 20
 """How many hosts an error names."""
@@ -42,13 +44,26 @@ def request_add(
         check_resolves(ensemble, host)
 
     request = AddRequest(provenance=new_provenance(ensemble, made_by), options=options, hosts=hosts)
-    observation = observe(ensemble, first=first)
-    plan = plan_add(observation.judge(), ensemble.inventory, request)
+    observation = observe(ensemble, Observation.judge_for_members, first)
+    plan = plan_add(observation.judge_for_members(), ensemble.inventory, request)
     if isinstance(plan, Plan):
         plan = check_new_places(ensemble, observation.topology, plan, request.command)
     elif plan.rule in (Rule.LIVE_CONFIG, Rule.DYNAMIC_CONFIG):
         plan = _with_misfits(ensemble, observation.topology, hosts, plan)
+    elif plan.rule is Rule.ONE_QUORUM and not current_blockers(observation.status()):
+        plan = _with_retired_disks(observation.topology, plan, request.command)
     return Decision(plan, observation)
+
+
+def _with_retired_disks(topology: Topology, refusal: Refusal, command: str) -> Refusal:
+    """`prove` judges only the present state. It cannot show that a removed voter's disk could elect with the new server."""
+    ledger = ledger_in(topology)
+    disks = [disk for disk in ledger.retired if not disk.is_confirmed_gone] if ledger else []
+    steps = []
+    for disk in (disk for disk in disks if disk.last_list is None or disk.id in disk.last_list.voters):
+        steps.append(manual_step(f"the removed {disk.host} could still vote: delete {disk.where or 'its data'} there"))
+        steps.append(Suggestion(f"zkprov retired attest {disk.id} --wiped --reason …"))
+    return msgspec.structs.replace(refusal, next=(*steps, Suggestion(command, AFTER_THAT))) if steps else refusal
 
 
 def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[InventoryHost], refusal: Refusal) -> Refusal:

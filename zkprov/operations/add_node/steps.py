@@ -94,7 +94,7 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     before = live_of(health)
     after = before  # a start changes no configuration
     check_one_quorum(health.topology, before, after, server)
-    preflight(run, step, health, server)
+    preflight(run, step, health, server, excused=run.whole_plan.only_removed)
     files = _render_files(run, step, health)
     install(run, host, step, files)
     # from here on, the host's fence stops this attempt if another has taken the run over
@@ -166,7 +166,7 @@ def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:
 
 
 def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excused: Set[int] = frozenset()) -> None:
-    """Checks names, connections, clocks, certificates and logins before the host is changed. `excused`: members without files yet."""
+    """Checks names, connections, clocks, certificates and logins before the host is changed. `excused`: members' hosts to leave out."""
     live = live_of(health)
     topology = health.topology
     with run.ensemble.tasks.pool(1) as pool:
@@ -221,7 +221,7 @@ def _change_role(run: ActiveRun, step: Step, role: Role) -> None:
 
 def _await_agreement(run: ActiveRun, step: Step, excused: frozenset[int] = frozenset()) -> Health:
     """Waits until the members have the configuration after the step. `excused`: members that need not serve yet."""
-    health = run.gates.wait_until_passed(expect=step.after, excused=excused)
+    health = run.gates.wait_until_passed(expect=step.after, needs=run.needs.excusing(*excused))
     if _is_promotion_next(run.plan, step) and run.plan.options.samples > 1:
         # A promotion needs several healthy checks in a row. If the joiner served in this survey, it counts as the first.
         run.gates.keep_last()

@@ -43,7 +43,6 @@ from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
 from zkprov.operations.adopt.undo import undo_adoption, unfinished_adoption
 from zkprov.operations.restart.config_files import RenderedFiles, settings_in
 from zkprov.operations.restart.handler import RollingHandler
-from zkprov.operations.restart.releases import allowed_releases
 from zkprov.operations.restart.steps import restart
 from zkprov.operations.upgrade.steps import UpgradeHandler, install_releases
 from zkprov.plan.plan import Plan
@@ -243,7 +242,6 @@ class AdoptHandler(RollingHandler):
     puts_files_back = False  # without the new lines, a member may not be able to rejoin the others
 
     def prepare(self, run: ActiveRun, step: Step) -> Step:
-        run.gates.releases = allowed_releases(run, step)
         if step.kind is StepKind.RESTART:
             step = stuck_members_first(run, step)
         return super().prepare(run, step)

@@ -100,7 +100,7 @@ def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defa
     `source`: the server whose data is saved; by default a follower in sync that stays
     `run`: the run that it belongs to, with the operator's hooks; plays call these hooks themselves
 
-    A member that is down and cannot be reached is listed as missing. Raises the ZkprovError of any other host. Then
+    A member that is down or `leaving`, and cannot be reached, is listed as missing. Raises the ZkprovError of any other host. Then
     all copies are removed, and the error says where any remain.
     """
     topology = health.topology
@@ -109,7 +109,8 @@ def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defa
     if source is not None:
         members.setdefault(source.name, source)
 
-    backup = _NewBackup(ensemble, members, source, run=run, now=now)
+    needed = {name for name, facts in members.items() if facts.up and topology.member_id(facts) not in leaving}
+    backup = _NewBackup(ensemble, members, source, needed=needed, run=run, now=now)
     backup.run_hooks("before")
     try:
         backup.copy(meters)
@@ -130,23 +131,32 @@ def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defa
 class _NewBackup:
     """A backup of `members` while it is made. `source`: the one whose data is saved.
 
+    `needed`: the members without which it fails
     `hosts`: the members that get a part of it
     `missing`: the others → why they get none
     """
 
-    def __init__(
-        self, ensemble: Ensemble, members: Mapping[str, ServerFacts], source: ServerFacts | None, run: str, now: float
+    def __init__(  # noqa: PLR0913 - the servers, and what names the backup
+        self,
+        ensemble: Ensemble,
+        members: Mapping[str, ServerFacts],
+        source: ServerFacts | None,
+        *,
+        needed: Set[str],
+        run: str,
+        now: float,
     ) -> None:
         self._ensemble = ensemble
         self._members = members
         self._source = source
+        self._needed = needed
         self._data_of = source.name if source is not None else ""
         self._run = run
         self._now = now
         self.name = name_of(now, run or f"{BY_HAND}-{ensemble.ids.token(3)}")
 
         # a disk that could not be read a moment ago is not tried again, because that waits for a timeout
-        unreachable = [facts for facts in members.values() if not facts.up and facts.disk.value is None]
+        unreachable = [facts for facts in members.values() if facts.name not in needed and facts.disk.value is None]
         self.missing = {facts.name: str(facts.disk) for facts in unreachable if facts is not source}
         self.hosts = {name: ensemble.host(name) for name in members if name not in self.missing}
         self._without_own_hooks = [name for name, host in self.hosts.items() if not host.runs_hooks]
@@ -159,7 +169,7 @@ class _NewBackup:
                 self._ensemble.hosts.run_hooks(when, "backup", name, self._run)
 
     def copy(self, meters: Meters) -> None:
-        """Copy on all hosts. Raises the error of the source first, then that of any member that is up."""
+        """Copy on all hosts. Raises the error of the source first, then that of any member that is needed."""
         ensemble = self._ensemble
         calls = {name: partial(part.copy, self._run, data=False) for name, part in self._copies.items()}
         if self._source is not None:
@@ -173,7 +183,7 @@ class _NewBackup:
         if self._data_of in errors:
             raise errors[self._data_of]
         for name, error in errors.items():
-            if self._members[name].up:
+            if name in self._needed:
                 raise error
             del self.hosts[name]
             self.missing[name] = error.problem

@@ -8,12 +8,10 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Sequence
-from functools import partial
 
 import msgspec
 
 from zkprov.checks.cluster.newcomers import is_ledger_known, ledger_in, ledger_of
-from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -29,7 +27,6 @@ from zkprov.engine.run.ending import End, Stop, aborted, fences_left, report_fai
 from zkprov.engine.run.gates import ExtraGate, GateFailed, GateWaiter
 from zkprov.engine.run.suggestions import RunError, suggestions_then
 from zkprov.engine.run.texts import paused_text
-from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.surveys.other_runs import wait_for_others
@@ -41,7 +38,6 @@ from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.leave.plan import COMMAND, NO_SERVER, why_start_unproved
 from zkprov.operations.leave.request import judge_next_start, request_leave
-from zkprov.operations.restart.releases import accept_running
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -59,8 +55,7 @@ class LeaveRun(QuorumlessRun):
     def __init__(self, plan: Plan, runner: Runner) -> None:
         super().__init__(plan, runner)
         self._session = contextlib.ExitStack()
-        self._gates = GateWaiter(self.ensemble, plan.options, self.events, self.stop, partial(time_limit, self))
-        self._gates.unneeded = self.traits.never_needs
+        self._gates = GateWaiter(self)
         self._unchecked: list[str] = []
 
     def apply(self) -> Result:
@@ -161,7 +156,6 @@ class LeaveRun(QuorumlessRun):
         return self._pass_gates()
 
     def _pass_gates(self, also: ExtraGate | None = None) -> Topology:
-        self._gates.releases = accept_running(running_releases(topology_of(self._gates.judged_survey)))
         return self._gates.wait_until_passed(expect=self.plan.base, also=also).topology
 
     def _detach(self, step: Step, topology: Topology) -> str:

@@ -14,25 +14,27 @@ import msgspec
 
 from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.changes.leader_handover import leader_in, why_may_stall
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import Verdict, failed_gate
+from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.readiness import ReadinessGate
+from zkprov.engine.steps.member_start import prepare_start
+from zkprov.engine.steps.readiness import ReadinessGate, measure_for_steps
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS
-from zkprov.operations.remove_node.plan import why_must_keep_running
+from zkprov.operations.remove_node.plan import election_note, stall_warning, why_must_keep_running
 from zkprov.operations.start_checks import check_start, read_planned_start
-from zkprov.plan.rules.start_checks import PlannedStart
+from zkprov.plan.plan import Plan
+from zkprov.plan.rules.readiness import not_waived, risks_of_step
+from zkprov.plan.rules.start_checks import PlannedStart, judge_planned, not_shown
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -40,6 +42,27 @@ from zkprov.plan.step_kinds import StepKind
 def as_restart(step: Step) -> Step:
     """The step, for the functions that check, start and await a member."""
     return msgspec.structs.replace(step, kind=StepKind.RESTART, after=step.before)
+
+
+def why_no_election(ensemble: Ensemble, topology: Topology, plan: Plan, step: Step) -> str:
+    """The stop needs the checks of a restart, because the server still votes, and an undo must start it again."""
+    start = PlannedStart(step.host)
+    verdict = not_shown(judge_planned(topology, start, ensemble.hosts.read_next_start(step.host)), plan, start)
+    if verdict.obstacles:
+        return f"{step.host} {verdict.lines[0]}"
+    readiness = measure_for_steps(ensemble, topology, plan, [as_restart(step)])
+    risks = risks_of_step(topology, readiness, plan, as_restart(step)) if readiness else []
+    return next((f"{risk.what}: {risk.evidence[0]}" for risk in not_waived(risks, plan)), "")
+
+
+def with_possible_election(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan:
+    """The plan with a warning in place of its note on an election, if the run would hand over instead."""
+    for step in filter(plan.stops_leader_in, plan.steps):
+        why = why_may_stall(topology, step.before, step.server)
+        if why and (obstacle := why_no_election(ensemble, topology, plan, step)):
+            notes = (note for note in plan.notes if note != election_note(step.host, why, is_removed=True))
+            return msgspec.structs.replace(plan, notes=(*notes, stall_warning(why, obstacle)))
+    return plan
 
 
 class Election:
@@ -70,21 +93,15 @@ class Election:
         return not obstacle
 
     def _why_not_safe(self, health: Health) -> str:
-        """The stop needs the checks of a restart, because the server still votes, and an undo must start it again.
-
-        Raises `GateFailed` for a future observer, which must be able to start in any case.
-        """
+        """Raises `GateFailed` for a future observer, which must be able to start in any case."""
         run = self._run
         step = self._step
+        if step.kind is not StepKind.DEMOTE:
+            return why_no_election(run.ensemble, health.topology, run.whole_plan, step)
         start = PlannedStart(step.host)
-        try:
-            check_start(run, health.topology, start, read_planned_start(run.ensemble, health, start))
-            if blocker := ReadinessGate(run, as_restart(step))(health):
-                raise GateFailed(blocker)
-        except GateFailed as failure:
-            if step.kind is StepKind.DEMOTE:
-                raise
-            return failure.gate.summary
+        check_start(run, health.topology, start, read_planned_start(run.ensemble, health, start))
+        if blocker := ReadinessGate(run, as_restart(step))(health):
+            raise GateFailed(blocker)
         return ""
 
     def prepare(self) -> None:
@@ -95,7 +112,6 @@ class Election:
         take_fence(run, self._host, step)
         if step.kind is StepKind.DEMOTE:
             self._host.service.prepare_start(release="")
-        run.gates.always_excused = run.gates.always_excused | {step.server}
 
     def run_hook_before_stop(self) -> bool:
         """Returns whether it ran now. A hook may take long, so the survey before it is too old for a stop."""
@@ -119,10 +135,11 @@ def start_observer(run: ActiveRun, step: Step, health: Health) -> None:
     take_fence(run, host, step)
     since = None
     if not host.service.is_active():
-        if why := why_not_start(health.topology.survey.disk(step.host), run.plan.server(step.server)):
-            raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=STATUS))
+        if blocker := prepare_start(
+            run.ensemble, host, run.plan.server(step.server), step.after, health.topology.survey
+        ):
+            raise GateFailed(blocker.as_gate(step.host))
         run.events.emit(Acting(what=f"{step.host}: start"))
         since = start_server(run, step, host.service.start_as_before)
     await_serving(run, host, as_restart(step), since)
-    run.gates.always_excused = run.gates.always_excused - {step.server}
-    run.gates.wait_until_passed(expect=step.after)
+    run.gates.wait_until_passed(expect=step.after, needs=run.needs_after_step)

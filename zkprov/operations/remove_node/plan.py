@@ -22,6 +22,7 @@ from zkprov.checks.changes.stop_or_remove import (
     why_may_be_up,
     why_vote_must_stay,
 )
+from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
@@ -45,7 +46,8 @@ from zkprov.plan.plan import Leaver, Plan, Refusal
 from zkprov.plan.provenance import Request
 from zkprov.plan.release_notes import WARNING
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
-from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running, replace_members
+from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running
+from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
 
@@ -154,7 +156,7 @@ def excused_leavers(leavers: Sequence[NamedServer]) -> frozenset[int]:
 
 
 def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, command: str) -> Refusal | None:
-    """R7: zkprov must be able to stop the server, and the files on its host must be its own."""
+    """R7: if zkprov reaches the host of a running server, the files there must be its own."""
     topology = health.topology
     live = topology.live
     server = live.get(leaver.id) if live is not None and leaver.id is not None else None
@@ -169,6 +171,8 @@ def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, co
         return refuse_maybe_running(leaver.name, why, command) if why else None
     if inventory.host(leaver.name) is None:
         return _refuse_outside_inventory(leaver.name, inventory, command)
+    if is_out_of_reach(topology.member(server.id)):
+        return None
     return _refuse_foreign_files(leaver.name, server, topology, command)
 
 
@@ -262,7 +266,8 @@ def _host_of(draft: Draft, named: NamedServer) -> str:
 
 
 def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
-    leaver = Leaver(_host_of(draft, named), server, up=named.up)
+    keeps_running = is_out_of_reach(draft.health.topology.member(server.id))
+    leaver = Leaver(_host_of(draft, named), server, up=named.up, keeps_running=keeps_running)
     without_it = draft.members.without(server.id)
     if named.part == "leader" and not _plan_election(draft, leaver, is_removed=True):
         observer = server.with_role(Role.OBSERVER)
@@ -278,11 +283,19 @@ def _plan_election(draft: Draft, leader: Leaver, *, is_removed: bool) -> bool:
     if not why:
         return False
     if obstacle := why_must_keep_running(draft.health, draft.inventory, leader.host):
-        draft.notes.append(f"{WARNING}{why}, which stops writes; an election is not possible: {obstacle}")
+        draft.notes.append(stall_warning(why, obstacle))
         return False
-    act = "stops first" if is_removed else "restarts"
-    draft.notes.append(f"{leader.host} {act}, so the others elect ({why}); writes pause meanwhile")
+    draft.notes.append(election_note(leader.host, why, is_removed=is_removed))
     return True
+
+
+def stall_warning(why: str, obstacle: str) -> str:
+    return f"{WARNING}{why}, which stops writes; an election is not possible: {obstacle}"
+
+
+def election_note(name: str, why: str, *, is_removed: bool) -> str:
+    act = "stops first" if is_removed else "restarts"
+    return f"{name} {act}, so the others elect ({why}); writes pause meanwhile"
 
 
 def why_must_keep_running(health: Health, inventory: Inventory, name: str) -> str:
@@ -329,6 +342,10 @@ def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory)
 def _leaver_note(topology: Topology, leaver: Leaver) -> str:
     """What a plan says about the disk of a leaver that is down, or else about its clients; empty if it has none."""
     name = listed([leaver.server.id], names_in(topology))
+    if leaver.keeps_running:
+        return (
+            f"{WARNING}the host of {name} gives no answer, so its server keeps running; switch it off afterwards (R7)"
+        )
     if not leaver.up:
         condition = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
         danger = "can vote" if leaver.server.votes else "keeps the configuration"

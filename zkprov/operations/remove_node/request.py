@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from zkprov.checks.changes.removed_servers import can_finish_removal
-from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named
+from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.surveys.observation import Decision, observe
+from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.member_arguments import members_leaving, named_members
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
@@ -20,7 +21,7 @@ def request_remove(
     ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None, tell: Callable[[Retired], None]
 ) -> Decision[Plan | Refusal | None]:
     """Plan to remove `servers` (names or ids). `tell` gets each one whose removal is complete; None if all are such."""
-    observation = observe(ensemble, lambda seen: seen.judge(excused_leavers(named_members(seen, servers))))
+    observation = observe(ensemble, lambda seen: _judge(seen, named_members(seen, servers)))
     topology = observation.topology
     names, removed_before = members_leaving(observation.status(), servers)
     for retired in removed_before:
@@ -37,6 +38,11 @@ def request_remove(
     if server is not None and (refusal := refuse_static_removal(topology, last.name, server)):
         return Decision(refusal, observation)
 
-    health = observation.judge(excused_leavers(leavers))
+    health = _judge(observation, leavers)
     request = RemoveRequest(new_provenance(ensemble, made_by), options, names)
     return Decision(plan_remove(health, ensemble.inventory, request), observation)
+
+
+def _judge(observation: Observation, leavers: Sequence[Leaver]) -> Health:
+    leaving = {leaver.id for leaver in leavers if leaver.id is not None}
+    return observation.judge_for_members(excused_leavers(leavers), leaving)

@@ -7,7 +7,7 @@ import contextlib
 import msgspec
 
 from zkprov.checks.changes.effects import why_not_stopped
-from zkprov.checks.changes.removed_servers import was_checked_before
+from zkprov.checks.changes.removed_servers import suggest_switching_off, was_checked_before
 from zkprov.checks.changes.stop_or_remove import member_named, voters_in_sync, why_may_be_up, why_vote_must_stay
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of
@@ -42,11 +42,11 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.paths import place_aside
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import ABORT, STATUS, NarrowSuggestion, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
 from zkprov.model.text.durations import short_duration
@@ -232,11 +232,26 @@ def retire(run: ActiveRun, step: Step) -> str:
     host = _host_of(run, leaver)
     if host is None:
         return _leave_unreachable(leaver)
+    try:
+        return _retire_on_host(
+            run, host, topology, entry, was_checked=was_checked_before(topology, earlier_entry, host.host)
+        )
+    except NotHealthyError as error:
+        # as with a dead host, a disk that cannot be written must not keep its successor waiting
+        if leaver.up or run.ensemble.probes.ask(leaver.host).up:
+            raise
+        return f"recorded ({error.problem}); {_how_to_confirm(leaver)}"
+
+
+def _retire_on_host(run: ActiveRun, host: Host, topology: Topology, entry: Retired, *, was_checked: bool) -> str:
+    """`was_checked`: whether an earlier attempt has seen that the files are those of the server."""
+    step = run.current_step
+    leaver = run.plan.leaver(step.server)
+    disk = topology.survey.disk(leaver.host)
     facts = topology.survey.by_name(leaver.host)
-    if facts is not None and facts.disk.outcome is FactOutcome.TIMEOUT:
+    if facts is not None and facts.disk.outcome is FactOutcome.TIMEOUT and not leaver.keeps_running:
         facts = _wait_for_disk(run, host)
         disk = facts.disk.value
-    was_checked = was_checked_before(topology, earlier_entry, host.host)
     if not was_checked and (why := why_not_its_disk(disk, leaver.server, left=True)):
         return _leave_foreign_disk(leaver, why, facts)
 
@@ -265,7 +280,7 @@ def _describe_fate(entry: Retired) -> str:
 
 def _leave_unreachable(leaver: Leaver) -> str:
     """The step's result for a host that zkprov cannot reach. Raises `GateFailed` if its server may still run."""
-    if leaver.up and leaver.host:
+    if leaver.up and leaver.host and not leaver.keeps_running:
         summary = f"{leaver.host} cannot be reached, but it served when the plan was made: its server may still run"
         when = f"when {leaver.host} can be reached again; if it never can, first: {_attest_command(leaver)}"
         raise GateFailed(unknown_gate(Gate.STOPPED, summary, remedy=NarrowSuggestion("zkprov resume", when)))
@@ -274,7 +289,7 @@ def _leave_unreachable(leaver: Leaver) -> str:
 
 def _leave_foreign_disk(leaver: Leaver, why: str, facts: ServerFacts | None) -> str:
     """The step's result for a host whose files may be another server's. Raises `GateFailed` if a server runs there."""
-    if facts is None or not facts.up:
+    if facts is None or not facts.up or leaver.keeps_running:
         return f"recorded ({why}); {_how_to_confirm(leaver)}"
     if facts.disk.value is None:
         resume = NarrowSuggestion("zkprov resume", f"when the disk of {leaver.host} can be read again")
@@ -361,7 +376,7 @@ def _config_on(disk: Disk | None) -> Members | None:
 
 
 def _host_of(run: ActiveRun, leaver: Leaver) -> Host | None:
-    """The host; None if it is not in the inventory, or if neither it nor its server can be reached."""
+    """The host; None if it is not in the inventory, or cannot be reached. A running server needs the plan's word for that."""
     if run.ensemble.inventory.host(leaver.host) is None:
         return None
     try:
@@ -370,7 +385,7 @@ def _host_of(run: ActiveRun, leaver: Leaver) -> Host | None:
     except (InterruptedRun, BusyError):
         raise
     except ZkprovError as error:
-        if run.ensemble.probes.ask(leaver.host).up:
+        if not leaver.keeps_running and run.ensemble.probes.ask(leaver.host).up:
             raise
         run.events.emit(Acting(what=f"{leaver.host} remains as it is: {error.problem}"))
         return None
@@ -410,17 +425,18 @@ class RemoveHandler(Handler):
         return step.server in plan.leaving
 
     def summary(self, run: ActiveRun) -> Summary:
-        """What to change in the inventory. That of a lab stays as it is."""
+        """What to switch off, and what to change in the inventory. That of a lab stays as it is."""
         members = run.plan.final.ids
         inventory = run.ensemble.inventory
         gone = [leaver.host for leaver in run.plan.leavers if leaver.host and leaver.server.id not in members]
         absent = {host.name for host in inventory.hosts if host.is_absent}
         gone = [name for name in gone if name not in absent]
+        switch_off = servers_to_switch_off(run)
         if not gone or inventory.lab:
-            return Summary()
+            return Summary(next=switch_off)
         names = " and ".join(gone)
         clean_up = manual_step(f"remove {names} from {inventory.path}, or add-node --all-missing adds it again")
-        return Summary(next=(clean_up,))
+        return Summary(next=(*switch_off, clean_up))
 
     def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
         with contextlib.suppress(ZkprovError, GateFailed):
@@ -447,6 +463,11 @@ class RemoveHandler(Handler):
             return ()
         return (Suggestion("zkprov remove-node " + " ".join(names)),)
 
+    def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
+        if step.kind is not StepKind.RETIRE:
+            return ()
+        return (Suggestion(ABORT.command, "if its host stays broken; its disk remains recorded"),)
+
     def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         if undone is not None:
             return super().record_abort(run, step, undone)
@@ -467,6 +488,11 @@ class RemoveHandler(Handler):
         stop = NarrowSuggestion(f"zkprov remove-node {step.host}", "stops it and moves its data aside")
         text = "is no longer a member; its disk is recorded (zkprov retired list)"
         return ServerState(text, more=(stop,) if is_running or was_stopped else ())
+
+
+def servers_to_switch_off(run: ActiveRun) -> Suggestions:
+    unstopped = [leaver.host for leaver in run.whole_plan.leavers if leaver.keeps_running]
+    return tuple(suggest_switching_off(name) for name in unstopped if run.ensemble.probes.ask(name).up)
 
 
 def names_still_to_remove(plan: Plan, live: Members) -> list[str]:

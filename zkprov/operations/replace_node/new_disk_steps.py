@@ -40,7 +40,7 @@ from zkprov.operations.add_node.from_members import inherit_settings_from_member
 from zkprov.operations.add_node.steps import install, preflight
 from zkprov.operations.replace_node.plan import OthersAreNoQuorum, return_blocker
 from zkprov.operations.replace_node.undo import server_state, set_aside_label, undo_return
-from zkprov.plan.excused import excused_ids
+from zkprov.plan.needs import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -74,8 +74,9 @@ def bring_back(run: ActiveRun, step: Step) -> str:
 
 def _record_return(run: ActiveRun, step: Step, server: Server) -> Health:
     """Waits until the member passes the gates too, and records it in the ledger."""
-    run.gates.always_excused = excused_ids(run.plan, step.number + 1)
-    health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
+    health = run.gates.wait_until_passed(
+        needs=run.needs_after_step, samples=run.plan.options.samples, expect=step.after
+    )
     run.gates.keep_last()
     run.record_intent(step)
 

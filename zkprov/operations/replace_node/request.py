@@ -30,7 +30,8 @@ def request_replace(
 
     def judge(seen: Observation) -> Health:
         leavers = named_members(seen, (old,))
-        return seen.judge({leaver.id for leaver in leavers if not leaver.up and leaver.id is not None})
+        down = {leaver.id for leaver in leavers if not leaver.up and leaver.id is not None}
+        return seen.judge_for_members(down, leaving={leaver.id for leaver in leavers if leaver.id is not None})
 
     observation = observe(ensemble, judge)
     topology = observation.topology
@@ -66,7 +67,7 @@ def request_new_disk(
     """Plan to bring `server` (a name or an id) back on its new disk. Raises `BadInput` if it is not a member."""
 
     def judge(seen: Observation) -> Health:
-        return seen.judge(not_serving(seen.topology))
+        return seen.judge_for_members(not_serving(seen.topology))
 
     observation = observe(ensemble, judge)
     health = judge(observation)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.health import check_health
+from zkprov.checks.health import Health, check_health
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.run.active_run import ActiveRun
@@ -98,9 +98,8 @@ class RollingHandler(Handler):
 class RestartHandler(RollingHandler):
     """For plans that only restart members."""
 
-    def prepare(self, run: ActiveRun, step: Step) -> Step:
-        run.gates.check_survey = lambda health: recreation_steps.check_definitions(run.plan, health)
-        return super().prepare(run, step)
+    def check_survey(self, plan: Plan, health: Health) -> None:
+        recreation_steps.check_definitions(plan, health)
 
     def summary(self, run: ActiveRun) -> Summary:
         if run.plan.other_members is None:

@@ -12,13 +12,13 @@ from zkprov.checks.changes.upgrade_path import may_downgrade, may_step, may_upgr
 from zkprov.checks.cluster.releases import needs_setting, running_releases
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.next_start import why_next_start_fails
+from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
-from zkprov.plan.rules.start_checks import OTHER_RELEASE
 
 ZOOKEEPER_MAJOR = 3
 """A tag with another first number is the version of a distribution, such as Confluent's 7.6.0."""

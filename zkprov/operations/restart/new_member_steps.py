@@ -22,14 +22,12 @@ from zkprov.ensemble.preflight import next_container
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.suggestion import ABORT, STATUS
 from zkprov.operations.restart.new_member import refuse_creation
-from zkprov.operations.restart.turns import prepare_gates
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.step import Step
 
 
 def create(run: ActiveRun, step: Step) -> str:
     """Starts the new server, and waits until it is in sync. No member has been restarted by then."""
-    prepare_gates(run, step)
     host = run.ensemble.host(step.host)
     take_fence(run, host, step)
     started_at = None

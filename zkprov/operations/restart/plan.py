@@ -20,6 +20,7 @@ from zkprov.checks.changes.leader_handover import (
     why_no_transfer,
 )
 from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_leader, overwritten
 from zkprov.checks.cluster.releases import running_releases
@@ -27,7 +28,10 @@ from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_its_disk, why_not_new, why_not_start
+from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
+from zkprov.checks.needs import UNNEEDED_FOR_START
+from zkprov.checks.verdict import first_stop
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot
@@ -76,8 +80,8 @@ from zkprov.plan.plan import (
 from zkprov.plan.provenance import Request
 from zkprov.plan.restarts import switches_sasl
 from zkprov.plan.rules.new_service import NewContainer
-from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_unread_disk, replace_members
-from zkprov.plan.rules.start_checks import OTHER_RELEASE
+from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_by_gate, refuse_unread_disk
+from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step import SWITCHING, Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -205,11 +209,12 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
     recreations = recreations_of(topology, as_restarted(asked, draft.members)) if request.recreates else {}
     roll = RollingRestart(draft, asked, request, "the restarts create new containers" if recreations else "")
     unneeded_gates = frozenset(NEEDED) if roll.handing_over is None else frozenset()
+    is_start = only_starts(asked, request.options) and not recreations and topology.change is None
     refusal = (
         _refuse_not_in_inventory(draft, asked, request)
         or _refuse_unstartable(topology, roll.members, request.command)
         or refuse_unexpected_members(draft.health)
-        or draft.refuse_for_state(unneeded_gates)
+        or (_refuse_start(roll) if is_start else draft.refuse_for_state(unneeded_gates))
         or (request.new and append_creation(draft, request.new))
         or ImageCheck(topology, set(request.options.accepted), request.command).refusal(recreations)
         or _refuse_outdated(topology, asked, request)
@@ -220,12 +225,28 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
         return refusal
 
     roll.record()
+    if is_start and (fault := first_stop([gate for gate in draft.health.gates if gate.gate not in NEEDED])):
+        draft.notes.append(f"a start does not need the check `{fault.gate.label}`, which says: {fault.summary}")
     draft.differences += request.differences
     if recreations:
         _append_recreations(roll, recreations)
     else:
         _append_rounds(roll)
     return None
+
+
+def _refuse_start(roll: RollingRestart) -> Refusal | None:
+    draft = roll.draft
+    if refusal := draft.refuse_for_state(UNNEEDED_FOR_START):
+        return refusal
+    for member in roll.members:
+        if blocker := start_blocker(draft.health.topology.survey, member.host, member.server, draft.members):
+            return refuse_by_gate(blocker.as_gate(member.host), draft.command)
+    return None
+
+
+def only_starts(asked: Sequence[Leaver], options: Options) -> bool:
+    return not (any(member.up for member in asked) or options.configure or options.reboot)
 
 
 def members_to_restart(topology: Topology, names: Sequence[str]) -> tuple[str, ...]:
@@ -306,7 +327,7 @@ def as_restarted(members: Sequence[Leaver], live: Members) -> tuple[Restarted, .
 
 def excused_in_restart(topology: Topology, asked: Sequence[Leaver], options: Options) -> frozenset[int]:
     """The ids that need not answer: the named members that are down. If the plan only starts members, all that are down."""
-    if any(member.up for member in asked) or options.configure or options.reboot:
+    if not only_starts(asked, options):
         return frozenset(member.id for member in asked if not member.up and member.id is not None)
     return not_serving(topology)
 

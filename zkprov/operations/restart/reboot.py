@@ -133,10 +133,9 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
 
 def await_others(run: ActiveRun, step: Step) -> Health:
     """A survey in which all other members are healthy. Raises `GateFailed` if one is not, so that the step's server serves instead."""
-    run.gates.always_excused = run.gates.always_excused | {step.server}
     deadline = Deadline(run.gates.patience_s(OTHERS_S), run.clock)
     while True:
-        health = run.gates.survey_and_judge()
+        health = run.gates.survey_and_judge(run.needs.excusing(step.server))
         gate = run.gates.first_stop(health.gates)
         if gate is None:
             return health

@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
+from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
@@ -26,7 +27,6 @@ from zkprov.operations.restart.recreation import definition_digest, is_outdated
 from zkprov.operations.restart.static_change import refuse_unexpected_members
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import releases_before
-from zkprov.plan.rules.start_checks import OTHER_RELEASE
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 

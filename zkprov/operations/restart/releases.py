@@ -13,22 +13,10 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.model.errors import ZkprovError
 from zkprov.model.release.release import Release
-from zkprov.operations.restart.restarted import is_resumed
 from zkprov.plan.plan import Plan
-from zkprov.plan.restarts import former_release_of, owning_step, releases_before, switches_release
+from zkprov.plan.restarts import former_release_of, owning_step, releases_before
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
-
-
-def allowed_releases(run: ActiveRun, step: Step) -> Mapping[int, frozenset[str]] | None:
-    """Id → the releases that the member may run during the step. After a resume, the step's server may run the old or the new one."""
-    if not switches_release(run.plan):
-        return None
-    before = releases_before(run.plan, step.number)
-    allowed = {server_id: frozenset({release}) for server_id, release in before.items()}
-    if step.release and step.kind is StepKind.RESTART and is_resumed(run, step):
-        allowed[step.server] |= {step.release}
-    return allowed
 
 
 def accept_running(running: Mapping[int, Release]) -> dict[int, frozenset[str]]:

@@ -14,11 +14,6 @@ STOPPED = "stopped"
 """In place of a process, if it is known that none runs."""
 
 
-def is_resumed(run: ActiveRun, step: Step) -> bool:
-    """Whether an earlier attempt of the run was interrupted at this step."""
-    return run.is_retry and step.number == run.first
-
-
 def process_of(survey: Survey, name: str) -> str:
     """The id of the server's process, or `STOPPED`; empty if unknown."""
     facts = survey.by_name(name)

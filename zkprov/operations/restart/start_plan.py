@@ -173,6 +173,9 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
 def _notes(start: Start) -> Iterator[str]:
     names_of = start.topology.names_of
     yield "there is no quorum; no server is stopped, and the newest data starts first"
+    for name in map(start.topology.name_of, sorted(start.wanted)):
+        if (disk := start.topology.survey.disk(name)) and disk.fence:
+            yield f"{name} starts with the release and the files that run {disk.fence} has left there"
     if not start.is_quorum(start.together):
         yield f"{names_of(start.together)}: that is no quorum yet; {start.live.quorums.describe()}"
         return

@@ -17,7 +17,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Evidence, failed_gate
-from zkprov.engine.admission.left_fences import holder_after_release
+from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, is_rebuild
 from zkprov.engine.admission.open_run import idle_run_on
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import Outcome, Result, nothing_to_do
@@ -33,10 +33,10 @@ from zkprov.engine.steps.server_start import StartWatch
 from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
-from zkprov.model.errors import InterruptedRun, StaleError
+from zkprov.model.errors import BusyError, InterruptedRun, StaleError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.restart.start_plan import gate_against_start
 from zkprov.operations.restart.start_request import extents_in, observe_for_restart, request_start
@@ -101,15 +101,24 @@ class StartRun(QuorumlessRun):
         """Fences the host, and returns it.
 
         A stopped run that cannot continue until this server is back may have the fence already. Then the fence is taken in
-        that run's name, so that it still has the host when it is resumed.
+        that run's name, so that it still has the host when it is resumed. The same holds for a run of another machine,
+        which may be lost: without a quorum, no other machine can resume or abort it.
         """
         host = self.ensemble.host(name)
         holder = holder_after_release(host, self.ensemble.survey, self.journal, self.runner.handlers)
         if idle := idle_run_on(self.journal, holder, name, self.runner.handlers):
             host.fence.take(FenceHolder(idle.id, idle.attempt))
-        else:
+        elif not holder or not self._is_of_other_machine(holder):
             host.fence.take(self.holder)
+        elif not host.fence.borrow(holder):
+            remedy = manual_step(f"continue or abort run {holder} on the machine where it began")
+            raise BusyError(f"run {holder} has disabled the server", place=name, remedy=remedy)
         return host
+
+    def _is_of_other_machine(self, run: str) -> bool:
+        """Not a bootstrap, a recovery or a restore: a server with its former data must not disturb these."""
+        replaces_data = is_rebuild(run) or continuation_without_plan(run, self.runner.handlers)
+        return not replaces_data and self.journal.get_run(run) is None
 
     def _check_safe(self, step: Step) -> Topology:
         """A fresh survey. Raises `GateFailed` if it forbids starting the step's server."""

@@ -11,6 +11,7 @@ import msgspec
 
 from zkprov.checks.changes.effects import can_prove_restart, why_not_restarted, why_not_written
 from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_may_stall, why_no_transfer
+from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
@@ -18,6 +19,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health, check_health
+from zkprov.checks.needs import Needs
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
@@ -51,13 +53,11 @@ from zkprov.operations.restart import recreation_steps
 from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, settings_in
 from zkprov.operations.restart.handover import check_may_stop, hand_over_and_stop
 from zkprov.operations.restart.plan import restart_steps
-from zkprov.operations.restart.releases import allowed_releases
 from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
 from zkprov.operations.restart.static_change import blocker_during_change
 from zkprov.operations.restart.texts import acts_text, change_text, result_text
-from zkprov.operations.restart.turns import prepare_gates, reordered_plan
+from zkprov.operations.restart.turns import reordered_plan
 from zkprov.operations.start_checks import check_start, read_planned_start
-from zkprov.plan.excused import excused_ids, restarts_from
 from zkprov.plan.rules.start_checks import PlannedStart, start_of_step
 from zkprov.plan.step import Step
 from zkprov.proof.prove import Proof
@@ -72,7 +72,6 @@ class _Outage(NamedTuple):
 
 def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     """Restart a server if the others are a quorum (R4). Then wait for healthy checks in a row, and write once."""
-    prepare_gates(run, step)
     return _Restart(run, step, files).carry_out()
 
 
@@ -98,7 +97,7 @@ class _Restart:
         run = self._run
         step = self._step
         boot = reboot_steps.check_ready_to_reboot(run, step) if step.reboots else None
-        _restore_vote(run, step)
+        _restore_vote(run, step, run.needs)
 
         if boot is not None and boot.was_rebooted(run.plan.id, step.server):
             outage = self._continue_after_reboot()
@@ -169,6 +168,8 @@ class _Restart:
         step = self._step
         host = self._host
         health, hands_over = self._await_permission_to_stop()
+        if self._has_started_by_itself(health):
+            return _Outage(began_at=None)
         others_are_quorum = self._watch_leader(health)
         changes_host = bool(step.reboots or step.release or step.files or step.settings)
         outage = _Outage(began_at=run.clock.monotonic(), handed_over=hands_over)
@@ -212,11 +213,14 @@ class _Restart:
         deadline = time_limit(run).deadline
         samples = run.plan.options.samples if step.number == run.first else 1
         start = start_of_step(run.plan, step)
+        needs = run.needs
         while True:
             # this comes first, because the survey must be fresh at the stop
             start_facts = self._read_start_early(start)
             stop_gate = partial(self._blocker_of_stop, ReadinessGate(run, step))
-            health = run.gates.wait_until_passed(samples=samples, expect=step.after, also=stop_gate)
+            health = run.gates.wait_until_passed(samples=samples, expect=step.after, needs=needs, also=stop_gate)
+            if self._has_started_by_itself(health):
+                return health, False
             if start_facts is None or run.gates.failure is not None:
                 # the gates have waited, and the host may have changed meanwhile
                 start_facts = read_planned_start(run.ensemble, health, start)
@@ -224,7 +228,8 @@ class _Restart:
             samples = 1
 
             hands_over = leader_in(health) == step.server and _may_hand_over(run, health, step)
-            check_may_stop(run, health, step)
+            if not run.plan.only_starts or process_of(health.topology.survey, step.host) != STOPPED:
+                check_may_stop(run, health, step)
             _check_will_start(health, step, run.plan.server(step.server))
             check_start(run, health.topology, start, start_facts)
             self._prepare_host(health)
@@ -238,10 +243,13 @@ class _Restart:
                 return health, hands_over
             # a hook may take long, so the survey before it is too old for a stop
             run.events.emit(HookDone(hook="before-stop", host=step.host))
-            run.gates.always_excused = run.gates.always_excused | {
-                step.server
-            }  # it may have taken the server out of service
+            needs = needs.excusing(step.server)  # it may have taken the server out of service
             deadline = time_limit(run).deadline
+
+    def _has_started_by_itself(self, health: Health) -> bool:
+        """A plan that only starts members has not made the checks that the stop of a serving one needs."""
+        facts = health.topology.survey.by_name(self._step.host)
+        return self._run.plan.only_starts and facts is not None and facts.serving
 
     def _read_start_early(self, start: PlannedStart) -> Fact[StartFacts] | None:
         """None if the step's files cannot be rendered before the gates have passed."""
@@ -258,6 +266,8 @@ class _Restart:
         run = self._run
         if run.plan.other_members is not None and reordered_plan(run, self._step, health):
             raise OrderOutdated
+        if run.plan.only_starts:
+            return None
         return (
             blocker_during_change(health, self._step.server, run.plan)
             or recreation_steps.blocker_of_new_container(health, self._step.host)
@@ -387,13 +397,11 @@ class _Restart:
         """Wait for healthy checks in a row, write once, and drop what an undo would have needed."""
         run = self._run
         step = self._step
-        run.gates.always_excused = excused_ids(run.plan, step.number + 1)
-        run.gates.restarts = restarts_from(run.plan, step.number + 1, stops_now=False)
-        run.gates.releases = allowed_releases(run, msgspec.structs.replace(step, number=step.number + 1))
-        _restore_vote(run, step)
+        needs = run.needs_after_step
+        _restore_vote(run, step, needs)
         exit_watch = ExitWatch(run, step.host, self._started_at or outage.began_at)
         health = run.gates.wait_until_passed(
-            samples=run.plan.options.samples, expect=step.after, while_failing=exit_watch.check
+            samples=run.plan.options.samples, expect=step.after, needs=needs, while_failing=exit_watch.check
         )
         run.gates.keep_last()
         self._prove_effects(health, outage)
@@ -481,8 +489,10 @@ def _check_will_start(health: Health, step: Step, meant: Server) -> None:
     if facts is not None and facts.serving:
         return
     if why := why_not_start(facts.disk.value if facts else None, meant):
-        remedy = f"check the disk of {step.host}; to remove the server: zkprov remove-node {step.host}"
+        remedy = f"check the disk of {step.host}"
         raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=remedy))
+    if not step.definition and (blocker := start_blocker(health.topology.survey, step.host, meant, step.before)):
+        raise GateFailed(blocker.as_gate(step.host))
 
 
 def check_proofs(proofs: Iterable[tuple[str, Proof]]) -> None:
@@ -493,14 +503,14 @@ def check_proofs(proofs: Iterable[tuple[str, Proof]]) -> None:
             raise GateFailed(failed_gate(Gate.ONE_QUORUM, what, rule=Rule.ONE_QUORUM, remedy="zkprov prove"))
 
 
-def _restore_vote(run: ActiveRun, step: Step) -> None:
+def _restore_vote(run: ActiveRun, step: Step, needs: Needs) -> None:
     """Make the server a voter again if an interrupted handover has left it as an observer (R4)."""
     meant = run.plan.server(step.server)
     live = run.ledger.live()
     present = planned_server_in_config(run.plan, live, step.server)
     deadline = time_limit(run).deadline
     while present is not None and meant.votes and not present.votes:
-        health = run.gates.wait_until_passed(expect=step.after.with_server(meant.with_role(Role.OBSERVER)))
+        health = run.gates.wait_until_passed(expect=step.after.with_server(meant.with_role(Role.OBSERVER)), needs=needs)
         live = live_of(health)
         seat = step.after.seat(meant.id)
         check_one_quorum(health.topology, live, live.with_server(meant, seat), meant)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.gates.configuration import same_config
 from zkprov.checks.health import Health
+from zkprov.checks.verdict import Purpose
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.steps.reconfiguration import agreement_text, live_of
@@ -24,7 +26,9 @@ def result_text(run: ActiveRun, step: Step, health: Health, downtime: str, *, ha
     if step.reboots:
         parts.append("host rebooted")
     parts.append(downtime)
-    if health.topology.change is None or health.topology.change.is_only_extra_left:
+    if run.plan.only_starts and same_config(health.topology, Purpose.CHANGE, not_serving(health.topology)).stops:
+        parts.append("is in sync")  # the gates have left out the others
+    elif health.topology.change is None or health.topology.change.is_only_extra_left:
         parts.append(agreement_text(live_of(health), len(not_serving(health.topology))))
     return "; ".join(parts)
 

@@ -1,4 +1,4 @@
-"""Decides before each restart whose turn it is, and what the gates may leave out until then."""
+"""Decides before each restart whose turn it is."""
 
 from __future__ import annotations
 
@@ -8,18 +8,17 @@ from zkprov.engine.journal.event_kinds import StepsReordered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.operations.restart.plan import leader_last
-from zkprov.operations.restart.releases import allowed_releases, runs_new_release
-from zkprov.operations.restart.restarted import is_resumed, was_restarted
-from zkprov.plan.excused import excused_ids, restarts_from
+from zkprov.operations.restart.releases import runs_new_release
+from zkprov.operations.restart.restarted import was_restarted
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 
 
 def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
     """The step to run now, after the present leader was moved to the end of the restarts."""
-    if step.reboots and is_resumed(run, step):
+    if step.reboots and run.is_resumed_at(step):
         reboot_steps.await_host(run, step)
-    prepare_gates(run, step)
+    run.move_to(step)  # the caller may have changed the order already
     health = run.gates.wait_until_passed()
     run.gates.keep_last()
 
@@ -41,13 +40,3 @@ def reordered_plan(run: ActiveRun, step: Step, health: Health) -> Plan | None:
     if plan == run.plan or runs_new_release(run, step, health) or was_restarted(run, step, health):
         return None
     return plan
-
-
-def prepare_gates(run: ActiveRun, step: Step) -> None:
-    """Before the step, members that were down already need not answer, nor one that an earlier attempt may have stopped."""
-    excused = excused_ids(run.plan, step.number)
-    if is_resumed(run, step):
-        excused |= {step.server}
-    run.gates.always_excused = excused
-    run.gates.restarts = restarts_from(run.plan, step.number, stops_now=True)
-    run.gates.releases = allowed_releases(run, step)

@@ -44,9 +44,9 @@ from zkprov.plan.rules.refusals import (
     refuse_maybe_running,
     refuse_unread_disk,
     remove_and_add,
-    replace_members,
 )
 from zkprov.plan.rules.server_lines import refuse_several_addresses
+from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
 

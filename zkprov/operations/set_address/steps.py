@@ -37,7 +37,6 @@ from zkprov.operations.restart.steps import check_proofs
 from zkprov.operations.set_address.plan import former_variables, line_on_disk, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move
 from zkprov.operations.start_checks import check_start
-from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Moved
 from zkprov.plan.rules.start_checks import PlannedStart
 from zkprov.plan.step import Step
@@ -56,10 +55,9 @@ def move(run: ActiveRun, step: Step) -> str:
     health = _reconfigure(run, step, moved)
     if not moved.up:
         _start_at_new_address(run, step, health)
-        run.gates.always_excused = excused_ids(run.plan, step.number + 1)
     _await_listening(run, step, moved.to)
 
-    health = run.gates.wait_until_passed(expect=step.after)
+    health = run.gates.wait_until_passed(expect=step.after, needs=run.needs_after_step)
     live = live_of(health)
     run.record_intent(step)
     confirm_on_disks(run, health, live)
@@ -70,7 +68,6 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
     """Sends the `reconfig` until a survey shows the new line. Returns the health by that survey."""
     deadline = time_limit(run).deadline
     samples = run.plan.options.samples
-    run.gates.always_excused = excused_ids(run.plan, step.number)
     locate_moved_members(run.ensemble, run.plan, run.ledger.live())
     readiness = ReadinessGate(run, step)
     while True:

@@ -13,7 +13,7 @@ from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.ensemble.surveys.reachability import listening_places
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
-from zkprov.model.errors import InterruptedRun
+from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.suggestion import ABORT, NarrowSuggestion, Suggestion, manual_step
 from zkprov.operations.set_address.plan import former_variables, line_on_disk
 from zkprov.plan.plan import Moved
@@ -72,9 +72,12 @@ def _request_former_line(run: ActiveRun, moved: Moved, live: Members) -> None:
 
 
 def _exited_after_move(run: ActiveRun, moved: Moved) -> bool:
-    """Whether the server does not run, and has its new line on its disk."""
-    if run.ensemble.host(moved.host).service.is_active():
-        return False
+    """Whether the server does not run, and has its new line on its disk. If its host is silent too, it may have."""
+    try:
+        if run.ensemble.host(moved.host).service.is_active():
+            return False
+    except NotHealthyError:
+        return not run.ensemble.probes.ask(moved.host).up
     disk = run.ensemble.survey([moved.host], clients=False).disk(moved.host)
     return _is_same_line(line_on_disk(disk, moved.server.id), moved.to)
 
@@ -82,10 +85,14 @@ def _exited_after_move(run: ActiveRun, moved: Moved) -> bool:
 def _await_serving_at(run: ActiveRun, step: Step, line: Server) -> bool:
     """Wait until the member serves and listens at the addresses of `line`. False if it exits, or does not in time."""
     limit = time_limit(run)
-    while not run.ensemble.probes.ask(step.host).serving or silent_places(run, step, line):
-        if limit.is_over or not run.ensemble.host(step.host).service.is_active():
-            return False
-        run.pause(PROBE_INTERVAL_S)
+    try:
+        while not run.ensemble.probes.ask(step.host).serving or silent_places(run, step, line):
+            if limit.is_over or not run.ensemble.host(step.host).service.is_active():
+                return False
+            run.pause(PROBE_INTERVAL_S)
+    except NotHealthyError as error:
+        run.report_not_undone(f"cannot determine where {step.host} listens: {error.problem}")
+        return False
     return True
 
 

@@ -12,6 +12,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestion, Suggestions, suggestion_lines
+from zkprov.operations.remove_node.steps import servers_to_switch_off
 from zkprov.plan.bounds import Bounds
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.parts import part_at
@@ -68,7 +69,7 @@ class SyncHandler(Handler):
 
     def summary(self, run: ActiveRun) -> Summary:
         release = target_release(run.whole_plan)
-        return Summary(f"all run {release}; in sync" if release else "in sync")
+        return Summary(f"all run {release}; in sync" if release else "in sync", next=servers_to_switch_off(run))
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return (Suggestion(self.traits.command(plan)),)

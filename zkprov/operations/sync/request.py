@@ -8,6 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.cluster.broken_members import releases_for_repair
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology, topology_of
@@ -202,11 +203,14 @@ def _request_changes(
     if with_leavers == NewFiles() and not comparison.does_more_than_remove:
         # no other change needs a leaver first, so it may be unhealthy
         excused |= excused_leavers([member_named(health.topology, member.host.name) for member in comparison.leaving])
-    accepted = accept_running(running_releases(health.topology)) if switch else None
+    accepted = accept_running(running_releases(health.topology)) if switch else releases_for_repair(health.topology)
+    leaving = (
+        {member.server.id for member in comparison.leaving} if with_leavers == NewFiles() and not switch else set()
+    )
     sync = SyncRequest(
         request.provenance, request.options, comparison=comparison, drift=drift, restart=restart, switch=switch
     )
-    plan = plan_sync(observation.judge(excused, accepted), ensemble.inventory, sync)
+    plan = plan_sync(observation.judge(excused, accepted, leaving=leaving), ensemble.inventory, sync)
     if isinstance(plan, Refusal):
         return plan
     changes_security = isinstance(with_leavers, NewFiles) and with_leavers.changes_security

@@ -40,6 +40,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.rules.refusals import AGAIN
+from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -212,6 +213,8 @@ def refuse_mixed(health: Health, running: Mapping[int, Release]) -> Refusal:
 
 def steps_to_one_release(health: Health, running: Mapping[int, Release]) -> Suggestions:
     """Commands after which all members run one release, each with its purpose."""
+    if way_out := replace_lost_hosts(health):
+        return way_out
     if suggestions := commands_to_one_release(running.values()):
         return suggestions
     first, second, *_ = sorted(set(running.values()))

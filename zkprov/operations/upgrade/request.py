@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology
+from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
+from zkprov.ensemble.surveys.host_answers import is_missed
 from zkprov.ensemble.surveys.observation import Decision, observe
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.release.release import Release
 from zkprov.operations.member_arguments import live_members, members_leaving
 from zkprov.operations.restart.plan import RestartRequest
@@ -17,6 +19,7 @@ from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest
 from zkprov.operations.upgrade.release_switch import SwitchRequest, plan_release_change
 from zkprov.operations.upgrade.steps import installed_releases
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.rules.ways_out import replace_lost_hosts, suggest_giving_up
 
 
 def request_upgrade(
@@ -47,7 +50,14 @@ def _request_release(
     names, _ = members_leaving(health, [str(server.id) for server in live_members(topology).servers])
     restart = with_missing_rights(ensemble, topology, RestartRequest(new_provenance(ensemble, made_by), options, names))
 
-    request = switch_request(ensemble, topology, kind, restart, wanted)
+    try:
+        request = switch_request(ensemble, topology, kind, restart, wanted)
+    except UnreachableError as error:
+        way_out = replace_lost_hosts(health)
+        if is_missed(topology.survey, error.place, error):
+            way_out = suggest_giving_up([error.place])
+        error.remedy = (*suggestions_for(error), *way_out)
+        raise
     return Decision(plan_release_change(health, ensemble.inventory, request), observation)
 
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.handler import StepHandler, Summary, nothing_to_undo
 from zkprov.engine.journal.event_kinds import Acting
@@ -25,11 +26,10 @@ from zkprov.model.release.release import DefinedRelease, Release
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.handler import RollingHandler
-from zkprov.operations.restart.releases import allowed_releases, present_releases
+from zkprov.operations.restart.releases import present_releases
 from zkprov.operations.upgrade.release_switch import commands_to_one_release
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step, releases_before, target_release
-from zkprov.plan.rules.start_checks import OTHER_RELEASE
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 from zkprov.system.tasks import at_once
@@ -133,10 +133,6 @@ STEPS = {StepKind.LAY_OUT: StepHandler(install_releases, nothing_to_undo)}
 
 class UpgradeHandler(RollingHandler):
     """For plans that run another release on all members, newer or older."""
-
-    def prepare(self, run: ActiveRun, step: Step) -> Step:
-        run.gates.releases = allowed_releases(run, step)
-        return super().prepare(run, step)
 
     def summary(self, run: ActiveRun) -> Summary:
         """The new release, and what to change in the inventory."""

@@ -476,13 +476,13 @@ def folders_text(host: InventoryHost) -> str:
 
 
 def with_members_release(host: InventoryHost, topology: Topology) -> InventoryHost:
-    """The host with the release that all members run, if zkprov chooses its release; otherwise unchanged."""
+    """The host with a release that the members run, if zkprov chooses its release: its own, or else the newest."""
     running = _running_releases(topology)
-    if len(running) != 1 or not host.can_switch_release:
+    if not running or not host.can_switch_release:
         return host
 
-    (release,) = running
-    if host.release == release or _keeps_unnamed_release(host, release):
+    release = running[-1]
+    if host.release in running or _keeps_unnamed_release(host, release):
         return host
     return msgspec.structs.replace(host, release=release, archive="", archive_sha512="")
 

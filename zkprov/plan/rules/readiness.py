@@ -58,6 +58,11 @@ def _hosts_with_new_zoo_cfg(plan: Plan) -> frozenset[str]:
 
 def risks_of_step(topology: Topology, readiness: Readiness, plan: Plan, step: Step) -> list[Risk]:
     """Also those that the operator has waived."""
+    # the host of a member that leaves need not answer, unless that member could become the next leader
+    may_lead = step.after.voters if takes_voter_away(step) else frozenset()
+    silent = plan.only_removed - may_lead
+    links = (link for link in readiness.links if not (link.is_unanswered and {link.source, link.target} & silent))
+    readiness = readiness._replace(links=tuple(links))
     if step.kind in _GETTING_A_PLACE:
         return risks_of_joining(topology, readiness, step.server, step.host, plan.final)
     if step.kind in TAKING_VOTE:
@@ -69,14 +74,24 @@ def risks_of_step(topology: Topology, readiness: Readiness, plan: Plan, step: St
 
 
 def not_waived(risks: Iterable[Risk], plan: Plan) -> list[Risk]:
-    return measured_first(risk for risk in risks if not risk.is_waived(plan.options.accepted, plan.options.overrides))
+    def is_waived(risk: Risk) -> bool:
+        joiners = {joiner.host for joiner in plan.joiners}
+        is_shown = plan.has_shown((host, kind) for host, kind in risk.causes if host not in joiners)
+        return risk.is_waived(plan.options.accepted if is_shown else (), plan.options.overrides)
+
+    return measured_first(risk for risk in risks if not is_waived(risk))
+
+
+def risks_of_plan(plan: Plan, topology: Topology, readiness: Readiness) -> list[Risk]:
+    risks: list[Risk] = []
+    for step in plan.steps:
+        risks += risks_of_step(topology, _still_valid_at(step, plan, topology, readiness), plan, step)
+    return risks
 
 
 def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: str) -> Plan | Refusal:
     """The plan with what is waived or unchecked, or why it is refused."""
-    risks: list[Risk] = []
-    for step in plan.steps:
-        risks += risks_of_step(topology, _still_valid_at(step, plan, topology, readiness), plan, step)
+    risks = risks_of_plan(plan, topology, readiness)
     if remaining := not_waived(risks, plan):
         return _refuse(remaining[0], command)
     waived = dict.fromkeys(line for risk in risks for line in (risk.what, *risk.evidence))

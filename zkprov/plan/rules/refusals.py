@@ -9,7 +9,6 @@ import msgspec
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.changes.stop_or_remove import Reason, configuration_unknown, current_blockers
 from zkprov.checks.cluster.newcomers import newcomers_to_await
-from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_client_port
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.checks.cluster.topology import Topology
@@ -21,10 +20,12 @@ from zkprov.checks.gates.configuration import (
     open_config_folder,
 )
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_new, why_not_start
+from zkprov.checks.gates.start_obstacles import OTHER_RELEASE, StartVerdict
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
@@ -33,6 +34,7 @@ from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_forgetful_members
+from zkprov.plan.rules.ways_out import replace_members, unanswered_members
 
 AGAIN = "again, when this is fixed"
 AFTER_THAT = "again, after that"
@@ -161,7 +163,7 @@ def refuse_static(topology: Topology, command: str) -> Refusal | None:
 def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> Refusal:
     """Refuse a change because `gate` stops it. `starts`: how to start the members that are down (`start_members`)."""
     suggestions = list(gate.next)
-    if gate.gate == Gate.MEMBERS_ANSWER:
+    if gate.gate == Gate.MEMBERS_ANSWER or gate.unanswered:
         suggestions += starts
     if not any(suggestion.command == SHOW_GATES.command for suggestion in suggestions):
         suggestions.append(SHOW_GATES)
@@ -196,6 +198,13 @@ def start_members(health: Health, ids: Set[int] | None = None, *, options: str =
             continue
         if repair := _repair_before_start(health, facts, server):
             repairs += repair
+            continue
+        start = health.readiness.starts.get(facts.name, StartVerdict()) if health.readiness else StartVerdict()
+        if start.fatal.obstacles or facts.disk.is_unanswered:
+            continue
+        if start.only(StartPart.RELEASE).obstacles:
+            accepting = f"zkprov restart --only {facts.name} --accept {OTHER_RELEASE}"
+            repairs.append(Suggestion(accepting, "starts it, if you want the release that its host has"))
         else:
             startable.append(facts.name)
 
@@ -204,22 +213,6 @@ def start_members(health: Health, ids: Set[int] | None = None, *, options: str =
     purpose = "starts them, if their hosts run" if len(startable) > 1 else "starts it, if its host runs"
     command = f"zkprov restart --only {','.join(startable)} {options}".rstrip()
     return (Suggestion(command, purpose), *repairs)
-
-
-def replace_members(health: Health) -> Suggestions:
-    """The way out if the members that are down cannot be brought back; empty if zkprov would refuse it."""
-    topology = health.topology
-    is_dynamic = topology.live is not None and bool(topology.live.version)
-    if not is_dynamic or too_old(topology) or health.spare < 0 or health.incidents or current_blockers(health):
-        return ()
-    down = [facts for facts in topology.members if not facts.serving]
-    if not down or any(facts.up or "inventory" not in facts.known_as for facts in down):
-        return ()
-    names = [facts.name for facts in down]
-    if len(names) == 1:
-        return (Suggestion(f"zkprov replace-node {names[0]} NEW", "if its host is lost; NEW is another host"),)
-    # `replace-node` needs all other members
-    return (Suggestion(f"zkprov remove-node {' '.join(names)}", "if their hosts are lost; then add new ones"),)
 
 
 def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
@@ -235,6 +228,10 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
 def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> Suggestions:
     """What to do about a stopped member whose disk forbids a plain start; empty if it can simply be started."""
     has_empty_disk = not why_not_new(facts, server)
+    if has_empty_disk and (silent := ", ".join(sorted(unanswered_members(health)))):
+        return (
+            manual_step(f"{facts.name} has an empty disk, and cannot return while {silent} leaves a check unanswered"),
+        )
     if has_empty_disk:
         renew = Suggestion(f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk")
         return (*_wait_for_newcomers(health, server), renew)

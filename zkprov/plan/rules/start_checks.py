@@ -11,7 +11,7 @@ from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
-from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict, judge_start, unread_start
+from zkprov.checks.gates.start_obstacles import NEXT_START, OTHER_RELEASE, StartVerdict, judge_start, unread_start
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart
@@ -26,8 +26,6 @@ from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.step import CURRENT, FORMER, Step
 from zkprov.plan.step_kinds import StepKind
 
-OTHER_RELEASE = "other-release"
-"""The word for `--accept` with which a restart may start another release."""
 READ_FROM_HOST = (
     StartPart.FILES,
     StartPart.JAVA,
@@ -153,6 +151,15 @@ def not_accepted(verdict: StartVerdict, plan: Plan) -> StartVerdict:
     if plan.kind == PlanKind.REPAIR:
         return _in_repair(verdict)
     return verdict.without(StartPart.RELEASE) if OTHER_RELEASE in plan.options.accepted else verdict
+
+
+def not_shown(verdict: StartVerdict, plan: Plan, start: PlannedStart) -> StartVerdict:
+    """`not_accepted` for a run, with the obstacles that the plan has not shown. A new server is tried only in the run."""
+    remaining = not_accepted(verdict, plan)
+    if start.change.is_new:
+        return remaining
+    new = [obstacle for obstacle in verdict.obstacles if not plan.has_shown([(start.host, obstacle.part)])]
+    return msgspec.structs.replace(remaining, obstacles=tuple(dict.fromkeys((*remaining.obstacles, *new))))
 
 
 def _in_repair(verdict: StartVerdict) -> StartVerdict:

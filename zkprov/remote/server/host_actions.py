@@ -143,6 +143,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "fence": lambda: fence(control, run, arguments["attempt"]),
         "unfence": lambda: unfence(control, run, arguments["attempt"]),
         "fenced_by": lambda: holder(control)[0] or None,
+        "attempt_for_start": lambda: None if is_disabled(control) else holder(control)[1],
         # the service
         "is_active": lambda: is_active(zoo_cfg, unit),
         "at_rest": lambda: at_rest(zoo_cfg, unit),

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
-from zkprov.checks.changes.removed_servers import can_finish_removal
+from zkprov.checks.changes.removed_servers import can_finish_removal, suggest_switching_off
+from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.server_reports import is_at
 from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
@@ -18,7 +20,8 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
-from zkprov.plan.rules.refusals import replace_members, start_members
+from zkprov.plan.rules.refusals import start_members
+from zkprov.plan.rules.ways_out import replace_members, unanswered_members
 from zkprov.reports.status.repair_advice import about_repair
 from zkprov.reports.status.run_advice import RunsHere, about_fences, about_unfinished_run
 from zkprov.reports.words import next_lines
@@ -67,15 +70,19 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
     topology = health.topology
     is_unsafe = health.condition is Condition.UNSAFE
     failing = [gate for gate in health.gates if gate.verdict is not Verdict.PASS and (gate.stops or gate.unsafe)]
+    if unanswered_members(health):
+        failing = [gate for gate in failing if gate.gate != Gate.RELEASE]  # an upgrade would be refused
     remedies = [gate.remedy for gate in failing if gate.remedy]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         return [REPAIR_ZOO_CFG.line()]  # other advice would start servers with the wrong zoo.cfg
-    if not is_unsafe and (to_quorum := ways_to_quorum(topology)):
-        return next_lines(to_quorum)
+    if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable)):
+        of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
+        return next_lines((*of_starts, *to_quorum))
 
     steps = _without_repetitions(remedies)[:MOST_OF_A_KIND]
-    if health.leaders and health.spare >= 0:
-        steps += next_lines((*start_members(health), *replace_members(health)))
+    if health.leaders and (health.spare >= 0 or unheard_servers(topology)):
+        steps += next_lines(start_members(health))
+    steps += next_lines(replace_members(health))
     steps += _about_warnings(health)
     if is_unsafe:
         is_latent = [gate.gate for gate in failing if gate.is_danger] == [Gate.ONE_QUORUM]
@@ -134,6 +141,8 @@ def _about_unfinished_removals(topology: Topology) -> list[str]:
 def _open_work(left: Retired, topology: Topology) -> list[str]:
     """What is left to do about a server that was removed, but neither stopped nor moved aside."""
     retire = ": " + shell_command("zkprov remove-node {}", left.host) if can_finish_removal(topology, left) else ""
+    if is_out_of_reach(topology.survey.by_name(left.host)):
+        return [suggest_switching_off(left.host).line()]
     return [
         f"{left.host} was removed, but its disk can still vote{retire}",
         f"if that disk was destroyed: zkprov retired attest {left.id} --destroyed --reason …",

@@ -15,6 +15,7 @@ from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
+from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.reports.status.repair_advice import UnfinishedRepair, steps_before
 from zkprov.reports.words import next_line, next_lines
 
@@ -69,7 +70,7 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
         return [*first, next_line("if the quorum returns without that: zkprov resume", f"continues run {run.run}")]
     then = "then " if first else ""
     resume = next_line("zkprov resume", f"{then}continues run {run.run}, which stopped at step {run.step}")
-    return [*first, resume, next_line("zkprov abort", "ends that run"), *later]
+    return [*first, resume, next_line("zkprov abort", "ends that run"), *later, *next_lines(replace_lost_hosts(health))]
 
 
 def repairs_before_resume(health: Health, here: RunsHere) -> list[str]:
@@ -85,8 +86,8 @@ def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], l
     """What the operator must repair before `resume`, and what the operator may have to repair."""
     topology = health.topology
     leader = health.gate(Gate.ONE_LEADER)
-    if leader.stops and not here.repairs:
-        repairs = next_lines(ways_to_quorum(topology))
+    if leader.stops and (health.unstartable or not here.repairs):
+        repairs = next_lines(ways_to_quorum(topology, health.unstartable))
         if not repairs and leader.remedy:
             repairs = [leader.remedy]
         return repairs, []

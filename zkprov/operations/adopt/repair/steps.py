@@ -153,8 +153,12 @@ class RepairSteps(QuorumlessRun):
                 break
         self._check_repaired(survey)
         stopped_at = self.clock.monotonic()
-        self._on_hosts([step.host], "stop and start", lambda host: host.service.restart(STOP_S))
-        self._await_serving([step.host])
+        if host.service.involves_operator():
+            self._on_hosts([step.host], "stop", lambda host: host.service.stop(STOP_S))
+            self._start([step.host], self.ensemble.survey(clients=False))
+        else:
+            self._on_hosts([step.host], "stop and start", lambda host: host.service.restart(STOP_S))
+            self._await_serving([step.host])
         if any(leads(facts) for facts in survey.servers if facts.name == step.host):
             self._pause_s = self.clock.monotonic() - stopped_at
         former = process_of(survey, step.host)
@@ -279,6 +283,9 @@ class RepairSteps(QuorumlessRun):
     def _start(self, names: Sequence[str], survey: Survey) -> None:
         """Start these servers, if the fresh `survey` shows that every zoo.cfg is still repaired."""
         self._check_repaired(survey)
+        hooks_ran = [self._hosts[name].service.run_hook_before_start() for name in names]
+        if any(hooks_ran):
+            self._check_repaired(self.ensemble.survey(clients=False))
         disabled = [name for name in names if name in self.disabled_hosts]
         self._on_hosts(disabled, "enable", lambda host: host.service.enable())
         self._on_hosts(names, "start", lambda host: host.service.start())

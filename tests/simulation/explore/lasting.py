@@ -1,0 +1,63 @@
+"""The scenarios in which a fault lasts: hosts that break for good, and latent faults that begin in the middle of a run."""
+
+from __future__ import annotations
+
+from random import Random
+
+from tests.simulation.explore.changes import CHANGES, Change
+from tests.simulation.explore.every_point import Scenario, points_of
+
+SPARES = "spare zk6, zk7, zk8, zk9, zk10"
+BREAKS = ("power off {}", "hang {}", "no ssh {}", "cut off {}", "read only {}", "crash {0}; wipe {0}")
+NEVER_ANSWERED = ("host", "disk", "next-start", "links", "program", "admin-server", "mntr", "hash", "ledger", "pace")
+LATENT = ("old list {}", "overwrite {}", "outdate config {}", "lose myid {}", "lose java {}", "close quorum port {}")
+COMMANDS = (
+    ((), "add zk6"),
+    ((), "replace zk1 zk6"),
+    ((), "restart"),
+    ((), "restart --reboot"),
+    (("new setting",), "restart --config"),
+    (("release 3.8.6",), "zkprov upgrade --to 3.9.5 --soak 1s"),
+    ((), "zkprov downgrade --to 3.8.6 --soak 1s --reason bug"),
+    (("new port zk1",), "zkprov set-address zk1"),
+)
+STOPPING = ("restart", "restart-config", "reboot", "upgrade", "downgrade", "remove-leader", "demote", "replace")
+ELECTION = Change("remove-by-election", ("healthy 4", "long log zk1"), "remove zk4", ("zk1", "zk2", "zk4"))
+
+
+def broken_hosts(count: int, seed: int) -> list[Scenario]:
+    """One host of three, or two of five, break before a change or at any point in it."""
+    return [_draw_broken_hosts(Random(f"{seed} {number}")) for number in range(count)]
+
+
+def _draw_broken_hosts(random: Random) -> Scenario:
+    voters = random.choice((3, 3, 5))
+    names = random.sample([f"zk{number + 1}" for number in range(voters)], voters // 2)
+    faults = [fault for name in names for fault in _draw_break(random).format(name).split("; ")]
+    setup, command = random.choice(COMMANDS)
+    before = (f"healthy {voters}", SPARES, *setup)
+    if random.random() < 0.15:
+        return (*before, *faults, "wait 15s", command, "get out")
+
+    point = random.choice(points_of(Change(command, before, command, ())))
+    signals, ending = random.choice([((), "get out"), (("kill",), "get out"), (("kill",), "elsewhere get out")])
+    return (*before, command, f"at {point}: {'; '.join((*signals, *faults))}", ending)
+
+
+def _draw_break(random: Random) -> str:
+    withheld = f"withhold {random.choice(NEVER_ANSWERED)} of {{}} {random.choice(('lost', 'failing'))}"
+    return random.choice((*BREAKS, withheld, withheld))
+
+
+def latent_faults(count: int, seed: int) -> list[Scenario]:
+    """For the promises that no act does harm. The run continues, or is killed and then resumed or aborted."""
+    changes = [ELECTION, *(change for change in CHANGES if change.name in STOPPING)]
+    scenarios = []
+    for number in range(count):
+        random = Random(f"{seed} {number}")
+        change = random.choice(changes)
+        fault = random.choice(LATENT).format(random.choice(change.servers))
+        trigger = f"at {random.choice(points_of(change))}: {random.choice(('', 'kill; '))}{fault}"
+        afterwards = random.choice([("abort",), ("resume", "abort")])
+        scenarios.append((*change.before, change.command, trigger, "wait 20s", *afterwards))
+    return scenarios

@@ -1,0 +1,97 @@
+"""The way out if the hosts of members stay broken. The guards of each command decide whether it is suggested."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, ok_to_stop
+from zkprov.checks.cluster.broken_members import is_out_of_reach
+from zkprov.checks.cluster.releases import too_old
+from zkprov.checks.cluster.unheard import unheard_servers
+from zkprov.checks.gates.start_obstacles import NEXT_START
+from zkprov.checks.health import Condition, Health
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.text.durations import short_duration
+
+
+def replace_members(health: Health) -> Suggestions:
+    """The steps that do without the members that are down or leave questions unanswered; empty if zkprov would refuse them."""
+    topology = health.topology
+    if silent_leader := _without_silent_leader(health):
+        return silent_leader
+    is_dynamic = topology.live is not None and bool(topology.live.version)
+    if not is_dynamic or too_old(topology) or health.spare < 0 or health.incidents or current_blockers(health):
+        return ()
+    unanswered = unanswered_members(health)
+    broken = [facts for facts in topology.members if not facts.serving or facts.name in unanswered]
+    names = [facts.name for facts in broken]
+    may_return = any(facts.up and not facts.serving for facts in broken)
+    are_listed = all("inventory" in facts.known_as for facts in broken)
+    if not broken or may_return or not are_listed or ok_to_stop(health, names).spare_after < 0:
+        return ()
+
+    # a removal does without a whole host, but not without single answers
+    silent = [facts.name for facts in broken if facts.lost_answers or (facts.serving and not is_out_of_reach(facts))]
+    silent += [reason.server for reason in unheard_servers(topology)]
+    if silent:
+        return suggest_giving_up(silent)
+    return _replace(health, names)
+
+
+def _without_silent_leader(health: Health) -> Suggestions:
+    """No guard passes while the leader gives zkprov no answer, not even that of `ok-to-stop`."""
+    topology = health.topology
+    names = [reason.server for reason in unheard_servers(topology)]
+    if health.leaders or not names or health.spare < 0 or health.condition is Condition.UNSAFE:
+        return ()
+    return (manual_step(f"if that is impossible, switch {', '.join(names)} off: the others are a quorum, and elect"),)
+
+
+def unanswered_members(health: Health) -> set[str]:
+    """The names of the serving members for which a check got no result."""
+    topology = health.topology
+    names = {reason.server for gate in health.gates for reason in gate.unanswered}
+    if health.readiness is not None:
+        names.update(name for link in health.readiness.links for name in link.silent)
+        names.update(map(topology.name_of, health.readiness.pace.unanswered))
+    serving = {facts.name for facts in topology.members if facts.serving}
+    return (names & serving) | {reason.server for reason in unheard_servers(topology)}
+
+
+def replace_lost_hosts(health: Health) -> Suggestions:
+    """Like `replace_members`, but empty if each member's host answers."""
+    has_lost_host = any(facts.disk.is_unanswered for facts in health.topology.members)
+    return replace_members(health) if has_lost_host else ()
+
+
+def suggest_giving_up(names: Sequence[str]) -> Suggestions:
+    """For members that serve, but lack an answer that a guard needs. No guard needs one from a member that is down."""
+    ask = Suggestion(f"zkprov ok-to-stop {' '.join(names)} --accept {NEXT_START}", "if the answer never comes")
+    return ask, manual_step(f"after a yes, switch {', '.join(names)} off, then: zkprov status")
+
+
+def _replace(health: Health, names: Sequence[str]) -> Suggestions:
+    replace = Suggestion(f"zkprov replace-node {names[0]} NEW", "if its host is lost; NEW is another host")
+    # `replace-node` needs all other members
+    remove = Suggestion(f"zkprov remove-node {' '.join(names)}", "if their hosts are lost; then add new ones")
+    rules = {reason.rule for reason in ok_to_remove(health, names).reasons}
+    if len(names) == 1:
+        rules.discard(Rule.SPARE_VOTER)  # the new voter comes first if the old one serves
+    if rules - {Rule.NEWCOMERS}:
+        return ()
+
+    command = replace if len(names) == 1 else remove
+    if rules or (len(names) == 1 and _must_await_newcomers(health, names[0])):
+        duration = short_duration(max(newcomer.left_s for newcomer in health.newcomers))
+        return manual_step(f"wait {duration}, until no voter is a newcomer (R2)"), command
+    return (command,)
+
+
+def _must_await_newcomers(health: Health, name: str) -> bool:
+    """Whether the newcomers would be a quorum together with the successor of a voter that is down."""
+    old = member_named(health.topology, name)
+    live = health.topology.live
+    if live is None or old.id is None or old.up or not health.newcomers:
+        return False
+    return live.quorums.contains_quorum({old.id, *(newcomer.id for newcomer in health.newcomers)})

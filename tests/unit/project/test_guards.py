@@ -1,0 +1,23 @@
+"""The lint's rule that a guard comes before each act."""
+
+import pytest
+
+from tests.guards import Package
+
+ACT = "def act():\n    host.service.stop(1)\n"
+GUARDED_CALLER = "def step():\n    ask()\n    act()\ndef ask():\n    ok_to_stop()\n"
+
+
+@pytest.mark.parametrize(
+    ("source", "is_guarded"),
+    [
+        (ACT, False),
+        (ACT + "    ok_to_stop()\n", False),
+        (ACT + GUARDED_CALLER, True),
+        (ACT + GUARDED_CALLER.replace("ok_to_stop", "start_blocker"), False),
+        (ACT + GUARDED_CALLER + "def undo():\n    act()\n", False),
+    ],
+)
+def test_each_way_to_an_act_needs_its_guard(source, is_guarded):
+    problems = list(Package({"operations/new/steps.py": source}).unguarded_acts())
+    assert len(problems) == (0 if is_guarded else 1)

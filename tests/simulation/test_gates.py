@@ -30,7 +30,7 @@ def run_of(parts: Parts, **options: float) -> SimpleNamespace:
         stop=parts.process.stop,
         needs=Needs(),
         check_survey=lambda _: None,
-        leader_watch=SimpleNamespace(check=lambda: None),
+        before_pause=lambda: None,
     )
 
 

@@ -269,7 +269,7 @@ def test_the_time_that_a_run_needs_before_a_pause_is_part_of_the_pause() -> None
     parts = Parts()
     run = run_of(parts)
     gates = GateWaiter(run)
-    run.leader_watch.check = lambda: parts.world.advance(3)
+    run.before_pause = lambda: parts.world.advance(3)
     gates.pause(5)
     assert parts.elapsed_s == pytest.approx(5)
 

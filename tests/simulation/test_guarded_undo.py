@@ -9,7 +9,7 @@ import pytest
 from tests.simulation.edges import host_backups, host_software
 from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.scene import Scene
-from zkprov.engine.steps import member_start
+from zkprov.engine.run import member_start
 from zkprov.hosts.parts.data import ServerData
 from zkprov.model.host.data_settings import Content, DataNeeds, DataSettings
 from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart

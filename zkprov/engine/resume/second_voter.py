@@ -11,7 +11,7 @@ from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.resume.stopped_server import member_serves
 from zkprov.engine.run.active_run import PlanRun
-from zkprov.engine.steps.member_start import start_with_members
+from zkprov.engine.run.member_start import start_with_members
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError

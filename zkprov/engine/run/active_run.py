@@ -226,9 +226,12 @@ class PlanRun(BaseRun):
     def check_survey(self, health: Health) -> None:
         """Gets each survey during a wait for the gates, and raises an error if more waiting is pointless."""
 
-    def pause(self, wait_s: float) -> None:
-        """Also raises `Outage`, if a step has begun the `leader_watch`."""
+    def before_pause(self) -> None:
+        """Raises `Outage`, if a step has begun the `leader_watch`."""
         self.leader_watch.check()
+
+    def pause(self, wait_s: float) -> None:
+        self.before_pause()
         super().pause(wait_s)
 
     def announce(self) -> None:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple, TypedDict
+from typing import NamedTuple, Protocol, TypedDict
 
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.time_limits import QUICK_S, allowed_age_s, patience_s
@@ -16,18 +17,17 @@ from zkprov.engine.journal.events import Events
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import TimeLimit, time_limit
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
+from zkprov.plan.plan import Plan
 from zkprov.plan.summary.watching import unchecked_gates
 from zkprov.system.clock import Clock
 from zkprov.system.waiting import Deadline
-
-if TYPE_CHECKING:
-    from zkprov.engine.run.active_run import PlanRun
 
 POLL_S = 0.05
 """Shortest time between two surveys while a gate fails."""
@@ -80,10 +80,25 @@ class _KeptSurvey(NamedTuple):
         return self.ended_at + min(patience_s(self.survey, KEPT_SURVEY_MAX_AGE_S, KEPT_SURVEY_TIMES), QUICK_S)
 
 
+class _Run(Protocol):
+    """The part of a `PlanRun` that its gates use."""
+
+    plan: Plan
+    ensemble: Ensemble
+    events: Events
+    clock: Clock
+    stop: threading.Event
+
+    @property
+    def needs(self) -> Needs: ...
+    def check_survey(self, health: Health) -> None: ...
+    def before_pause(self) -> None: ...
+
+
 class GateWaiter:
     """Takes and judges the surveys of one run. Each one is compared with the one before."""
 
-    def __init__(self, run: PlanRun) -> None:
+    def __init__(self, run: _Run) -> None:
         self._run = run
         self._ensemble = run.ensemble
         self._events = run.events
@@ -232,7 +247,7 @@ class GateWaiter:
     def pause(self, wait_s: float) -> None:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
         end = Deadline(wait_s, self._clock)
-        self._run.leader_watch.check()
+        self._run.before_pause()
         if self._clock.wait(self._run.stop, end.left_s):
             raise signal_error()
 

@@ -20,7 +20,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.steps.member_start import prepare_start, start_with_members
+from zkprov.engine.run.member_start import prepare_start, start_with_members
 from zkprov.ensemble.surveys.readiness import judge_starts
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, ZkprovError

@@ -16,8 +16,8 @@ from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, PlanRun
+from zkprov.engine.run.member_start import prepare_start, start_with_members
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.member_start import prepare_start, start_with_members
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion

@@ -28,12 +28,12 @@ from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlock
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.member_start import start_with_members
 from zkprov.engine.steps.reconfiguration import check_one_quorum
 from zkprov.engine.steps.server_start import StartWatch, log_advice
 from zkprov.ensemble.server_files import render_member

@@ -21,9 +21,9 @@ from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import prepare_start
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.member_start import prepare_start
 from zkprov.engine.steps.readiness import ReadinessGate, measure_for_steps
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.engine.steps.server_start import await_serving, start_server

@@ -16,7 +16,7 @@ from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.steps.member_start import prepare_start
+from zkprov.engine.run.member_start import prepare_start
 from zkprov.engine.steps.server_start import start_server
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host

@@ -26,9 +26,9 @@ from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, Ending, Stop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.member_start import start_with_members
 from zkprov.engine.steps.server_start import StartWatch
 from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts.host import Host

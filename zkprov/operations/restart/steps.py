@@ -24,11 +24,11 @@ from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
-from zkprov.engine.steps.member_start import start_with_members
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of

@@ -12,9 +12,10 @@ from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
+from zkprov.engine.run.member_start import prepare_start
 from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.former_files import blocker_of_former_files
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
-from zkprov.engine.steps.member_start import blocker_of_former_files, prepare_start
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.server_start import await_serving, start_server
 from zkprov.engine.steps.stop_in_undo import prepare_stop

@@ -16,10 +16,10 @@ from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.member_start import start_with_members
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import agreement_text, live_of, members_changed, send_reconfig
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_serving, log_advice

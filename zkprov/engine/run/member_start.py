@@ -2,22 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from zkprov.checks.changes.start_again import StartBlocker, missing_setting, other_members_blocker, start_blocker
-from zkprov.checks.gates.data_settings import DATA_LOSS
-from zkprov.engine.journal.event_kinds import Fixing
+from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker, start_blocker
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts.host import Host
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.host.start_facts import UNCHANGED
 from zkprov.model.survey.facts import Survey
-
-if TYPE_CHECKING:
-    from zkprov.engine.run.active_run import PlanRun
 
 
 def prepare_start(
@@ -43,14 +35,3 @@ def _blocker_in_files(ensemble: Ensemble, host: Host, server: Server, planned: M
     if not host.files.may_have_other_voters(planned, server.id):
         return None
     return other_members_blocker(ensemble.survey(clients=False), host.name, server, planned)
-
-
-def blocker_of_former_files(run: PlanRun, name: str) -> StartBlocker | None:
-    """For a stopped server whose files were put back. Its data may need a setting that they lack."""
-    if DATA_LOSS in run.plan.options.accepted:
-        return None
-    start = run.ensemble.hosts.read_next_start(name, UNCHANGED)
-    if start.value is None:
-        run.events.try_emit(Fixing(what=f"cannot determine whether the former files of {name} fit its data: {start}"))
-        return None
-    return missing_setting(name, start.value.settings)

@@ -110,7 +110,7 @@ def test_former_files_that_would_delete_ttl_znodes_are_not_started(monkeypatch, 
     ("before", "command"), [(ZK2_IS_STOPPED, "resume"), (("healthy 3", "crash zk2"), "restart --only zk2")]
 )
 def test_a_running_voter_with_doubtful_data_completes_no_quorum(monkeypatch, before, command, is_readable):
-    scene = Scene(*before, "crash zk3", "wait 20s")
+    scene = Scene(*before, "power off zk3", "wait 20s")
     reached = host_backups.reached
 
     def with_damage(machine, folder):
@@ -124,3 +124,14 @@ def test_a_running_voter_with_doubtful_data_completes_no_quorum(monkeypatch, bef
     monkeypatch.setattr(host_backups, "reached", with_damage)
     assert "log.1" in scene.play(command).render()
     assert scene["zk2"].server is None
+
+
+def test_a_running_voter_with_a_gap_must_not_win_a_tie(monkeypatch):
+    scene = Scene("healthy 3", "idle", "crash zk1, zk2", "wait 20s")
+    reached = host_backups.reached
+    gap = {"damaged": "log.1: transactions are missing", "sound_part": {"zxid": 1, "cuts": []}}
+    monkeypatch.setattr(
+        host_backups, "reached", lambda m, folder: reached(m, folder) | (gap if m.name == "zk3" else {})
+    )
+    assert "first stop the server on zk3" in scene.play("restart zk1 zk2").text
+    assert scene.play("crash zk3", "restart zk1 zk2").exit_code == 0

@@ -366,7 +366,8 @@ class Executor(ActiveRun):
         # `abort` ends a restart cleanly, but would leave a change of members half done
         if not alternatives and (failure.undone is not None or failure.step.kind is StepKind.RESTART):
             alternatives = (ABORT,)
-        if isinstance(failure.error, GateFailed) and failure.error.gate.gate in OF_READINESS:
+        gate = failure.error.gate if isinstance(failure.error, GateFailed) else None
+        if gate is not None and gate.gate in OF_READINESS and gate.rule in (Rule.NONE, Rule.ASK_EVERY_SERVER):
             alternatives = (*(alternatives or (ABORT,)), ACCEPT_IN_NEW_PLAN)
         return each_once(*failure.advice, RESUME, *alternatives)
 

@@ -198,7 +198,7 @@ def substance_of(plan: Plan) -> str:
     It stays the same if another server leads, so that the order of the steps differs, and if a wait has become shorter.
     """
     actions = [_action_of(step) for step in plan.steps if step.kind not in _OF_THE_MOMENT]
-    substance = {
+    substance: dict[str, object] = {
         "kind": plan.kind,
         "members before": plan.base.lines,
         "members after": plan.final.lines,
@@ -210,6 +210,11 @@ def substance_of(plan: Plan) -> str:
         "hooks and templates": plan.templates_digest,
         "kept side": sorted(server.name for server in plan.split.kept.servers) if plan.split else None,
     }
+    # only if there are any, so that a stored request without them keeps its digest
+    if plan.waived:
+        substance["accepted obstacles"] = plan.waived
+    if unstopped := sorted(leaver.host or "" for leaver in plan.leavers if leaver.keeps_running):
+        substance["keep running"] = unstopped
     return hashlib.sha256(msgspec.json.encode(substance)).hexdigest()
 
 

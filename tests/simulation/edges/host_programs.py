@@ -48,7 +48,7 @@ class ProgramCall:
             "fence": lambda: change("fence", host_state.fence, holder),
             "unfence": lambda: change("unfence", host_state.unfence, holder),
             "fenced_by": lambda: read(host_state.fenced_by),
-            "attempt_for_start": lambda: read(lambda machine: None if machine.disabled else machine.fence[1]),
+            "borrow_fence": lambda: change("fence", host_state.borrow_fence, holder.run),
             "check_files": lambda: read(host_files.check_files, holder, given["files"]),
             "lay_files": lambda: change("replace-files", host_files.replace_files, world, holder, given["files"]),
             "read_zoo_cfg": lambda: read(host_files.read_zoo_cfg),

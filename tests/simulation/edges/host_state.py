@@ -38,6 +38,15 @@ def fence(machine: Machine, holder: FenceHolder) -> bool:
     return before is not None
 
 
+def borrow_fence(machine: Machine, run: str) -> int | None:
+    if machine.disabled:
+        return None
+    if machine.borrowed_fence != machine.fence:
+        machine.borrowed_fence = FenceHolder(run, machine.fence[1] + 1)
+    fence(machine, machine.borrowed_fence)
+    return machine.fence[1]
+
+
 def unfence(machine: Machine, holder: FenceHolder) -> None:
     check_free(machine, holder.run)
     if machine.fence is not None and machine.fence[1] <= holder.attempt:

@@ -22,7 +22,9 @@ COMMANDS = (
     (("new port zk1",), "zkprov set-address zk1"),
 )
 STOPPING = ("restart", "restart-config", "reboot", "upgrade", "downgrade", "remove-leader", "demote", "replace")
-ELECTION = Change("remove-by-election", ("healthy 4", "long log zk1"), "remove zk4", ("zk1", "zk2", "zk4"))
+ELECTION = Change(
+    "remove-by-election", ("healthy 3", "long log zk1"), "remove zk3 --override R4 --reason x", ("zk1", "zk2", "zk3")
+)
 
 
 def broken_hosts(count: int, seed: int) -> list[Scenario]:

@@ -103,6 +103,7 @@ class Machine:
     quorum_port_closed: bool = False
     firewall_rejects: bool = False
     has_java: bool = True
+    borrowed_fence: tuple[str, int] | None = None
     has_ssh: bool = True
     is_read_only: bool = False
     config_writable: bool = True

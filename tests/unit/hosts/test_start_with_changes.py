@@ -131,3 +131,10 @@ def test_the_server_starts_only_with_the_same_voters(
     with nullcontext() if starts else pytest.raises(FailedBeforeStart, match="other voters"):
         remote.service.start_with([CheckVoters(1, {"server.2": "b:2888"})], stop_s=STOP_S)
     assert (systemd / "started-with").exists() == starts
+
+
+def test_a_borrowed_fence_stops_its_attempt_but_not_the_next(remote: AnsibleHost, systemd: Path) -> None:
+    assert remote.fence.borrow("r1") and remote.fence.borrow("r1")
+    with pytest.raises(InterruptedRun):
+        remote.fence.take(HOLDER)
+    assert remote.fence.take(FenceHolder("r1", 2))

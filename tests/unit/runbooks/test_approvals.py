@@ -245,6 +245,8 @@ class TestChangedPlan:
             setting("4000"),
             msgspec.structs.replace(ROLL, steps=ROLL.steps[:-1]),
             msgspec.structs.replace(ROLL, templates_digest="edited"),
+            msgspec.structs.replace(ROLL, waived=(("zk1", "next-start"),)),
+            msgspec.structs.replace(ROLL, waived=(("zk2", "next-start"),)),
             ROLL.with_step(msgspec.structs.replace(ROLL.steps[1], release="3.9.5")),
             ROLL.with_step(msgspec.structs.replace(ROLL.steps[1], reboots=True)),
             msgspec.structs.replace(ROLL, forecast=Forecast(9.0, 0.0, 0, 1, (2,), 2)),

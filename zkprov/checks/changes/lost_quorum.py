@@ -9,7 +9,9 @@ from functools import partial
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gates.own_disk import is_blank, why_not_start
+from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
@@ -86,6 +88,19 @@ def doubts_about_data(topology: Topology) -> dict[int, str]:
     return doubts
 
 
+def reach_of(topology: Topology, ids: Iterable[int]) -> tuple[int, int]:
+    """The epoch and the zxid of the newest data among these members, as an election compares them."""
+    disks = filter(None, (topology.survey.disk(topology.name_of(server_id)) for server_id in ids))
+    return max(((disk.history.current or 0, disk.history.end or 0) for disk in disks), default=(0, 0))
+
+
+def damaged_winners(topology: Topology, intact: Collection[int]) -> frozenset[int]:
+    """The running voters with damaged data that could win an election against `intact`. A gap does not lower a zxid."""
+    running = (facts for facts in topology.members if facts.up)
+    damaged = {topology.member_id(f) for f in running if f.disk.value and f.disk.value.history.is_damaged}
+    return frozenset(number for number in damaged if reach_of(topology, [number]) >= reach_of(topology, intact))
+
+
 def not_serving(topology: Topology) -> frozenset[int]:
     """The ids of the members that do not serve. They must not keep another member from being started."""
     ids = topology.live.ids if topology.live else frozenset()
@@ -148,6 +163,9 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
     intact = startable - doubtful
     if not intact:
         return ()
+    if silent := [facts.name for facts in topology.members if facts.is_disk_unanswered]:
+        accepting = f"{start_command(topology, intact)} --accept {NEXT_START}"
+        return *suggest_reaching(silent), Suggestion(accepting, "instead, if the configuration there is unchanged")
     purpose = "starts it with its data" if len(intact) == 1 else "starts them with their data"
     return (Suggestion(start_command(topology, intact), purpose),)
 

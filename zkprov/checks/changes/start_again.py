@@ -9,7 +9,14 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
+from zkprov.checks.changes.lost_quorum import (
+    MemberState,
+    damaged_winners,
+    ids_with,
+    lacks_quorum,
+    member_states,
+    reach_of,
+)
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
@@ -164,8 +171,14 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
         names = topology.names_of(running & wiped)
         stop = manual_step(f"stop the server on {names}")
         return StartBlocker(Rule.EMPTY_JOINER, f"the quorum would need {names}, whose data was wiped", (stop,))
-    if is_quorum(running) and not is_quorum(running - wiped - doubts.keys()):
-        first = min(running & doubts.keys())
-        what = f"the quorum would need {topology.name_of(first)}, but {doubts[first]}"
-        return StartBlocker(Rule.EMPTY_JOINER, what, (manual_step(f"stop the server on {topology.name_of(first)}"),))
-    return None
+
+    intact = running - wiped - doubts.keys()
+    # each acknowledged write is on one disk of any intact quorum, also if some of its servers are down
+    known = intact | (ids_with(member_states(topology), MemberState.STARTABLE) - wiped - doubts.keys())
+    has_all_writes = is_quorum(intact) or (is_quorum(known) and reach_of(topology, intact) == reach_of(topology, known))
+    risky = damaged_winners(topology, intact) if has_all_writes else running & doubts.keys()
+    if not is_quorum(running) or not risky:
+        return None
+    name = topology.name_of(min(risky))
+    stop = manual_step(f"stop the server on {name}")
+    return StartBlocker(Rule.EMPTY_JOINER, f"{name} would take part in the election, but {doubts[min(risky)]}", (stop,))

@@ -27,15 +27,12 @@ class RemoveNodeArguments(NamedTuple):
 
 def _make_plan(args: RemoveNodeArguments, change: ChangeInput) -> PlanningOutcome:
     """The plan. Prints which servers were removed before."""
-    from zkprov.model.survey.ledger_entries import Retired
     from zkprov.operations.remove_node.request import request_remove
 
     ensemble = change.ensemble
     options = change.options(drain_s=args.drain_s, backup=not args.no_backup)
 
-    def tell(retired: Retired) -> None:
-        place = f" at {retired.where}" if retired.where else ""
-        message = f"{retired.host} (id {retired.id}) was removed before; its disk: {retired.fate}{place}"
+    def tell(message: str) -> None:
         click.echo(f"{ensemble.inventory.ensemble}: {message}", err=True)
 
     return request_remove(ensemble, args.servers, options, change.made_by, tell)

@@ -10,7 +10,7 @@ from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import is_blank
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.hosts.backups import read_data_extent
+from zkprov.hosts.acts.backup import ReadExtentInOutage
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.disk_facts import History
@@ -19,10 +19,13 @@ from zkprov.system.tasks import at_once
 
 
 def with_checked_data(ensemble: Ensemble, survey: Survey) -> Survey:
-    """The survey with `History.last` and `History.doubt` of each disk. It is unchanged if a leader has the data."""
-    if not lacks_quorum(topology_of(survey)):
+    """The survey with `History.last` and `History.doubt` of each voter. It is unchanged if a leader has the data."""
+    topology = topology_of(survey)
+    if not lacks_quorum(topology):
         return survey
-    return replace(survey, servers=tuple(at_once(ensemble.tasks, partial(checked_server, ensemble), survey.servers)))
+    voters = [facts for facts in topology.members if topology.member_id(facts) in topology.live_voters]
+    checked = {facts.name: facts for facts in at_once(ensemble.tasks, partial(checked_server, ensemble), voters)}
+    return replace(survey, servers=tuple(checked.get(facts.name, facts) for facts in survey.servers))
 
 
 def checked_server(ensemble: Ensemble, facts: ServerFacts) -> ServerFacts:
@@ -38,9 +41,9 @@ def checked_server(ensemble: Ensemble, facts: ServerFacts) -> ServerFacts:
 
 
 def _read_history(host: Host, surveyed: History) -> History:
-    extent = read_data_extent(host)
+    extent = host.transport.perform(ReadExtentInOutage(host.host.data_dir, host.host.data_log_dir))
     if extent.sound_part:
-        return replace(surveyed, last=extent.zxid, doubt=f"its data is damaged: {extent.damaged}")
+        return replace(surveyed, last=extent.zxid, doubt=f"its data is damaged: {extent.damaged}", is_damaged=True)
     if not extent.damaged:
         return replace(surveyed, last=extent.zxid)
     # it has no snapshot, as after an upgrade from 3.4; the check of its next start judges that

@@ -135,6 +135,12 @@ class DataAct(BackupAct[Result], frozen=True):
 class ReadExtent(DataAct[DataExtent], tag="reached", frozen=True): ...
 
 
+class ReadExtentInOutage(DataAct[DataExtent], tag="reached", frozen=True):
+    """A disk that stalls must not keep the others down for long."""
+
+    limit_s = 120.0
+
+
 class ReadTtlProperties(DataAct[dict[str, str]], tag="ttl_properties", frozen=True):
     """The system properties that the TTL znodes in the data need."""
 

@@ -87,8 +87,10 @@ class CheckVoters(HostAct[None], tag="check_voters", frozen=True):
         return cls(server_id, others)
 
 
-class ReadAttempt(HostAct[int | None], tag="attempt_for_start", frozen=True):
-    """The attempt that has the fence. None if its run has disabled the server, which must then stay down."""
+class BorrowFence(HostAct[int | None], tag="borrow_fence", frozen=True):
+    """Returns the attempt that has the fence then. None if `run` has disabled the server, which must stay down."""
+
+    run: str
 
 
 class HasReplaced(HostAct[bool], tag="has_former", frozen=True):

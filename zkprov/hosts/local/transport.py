@@ -79,7 +79,7 @@ class LocalTransport(Transport):
                 # the next start of the server writes here, so a disk that is read-only now must be noticed before the server stops
                 Path(self.control, ".lock").touch()
                 self._check_private()
-            case acts.ReleaseFence() | acts.ReadFence():
+            case acts.ReleaseFence() | acts.ReadFence() | acts.BorrowFence():
                 self._check_private()
             case acts.FileChange(holder):
                 self.check_fence(holder)

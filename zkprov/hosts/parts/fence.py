@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.hosts.acts.files import ReadAttempt, ReadFence, ReleaseFence, TakeFence
+from zkprov.hosts.acts.files import BorrowFence, ReadFence, ReleaseFence, TakeFence
 from zkprov.hosts.transport import NO_HOLDER, FenceHolder, Transport
 
 
@@ -22,10 +22,10 @@ class HostFence:
         return had_it
 
     def borrow(self, run: str) -> bool:
-        """Act in the name of `run`, which has the fence and keeps it. Returns False if that run has disabled the server."""
-        attempt = self._transport.perform(ReadAttempt())
+        """Act as the next attempt at `run`, which keeps the fence. Returns False if that run has disabled the server."""
+        attempt = self._transport.perform(BorrowFence(run))
         if attempt is not None:
-            self.take(FenceHolder(run, attempt))
+            self._transport.holder = FenceHolder(run, attempt)
         return attempt is not None
 
     def release(self, holder: FenceHolder) -> None:

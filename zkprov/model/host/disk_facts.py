@@ -69,6 +69,7 @@ class History(msgspec.Struct, frozen=True):
     `was_read`: whether the folders were listed, even if nothing was found in them
     `began_in_process`: whether the server that runs now found no data here at its start
     `doubt`: why a start may not load all of the data, in words; read like `last`
+    `is_damaged`: whether a check of all data has confirmed that doubt
     """
 
     accepted: int | None = None
@@ -84,6 +85,7 @@ class History(msgspec.Struct, frozen=True):
     began_in_process: bool = False
     log_bytes: int | None = 0
     doubt: str = ""
+    is_damaged: bool = False
 
     @property
     def end(self) -> int | None:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from difflib import get_close_matches
 
-import msgspec
+from msgspec.structs import replace
 
 from zkprov.checks.changes.stop_or_remove import current_blockers
-from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.preflight import next_container
+from zkprov.ensemble.surveyor import retired_in
 from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.ensemble.surveys.reachability import members_on_hosts
 from zkprov.model.cluster.server import Role
@@ -23,6 +23,7 @@ from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -51,19 +52,43 @@ def request_add(
     elif plan.rule in (Rule.LIVE_CONFIG, Rule.DYNAMIC_CONFIG):
         plan = _with_misfits(ensemble, observation.topology, hosts, plan)
     elif plan.rule is Rule.ONE_QUORUM and not current_blockers(observation.status()):
-        plan = _with_retired_disks(observation.topology, plan, request.command)
+        plan = _with_retired_disks(observation, ensemble.inventory, request, plan)
     return Decision(plan, observation)
 
 
-def _with_retired_disks(topology: Topology, refusal: Refusal, command: str) -> Refusal:
+def _with_retired_disks(
+    observation: Observation, inventory: Inventory, request: AddRequest, refusal: Refusal
+) -> Refusal:
     """`prove` judges only the present state. It cannot show that a removed voter's disk could elect with the new server."""
-    ledger = ledger_in(topology)
-    disks = [disk for disk in ledger.retired if not disk.is_confirmed_gone] if ledger else []
+
+    def is_allowed_without(disks: Sequence[Retired]) -> bool:
+        health = observation._replace(survey=_with_wiped(observation.survey, disks)).judge_for_members()
+        return isinstance(plan_add(health, inventory, request), Plan)
+
+    disks = [disk for disk in retired_in(observation.survey) if not disk.is_confirmed_gone]
+    if not disks or not is_allowed_without(disks):
+        return refusal
+    for disk in tuple(disks):
+        others = [other for other in disks if other != disk]
+        disks = others if is_allowed_without(others) else disks
+
     steps = []
-    for disk in (disk for disk in disks if disk.last_list is None or disk.id in disk.last_list.voters):
+    for disk in disks:
         steps.append(manual_step(f"the removed {disk.host} could still vote: delete {disk.where or 'its data'} there"))
         steps.append(Suggestion(f"zkprov retired attest {disk.id} --wiped --reason …"))
-    return msgspec.structs.replace(refusal, next=(*steps, Suggestion(command, AFTER_THAT))) if steps else refusal
+    return replace(refusal, next=(*steps, Suggestion(request.command, AFTER_THAT)))
+
+
+def _with_wiped(survey: Survey, disks: Sequence[Retired]) -> Survey:
+    """The survey as it would be once the operator has confirmed that these disks are wiped."""
+    servers = []
+    for facts in survey.servers:
+        ledger = facts.ledger.value
+        if ledger is not None:
+            retired = tuple(replace(disk, fate="wiped") if disk in disks else disk for disk in ledger.retired)
+            ledger = replace(ledger, retired=retired)
+        servers.append(replace(facts, ledger=replace(facts.ledger, value=ledger)))
+    return replace(survey, servers=tuple(servers))
 
 
 def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[InventoryHost], refusal: Refusal) -> Refusal:
@@ -74,9 +99,9 @@ def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[Invent
         recreation = next_container(ensemble, host.name)
         if recreation is not None and recreation.config is not None and not recreation.rewrites_config:
             # it will take this setting from the members, if they need it
-            listening = msgspec.structs.replace(host, settings=host.settings | {LISTEN_ON_ALL: "true"})
+            listening = replace(host, settings=host.settings | {LISTEN_ON_ALL: "true"})
             evidence += misfits_of_joiner(NewContainer(listening, recreation), addresses)
-    return msgspec.structs.replace(refusal, evidence=tuple(evidence))
+    return replace(refusal, evidence=tuple(evidence))
 
 
 def non_member_hosts(ensemble: Ensemble, survey: Survey) -> tuple[str, ...]:

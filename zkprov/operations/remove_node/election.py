@@ -9,6 +9,7 @@ win that election.
 from __future__ import annotations
 
 from functools import cached_property
+from typing import NamedTuple
 
 import msgspec
 
@@ -16,7 +17,9 @@ from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.changes.leader_handover import leader_in, why_may_stall
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health
+from zkprov.checks.readiness.risks import Risk
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun
@@ -44,22 +47,48 @@ def as_restart(step: Step) -> Step:
     return msgspec.structs.replace(step, kind=StepKind.RESTART, after=step.before)
 
 
-def why_no_election(ensemble: Ensemble, topology: Topology, plan: Plan, step: Step) -> str:
+class _Obstacles(NamedTuple):
     """The stop needs the checks of a restart, because the server still votes, and an undo must start it again."""
+
+    start: PlannedStart
+    verdict: StartVerdict
+    risks: list[Risk]
+
+    @property
+    def lines(self) -> list[str]:
+        of_start = [f"{self.start.host} {line}" for line in self.verdict.lines]
+        return of_start + [f"{risk.what}: {risk.evidence[0]}" for risk in self.risks]
+
+    def first_not_accepted(self, plan: Plan) -> str:
+        remaining = self._replace(verdict=not_shown(self.verdict, plan, self.start), risks=not_waived(self.risks, plan))
+        return next(iter(remaining.lines), "")
+
+    def shown_in(self, plan: Plan) -> Plan:
+        """The plan with notes on them, if it has `--accept`."""
+        if plan.waived is None:
+            return plan
+        causes = self.verdict.causes_on(self.start.host).union(plan.waived, *(risk.causes for risk in self.risks))
+        return msgspec.structs.replace(plan.with_notes(*self.lines), waived=tuple(sorted(causes)))
+
+
+def _read_obstacles(ensemble: Ensemble, topology: Topology, plan: Plan, step: Step) -> _Obstacles:
     start = PlannedStart(step.host)
-    verdict = not_shown(judge_planned(topology, start, ensemble.hosts.read_next_start(step.host)), plan, start)
-    if verdict.obstacles:
-        return f"{step.host} {verdict.lines[0]}"
+    verdict = judge_planned(topology, start, ensemble.hosts.read_next_start(step.host))
     readiness = measure_for_steps(ensemble, topology, plan, [as_restart(step)])
-    risks = risks_of_step(topology, readiness, plan, as_restart(step)) if readiness else []
-    return next((f"{risk.what}: {risk.evidence[0]}" for risk in not_waived(risks, plan)), "")
+    return _Obstacles(start, verdict, risks_of_step(topology, readiness, plan, as_restart(step)) if readiness else [])
 
 
 def with_possible_election(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan:
-    """The plan with a warning in place of its note on an election, if the run would hand over instead."""
-    for step in filter(plan.stops_leader_in, plan.steps):
-        why = why_may_stall(topology, step.before, step.server)
-        if why and (obstacle := why_no_election(ensemble, topology, plan, step)):
+    """The plan with what the leader's stop must accept, or with a warning if the run would hand over instead."""
+    for step in plan.steps:
+        is_removed = plan.stops_leader_in(step)
+        is_demoted = step.kind is StepKind.DEMOTE and step.server == plan.leader
+        why = why_may_stall(topology, step.before, step.server) if is_removed or is_demoted else ""
+        if not why:
+            continue
+        obstacles = _read_obstacles(ensemble, topology, plan, step)
+        plan = obstacles.shown_in(plan)
+        if is_removed and (obstacle := obstacles.first_not_accepted(plan)):
             notes = (note for note in plan.notes if note != election_note(step.host, why, is_removed=True))
             return msgspec.structs.replace(plan, notes=(*notes, stall_warning(why, obstacle)))
     return plan
@@ -97,7 +126,7 @@ class Election:
         run = self._run
         step = self._step
         if step.kind is not StepKind.DEMOTE:
-            return why_no_election(run.ensemble, health.topology, run.whole_plan, step)
+            return _read_obstacles(run.ensemble, health.topology, run.whole_plan, step).first_not_accepted(run.plan)
         start = PlannedStart(step.host)
         check_start(run, health.topology, start, read_planned_start(run.ensemble, health, start))
         if blocker := ReadinessGate(run, as_restart(step))(health):

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from zkprov.checks.changes.removed_servers import can_finish_removal
+from zkprov.checks.changes.removed_servers import can_finish_removal, suggest_switching_off
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
+from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.observation import Decision, Observation, observe
-from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.member_arguments import members_leaving, named_members
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -18,17 +18,21 @@ from zkprov.plan.rules.kept_config import refuse_static_removal
 
 
 def request_remove(
-    ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None, tell: Callable[[Retired], None]
+    ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None, tell: Callable[[str], None]
 ) -> Decision[Plan | Refusal | None]:
-    """Plan to remove `servers` (names or ids). `tell` gets each one whose removal is complete; None if all are such."""
+    """Plan to remove `servers` (names or ids). `tell` gets lines about those that were removed before; None if all were."""
     observation = observe(ensemble, lambda seen: _judge(seen, named_members(seen, servers)))
     topology = observation.topology
     names, removed_before = members_leaving(observation.status(), servers)
     for retired in removed_before:
         if ensemble.inventory.host(retired.host) is not None and can_finish_removal(topology, retired):
             names += (retired.host,)
-        else:
-            tell(retired)
+            continue
+        place = f" at {retired.where}" if retired.where else ""
+        tell(f"{retired.host} (id {retired.id}) was removed before; its disk: {retired.fate}{place}")
+        is_member = member_named(topology, retired.host).is_member
+        if not is_member and is_out_of_reach(topology.survey.by_name(retired.host)):
+            tell(suggest_switching_off(retired.host).line())
     if not names:
         return Decision(None, observation)
 

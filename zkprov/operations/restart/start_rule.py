@@ -11,6 +11,7 @@ from typing import NamedTuple
 from zkprov.checks.changes.lost_quorum import (
     OLDER_DATA,
     MemberState,
+    damaged_winners,
     doubts_about_data,
     ids_with,
     member_states,
@@ -89,7 +90,7 @@ class Start:
         doubtful = self.together & frozenset(self.doubts)
         if not self.is_quorum(self.intact):
             return doubtful
-        return frozenset(
+        return damaged_winners(self.topology, self.intact) | frozenset(
             server_id for server_id in doubtful if self._wins_by_epoch(server_id, self.newest_of(self.intact))
         )
 

@@ -168,7 +168,8 @@ class _Restart:
         step = self._step
         host = self._host
         health, hands_over = self._await_permission_to_stop()
-        if self._has_started_by_itself(health):
+        # a confirming survey leaves out a server that was down
+        if self._has_started_by_itself(health) or (run.plan.only_starts and run.ensemble.probes.ask(step.host).serving):
             return _Outage(began_at=None)
         others_are_quorum = self._watch_leader(health)
         changes_host = bool(step.reboots or step.release or step.files or step.settings)

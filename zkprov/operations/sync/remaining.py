@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from zkprov.checks.changes.removed_servers import suggest_switching_off
+from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -51,16 +53,20 @@ def _of_former_members(topology: Topology, inventory: Inventory, comparison: Com
 
 
 def refuse_running_absent_host(topology: Topology, inventory: Inventory, comparison: Comparison) -> Refusal | None:
-    """Refuse a sync while an absent host runs a server that was removed without zkprov. The ledger does not know its disk."""
+    """Refuse a sync while an absent host runs a server that zkprov cannot reach, or whose disk the ledger does not know."""
     for host, facts in _absent_without_member(topology, inventory, comparison):
         is_running = facts.up or (facts.disk.value is not None and facts.disk.value.active)
         if not is_running:
             continue
         stop = manual_step(f"stop and disable ZooKeeper on {host.name}, and move {folders_text(host)} aside")
+        cause = "zkprov did not remove it, so it does not stop it"
+        if is_out_of_reach(facts):
+            stop = suggest_switching_off(host.name)
+            cause = "its host gives no answer, so zkprov cannot stop it"
         return Refusal(
             rule=Rule.COMPLETE_REMOVAL,
             headline=f"{host.name} is absent and no member, but still runs a server.",
-            evidence=("zkprov did not remove it, so it does not stop it",),
+            evidence=(cause,),
             next=(stop, Suggestion(COMMAND, AFTER_THAT)),
             exit_code=ExitCode.NOT_HEALTHY,
         )

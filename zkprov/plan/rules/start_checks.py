@@ -158,6 +158,10 @@ def not_shown(verdict: StartVerdict, plan: Plan, start: PlannedStart) -> StartVe
     remaining = not_accepted(verdict, plan)
     if start.change.is_new:
         return remaining
+    if start.change.release:
+        verdict = verdict.without(
+            StartPart.JARS, StartPart.RELEASE
+        )  # no plan can show these, because its run installs them
     new = [obstacle for obstacle in verdict.obstacles if not plan.has_shown([(start.host, obstacle.part)])]
     return msgspec.structs.replace(remaining, obstacles=tuple(dict.fromkeys((*remaining.obstacles, *new))))
 

@@ -52,6 +52,7 @@ def unanswered_members(health: Health) -> set[str]:
     """The names of the serving members for which a check got no result."""
     topology = health.topology
     names = {reason.server for gate in health.gates for reason in gate.unanswered}
+    names.update(facts.name for facts in topology.members if is_out_of_reach(facts))
     if health.readiness is not None:
         names.update(name for link in health.readiness.links for name in link.silent)
         names.update(map(topology.name_of, health.readiness.pace.unanswered))

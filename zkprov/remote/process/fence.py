@@ -81,6 +81,20 @@ def fence(control: str, run: str, attempt: int) -> bool:
         return bool(holding_run)
 
 
+def borrow(control: str, run: str) -> int:
+    """Gives the fence to the next attempt at its run, and returns that. The present one may still be alive, and must stop.
+
+    A repetition counts no further, because the run's next `resume` or `abort` must be able to take the fence.
+    """
+    _, attempt = holder(control)
+    note = os.path.join(control, "borrowed")
+    if text_in(note) != f"{run} {attempt}":
+        attempt += 1
+        write(note, f"{run} {attempt}".encode())
+    fence(control, run, attempt)
+    return attempt
+
+
 def unfence(control: str, run: str, attempt: int) -> None:
     """Removes the fence, unless a later attempt has it. Raises `Problem` if another run has it."""
     holding_run, _ = holder(control)
@@ -92,7 +106,8 @@ def unfence(control: str, run: str, attempt: int) -> None:
         check_free(control, run)
         if holding_run and holding_attempt <= attempt:
             remove_file(os.path.join(control, "run"))
-            with contextlib.suppress(FileNotFoundError):
-                # the reboot that this attempt ordered; another attempt at the same plan orders its own
-                remove_file(os.path.join(control, "reboot"))
+            # another attempt at the same plan orders its own reboot
+            for note in ("reboot", "borrowed"):
+                with contextlib.suppress(FileNotFoundError):
+                    remove_file(os.path.join(control, note))
             sync_folder(control)

@@ -14,7 +14,7 @@ from ..files.start_paths import retired_drop_in_path
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.command_user import ServerFiles
-from ..process.fence import check_fence, fence, holder, unfence
+from ..process.fence import borrow, check_fence, fence, holder, unfence
 from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server, is_active
 from ..process.systemd import systemctl, unit_state
@@ -143,7 +143,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "fence": lambda: fence(control, run, arguments["attempt"]),
         "unfence": lambda: unfence(control, run, arguments["attempt"]),
         "fenced_by": lambda: holder(control)[0] or None,
-        "attempt_for_start": lambda: None if is_disabled(control) else holder(control)[1],
+        "borrow_fence": lambda: None if is_disabled(control) else borrow(control, run),
         # the service
         "is_active": lambda: is_active(zoo_cfg, unit),
         "at_rest": lambda: at_rest(zoo_cfg, unit),

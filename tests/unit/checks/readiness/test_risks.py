@@ -115,9 +115,9 @@ def test_no_member_may_stop_while_a_question_of_the_survey_is_unanswered(questio
     assert exit_codes(healthy(3).having(1, **{question: FactOutcome.TIMEOUT}).health()) == [4, 4, 4]
 
 
-def test_no_member_may_be_removed_while_the_host_of_a_serving_one_hangs():
+def test_no_other_member_may_be_removed_while_the_host_of_a_serving_one_hangs():
     health = healthy(5).having(1, disk=FactOutcome.TIMEOUT).health()
-    assert [complete_removal(ok_to_remove(health, [name]), health).exit_code for name in ("zk1", "zk2")] == [4, 4]
+    assert [complete_removal(ok_to_remove(health, [name]), health).exit_code for name in ("zk1", "zk2")] == [0, 4]
 
 
 def test_a_member_without_its_files_is_not_stopped():

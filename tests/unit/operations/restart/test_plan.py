@@ -76,8 +76,10 @@ def test_no_server_is_stopped_that_the_quorum_needs(data: st.DataObject) -> None
     assert plan.reconfigures == bool(handing) and traits_of(plan).unneeded_gates(plan) == (
         frozenset() if handing else {"dynamic", "release"}
     )
+    # a plan that stops no serving member needs no other member
+    unneeded = voters | observers if down == set(asked) else down
     for number, step in enumerate(plan.steps, 1):
-        assert excused_ids(plan, number) == down - {s.server for s in plan.steps[: number - 1]}, step
+        assert excused_ids(plan, number) == unneeded - {s.server for s in plan.steps[: number - 1]}, step
 
 
 @given(st.data())

@@ -35,7 +35,7 @@ from ..process.server_processes import ServerCommand, servers_on, unit_of
 from ..secrets.disclosure import public_text
 from ..software.releases import starts_current
 from ..waiting import wait_until
-from .actions import check_space, complete_manifest, data_entries, describe_damage
+from .actions import check_space, complete_manifest, data_entries, describe_damage, ttl_properties
 from .files import copy_without_repeated
 from .folder import folder_of_backup, locked
 from .replay import read_progress
@@ -102,6 +102,8 @@ def with_saved_settings(request: Dict[str, Any]) -> Dict[str, Any]:
             return file.read(1_000_000).decode("latin-1")
 
     saved = of_backup(complete_manifest(request), text_of)
+    data = os.path.join(folder_of_backup(request), "data")
+    saved.update(ttl_properties({"data_dir": data, "data_log_dir": data}))
     needed = {name: value for name, value in saved.items() if OF_LOADING.fullmatch(name) and is_plain_value(value)}
     settings = {setting_of(name): value for name, value in needed.items() if setting_of(name)}
     flags = [f"-D{name}={value}" for name, value in needed.items() if not setting_of(name)]

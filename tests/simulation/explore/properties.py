@@ -402,7 +402,8 @@ class CheckedStage(SimulatedStage):
             f"the run is called {result.state}, but is unfinished",
         )
         # a start of too few servers is done, but its exit code says that there is still no quorum
-        lacks_quorum = outcome.name in ("restart", "resume") and outcome.exit_code == 4 and not world.leaders
+        has_leader = any(not leader.frozen for leader in world.leaders)
+        lacks_quorum = outcome.name in ("restart", "resume") and outcome.exit_code == 4 and not has_leader
         # after a repair, `adopt` makes a second plan, to which the exit code belongs
         has_second_plan = (
             outcome.name == "adopt" and (outcome.refusal or outcome.error) is not None and result.state is State.DONE

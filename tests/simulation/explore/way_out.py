@@ -46,6 +46,8 @@ class WayOut:
         """Returns what the operator did. Raises `Violation`."""
         self._stage.wait(READING_S)
         while not self._has_recovered():
+            while any(machine.boots_at is not None for machine in self._world.machines.values()):
+                self._stage.wait(READING_S)
             if not self._is_new(STATUS):
                 raise Violation(Promise.WAY_OUT, " → ".join(self._done[-3:]))
             status = self._run(STATUS)
@@ -106,7 +108,7 @@ class WayOut:
                 self._stage.cause(Fault("power off", (name,)))
                 self._stage.wait(2 * READING_S)
                 self._done.append(f"(switch {name} off)")
-                if could_write and not truth.can_write(self._world):
+                if could_write and "writes then stop" not in suggestion.purpose and not truth.can_write(self._world):
                     raise Violation(Promise.QUORUM_KEPT, f"after the advice to switch {name} off")
 
     def _pasted(self, suggestion: Suggestion) -> Words | None:

@@ -122,10 +122,13 @@ def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Suggestion
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
 
 
-def ways_to_quorum(topology: Topology, unstartable: Collection[str] = ()) -> Suggestions:
+def ways_to_quorum(
+    topology: Topology, unstartable: Collection[str] = (), left_to_run: Collection[int] = ()
+) -> Suggestions:
     """What brings a quorum back. Empty if there is one, or if zkprov has no command for this state.
 
     `unstartable`: the hosts on which a start is known to fail. Like a silent host, they need the operator
+    `left_to_run`: the members that an unfinished run has stopped, and that only its `resume` or `abort` starts
     """
     live = topology.live
     if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.members):
@@ -134,6 +137,8 @@ def ways_to_quorum(topology: Topology, unstartable: Collection[str] = ()) -> Sug
     for server_id in ids_with(parts, MemberState.STARTABLE):
         if topology.name_of(server_id) in unstartable:
             parts[server_id] = MemberState.UNREAD
+        elif server_id in left_to_run:
+            parts[server_id] = MemberState.WAITS
     is_quorum = partial(_can_elect, topology, live)
     if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
         return _start_a_quorum(topology, live, parts)

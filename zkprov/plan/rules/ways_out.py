@@ -43,9 +43,19 @@ def _without_silent_leader(health: Health) -> Suggestions:
     """No guard passes while the leader gives zkprov no answer, not even that of `ok-to-stop`."""
     topology = health.topology
     names = [reason.server for reason in unheard_servers(topology)]
-    if health.leaders or not names or health.spare < 0 or health.condition is Condition.UNSAFE:
+    if health.leaders or not names or health.condition is Condition.UNSAFE:
         return ()
-    return (manual_step(f"if that is impossible, switch {', '.join(names)} off: the others are a quorum, and elect"),)
+    switch_off = f"switch {', '.join(names)} off"
+    if health.spare >= 0:
+        return (manual_step(f"if that is impossible, {switch_off}: the others are a quorum, and elect"),)
+    is_dynamic = topology.live is not None and bool(topology.live.version)
+    readable = {topology.member_id(facts) for facts in topology.members if facts.serving and facts.disk.value}
+    # of two voters, each has every acknowledged write
+    if is_dynamic and len(topology.live_voters) == 2 and readable & topology.live_voters and len(names) == 1:
+        return (
+            manual_step(f"only if it stays out of reach, {switch_off}: writes then stop until you have run recover"),
+        )
+    return ()
 
 
 def unanswered_members(health: Health) -> set[str]:

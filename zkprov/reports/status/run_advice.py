@@ -86,13 +86,13 @@ def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], l
     """What the operator must repair before `resume`, and what the operator may have to repair."""
     topology = health.topology
     leader = health.gate(Gate.ONE_LEADER)
+    unneeded = here.unneeded or frozenset()
     if leader.stops and (health.unstartable or not here.repairs):
-        repairs = next_lines(ways_to_quorum(topology, health.unstartable))
+        repairs = next_lines(ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else ()))
         if not repairs and leader.remedy:
             repairs = [leader.remedy]
         return repairs, []
 
-    unneeded = here.unneeded or frozenset()
     if not not_serving(topology) - unneeded:
         return [], []
     bring_back = suggest_bringing_back(topology, unneeded).line()

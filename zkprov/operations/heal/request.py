@@ -239,6 +239,12 @@ def servers_without_leader(survey: Survey) -> frozenset[str]:
     return frozenset(facts.name for facts in survey.servers if not facts.serving and _runs_with_data(facts))
 
 
+def silent_with_data(survey: Survey) -> frozenset[str]:
+    """The names of servers that run and have data, but give no answer."""
+    silent = (facts for facts in survey.servers if not facts.up and not facts.is_port_closed)
+    return frozenset(facts.name for facts in silent if _runs_with_data(facts))
+
+
 def _runs_with_data(facts: ServerFacts) -> bool:
     disk = facts.disk.value
     if disk is None or not disk.has_data:

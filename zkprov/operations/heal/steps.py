@@ -53,7 +53,7 @@ from zkprov.operations.backup.on_all_hosts import BackupOfRun, copies_at_once, c
 from zkprov.operations.heal.brokers import with_brokers
 from zkprov.operations.heal.fencing import prove_correction
 from zkprov.operations.heal.plan import split_of, why_sides_differ
-from zkprov.operations.heal.request import HEAL_AGAIN
+from zkprov.operations.heal.request import HEAL_AGAIN, silent_with_data
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import PlannedStart
@@ -131,8 +131,11 @@ class HealSteps(QuorumlessRun):
         self.plan = with_brokers(self.plan, survey)
 
         topology = check_health(survey).topology
-        led = [side for side in sides_of(topology) if side.leader]
         has_fenced = any(step.number < self.current_step.number for step in self._fence_steps)
+        planned = {server.name for side in self.split.sides for server in side.servers}
+        # a silent server may lead; after a fence, it may also have just lost its leader
+        may_lead = frozenset() if has_fenced else silent_with_data(survey) - planned
+        led = [side for side in sides_of(topology) if side.leader or may_lead.intersection(side.servers)]
         if why := why_sides_differ(self.split, led, topology, begun=has_fenced):
             raise StaleError(why, place=f"plan {self.plan.id}", remedy=(STATUS, HEAL_AGAIN))
         return survey

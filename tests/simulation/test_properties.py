@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.simulation.edges import host_programs
 from tests.simulation.scene import Scene
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.exit_codes import ExitCode
@@ -113,6 +114,14 @@ def test_a_rebuild_refuses_an_inventory_that_deletes_ttl_znodes(command: str) ->
     refused = scene.play("edit all settings.extendedTypesEnabled=false", line)
     assert refused.exit_code == 2 and "deletes the TTL znodes" in refused.render()
     assert scene.play("edit all settings.extendedTypesEnabled=true", line).exit_code == 0
+
+
+@pytest.mark.parametrize("command", ["recover", "backup restore"])
+def test_a_rebuild_names_a_search_for_ttl_znodes_that_has_ended_early(command: str, monkeypatch) -> None:
+    monkeypatch.setattr(host_programs, "TTL_SEARCH", {"why_incomplete": "it is too large to be searched"})
+    scene = Scene("healthy 3", "zkprov backup create", "wipe zk2", "wipe zk3", "wait 20s")
+    done = scene.play(f"zkprov {command} --wiped zk2=new --wiped zk3=new")
+    assert done.exit_code == 0 and "cannot determine whether the data has TTL znodes" in done.render()
 
 
 @pytest.mark.parametrize(

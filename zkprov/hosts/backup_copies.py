@@ -78,7 +78,9 @@ class BackupCopy:
         compressed = any(path.startswith(DATA) and path.endswith(COMPRESSED) for path in paths)
         history = None if compressed else self._perform(acts.ReadHistory(data, data))
         identity = Identity(history.path, history.czxid, history.ctime_ms) if history and history.path else None
-        properties = of_backup(self._read_manifest(), self._text) | self._perform(acts.ReadTtlProperties(data, data))
+        properties = self._perform(acts.ReadTtlProperties(data, data)).over(
+            of_backup(self._read_manifest(), self._text)
+        )
         return BackupContent(about, folder, (), self._members(paths), identity, reached.epoch, compressed, properties)
 
     def _read_manifest(self) -> dict[str, Any]:

@@ -15,6 +15,7 @@ from zkprov.hosts.acts import backup as acts
 from zkprov.hosts.acts.backup import DataHistory, Saved
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.host.data_settings import DataProperties
 from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
 from zkprov.remote.backup.actions import unusable_data
 
@@ -80,7 +81,7 @@ def read_data_extent(host: Host) -> DataExtent:
     return host.transport.perform(acts.ReadExtent(host.host.data_dir, host.host.data_log_dir))
 
 
-def read_ttl_properties(host: Host) -> dict[str, str]:
+def read_ttl_properties(host: Host) -> DataProperties:
     """The system properties that the TTL znodes on the server's own disk need, even if its files lack them."""
     return host.transport.perform(acts.ReadTtlProperties(host.host.data_dir, host.host.data_log_dir))
 

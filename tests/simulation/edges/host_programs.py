@@ -22,6 +22,9 @@ from zkprov.hosts.transport import FenceHolder
 
 Acts = dict[str, Callable[[], Any]]
 
+TTL_SEARCH: dict[str, str] = {}
+"""Simulated znodes have no TTL, so the search finds nothing."""
+
 
 class ProgramCall:
     """One act, with the arguments that a transport sends. Each method has the acts of the program with its name."""
@@ -137,7 +140,7 @@ class ProgramCall:
             "damaged": lambda: read(host_backups.damaged, name),
             "read": lambda: read(host_backups.read, name, given["path"], given["offset"], given["most"]),
             "reached": lambda: read(host_backups.reached, given["data_dir"]),
-            "ttl_properties": dict,  # simulated znodes have no TTL
+            "ttl_properties": lambda: TTL_SEARCH,
             "history": lambda: read(host_backups.history, given["data_dir"]),
         }
 

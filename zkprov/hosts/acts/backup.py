@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from zkprov.hosts.transport import Act, Result
+from zkprov.model.host.data_settings import DataProperties
 from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult
 
 SLOW_S = 3600.0
@@ -141,7 +142,7 @@ class ReadExtentInOutage(DataAct[DataExtent], tag="reached", frozen=True):
     limit_s = 120.0
 
 
-class ReadTtlProperties(DataAct[dict[str, str]], tag="ttl_properties", frozen=True):
+class ReadTtlProperties(DataAct[DataProperties], tag="ttl_properties", frozen=True):
     """The system properties that the TTL znodes in the data need."""
 
 

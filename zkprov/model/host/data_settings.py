@@ -47,6 +47,17 @@ class DataNeeds(msgspec.Struct, frozen=True):
     why_incomplete: str = ""
 
 
+class DataProperties(msgspec.Struct, frozen=True):
+    """System properties with which data was written. `why_incomplete`: why it may have TTL znodes that were not found."""
+
+    properties: Mapping[str, str] = {}
+    why_incomplete: str = ""
+
+    def over(self, of_files: Mapping[str, str]) -> DataProperties:
+        """Together with those in a server's files, which may have been edited since."""
+        return DataProperties({**of_files, **self.properties}, self.why_incomplete)
+
+
 class DataSettings(msgspec.Struct, frozen=True):
     """`present`, `next`: system properties by their full names, from the flags and zoo.cfg. `needs`: None if not read.
 

@@ -11,6 +11,7 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput
+from zkprov.model.host.data_settings import DataProperties
 from zkprov.model.survey.facts import Identity
 
 BY_HAND = "by-hand"
@@ -166,7 +167,7 @@ class BackupContent(msgspec.Struct, frozen=True):
     identity: Identity | None = None
     epoch: int = 0
     compressed: bool = False
-    properties: dict[str, str] = {}
+    properties: DataProperties = DataProperties()
 
 
 class FileSum(msgspec.Struct, frozen=True):

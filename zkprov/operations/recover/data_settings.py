@@ -13,10 +13,10 @@ from zkprov.checks.gates.data_settings import EMULATION, EXTRA_SIZE, MAX_BUFFER,
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.server_files import render_first_server
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES
-from zkprov.model.config.system_properties import meaning
+from zkprov.model.config.system_properties import PREFIX, meaning
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.errors import BadInput
-from zkprov.model.host.data_settings import DataSettings
+from zkprov.model.host.data_settings import DataProperties, DataSettings
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.inventory.adopted_settings import adopted_whitelist
 from zkprov.model.inventory.hosts import InventoryHost
@@ -40,13 +40,14 @@ def read_present_properties(ensemble: Ensemble, survey: Survey, name: str) -> tu
 
 
 def with_data_settings(
-    ensemble: Ensemble, survey: Survey, recovery: Recovery, former: Properties, listed: InventoryHost
+    ensemble: Ensemble, survey: Survey, recovery: Recovery, of_data: DataProperties, listed: InventoryHost
 ) -> Recovery:
     """The recovery with `for_data`, and notes. Raises BadInput if the templates make invalid files, or TTL znodes would be lost.
 
-    `former`: the properties with which the data was written. `listed`: the first server as the inventory has it
+    `listed`: the first server as the inventory has it
     """
     name = recovery.host
+    former = of_data.properties
     release = ensemble.inventory_host(name).release or ""
     written_by = Release.read(recovery.restore.backup.release if recovery.restore else release)
     files = render_first_server(ensemble, name, recovery.founder, release, survey)
@@ -70,6 +71,12 @@ def with_data_settings(
         jvm_flags=(f"-D{MAX_BUFFER}={kept[MAX_BUFFER]}",) if MAX_BUFFER in kept else (),
     )
     notes = [f"{name}: {loss}; to avoid that, first correct the inventory" for loss in losses(following | kept)]
+    has_ttl_setting = (following | kept).get(PREFIX + EXTENDED_TYPES, "").lower() == "true"
+    if of_data.why_incomplete and not has_ttl_setting:
+        notes.append(
+            f"cannot determine whether the data has TTL znodes: {of_data.why_incomplete}. {name} would delete them; "
+            f"if clients use any, first add {EXTENDED_TYPES}: true to zkprov_settings"
+        )
     if shown := [*map("=".join, for_data.settings.items()), *for_data.jvm_flags]:
         notes.append(f"{name} keeps {', '.join(shown)} for its data; add that to the inventory")
     return msgspec.structs.replace(recovery, for_data=for_data, notes=(*recovery.notes, *notes))

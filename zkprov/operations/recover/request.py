@@ -50,8 +50,8 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
     planned = with_release(planned, releases, listed.release or "")
     replace_host(ensemble, keeping_release(listed, planned.release))
 
-    former, why_unread = read_present_properties(ensemble, survey, planned.host)
-    former = {**former, **backups.read_ttl_properties(ensemble.host(planned.host))}
+    present, why_unread = read_present_properties(ensemble, survey, planned.host)
+    former = backups.read_ttl_properties(ensemble.host(planned.host)).over(present)
     if why_unread:
         note = f"the Java flags of {planned.host} are unknown ({why_unread}); zkprov_jvm_flags must have those for its data"
         planned = msgspec.structs.replace(planned, notes=(*planned.notes, note))

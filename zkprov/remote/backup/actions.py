@@ -425,16 +425,17 @@ def identify_history(request: Dict[str, Any]) -> Dict[str, Any]:
         raise Problem("unhealthy", text, "see zkprov check; if the disk is damaged, start its server first") from None
 
 
-def ttl_properties(request: Dict[str, Any]) -> Dict[str, str]:
+def ttl_properties(request: Dict[str, Any]) -> Dict[str, Any]:
     snapshots = os.path.join(request["data_dir"], "version-2")
     logs = os.path.join(request["data_log_dir"] or request["data_dir"], "version-2")
-    examples = data_needs(snapshots, logs, with_acls=False)["examples"]
+    needs = data_needs(snapshots, logs, with_acls=False)
+    examples = needs["examples"]
     properties = {}
     if "ttl" in examples or "old-ttl" in examples:
         properties["zookeeper.extendedTypesEnabled"] = "true"
     if "old-ttl" in examples:
         properties["zookeeper.emulate353TTLNodes"] = "true"
-    return properties
+    return {"properties": properties, "why_incomplete": needs["why_incomplete"]}
 
 
 ACTS = {

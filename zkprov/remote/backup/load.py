@@ -103,7 +103,7 @@ def with_saved_settings(request: Dict[str, Any]) -> Dict[str, Any]:
 
     saved = of_backup(complete_manifest(request), text_of)
     data = os.path.join(folder_of_backup(request), "data")
-    saved.update(ttl_properties({"data_dir": data, "data_log_dir": data}))
+    saved.update(ttl_properties({"data_dir": data, "data_log_dir": data})["properties"])
     needed = {name: value for name, value in saved.items() if OF_LOADING.fullmatch(name) and is_plain_value(value)}
     settings = {setting_of(name): value for name, value in needed.items() if setting_of(name)}
     flags = [f"-D{name}={value}" for name, value in needed.items() if not setting_of(name)]

@@ -22,12 +22,10 @@ from zkprov.checks.changes.leader_handover import (
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_named
-from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_leader, overwritten
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import expected_elsewhere
-from zkprov.checks.cluster.topology import Topology, release_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_its_disk, why_not_new, why_not_start
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.needs import UNNEEDED_FOR_START
@@ -37,7 +35,6 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security import sasl, tls_mode
 from zkprov.model.suggestion import Suggestion, manual_step
@@ -62,6 +59,7 @@ from zkprov.operations.restart.static_change import (
     with_change,
 )
 from zkprov.operations.restart.traits import change_options
+from zkprov.operations.restart.unstartable import refuse_unstartable
 from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, quorum_size
@@ -80,7 +78,7 @@ from zkprov.plan.plan import (
 from zkprov.plan.provenance import Request
 from zkprov.plan.restarts import switches_sasl
 from zkprov.plan.rules.new_service import NewContainer
-from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_by_gate, refuse_unread_disk
+from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_by_gate
 from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step import SWITCHING, Step
 from zkprov.plan.step_kinds import StepKind
@@ -212,7 +210,7 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
     is_start = only_starts(asked, request.options) and not recreations and topology.change is None
     refusal = (
         _refuse_not_in_inventory(draft, asked, request)
-        or _refuse_unstartable(topology, roll.members, request.command)
+        or refuse_unstartable(topology, roll.members, request.command)
         or refuse_unexpected_members(draft.health)
         or (_refuse_start(roll) if is_start else draft.refuse_for_state(unneeded_gates))
         or (request.new and append_creation(draft, request.new))
@@ -451,80 +449,6 @@ def _refuse_reboots(asked: Sequence[Leaver], request: RestartRequest) -> Refusal
         without_reboot=without_reboot.command,
         overridden=Rule.SPARE_VOTER in request.options.overrides,
     )
-
-
-def _refuse_unstartable(topology: Topology, members: Sequence[Restarted], command: str) -> Refusal | None:
-    """R5: a member that is down is started with its own data only."""
-    for member in members:
-        if member.up:
-            continue
-        if refusal := _refuse_unstartable_member(topology, member, command) or _refuse_before_repair(
-            topology, member.host
-        ):
-            return refusal
-    return None
-
-
-def _refuse_before_repair(topology: Topology, name: str) -> Refusal | None:
-    """A server with a dynamic configuration cannot join a static leader.
-
-    The gates do not see that the others have lost theirs, because they leave out a member that is to be started.
-    """
-    disk = topology.survey.disk(name)
-    is_dynamic = disk is not None and disk.acting is not None and bool(disk.acting.members.version)
-    lost = overwritten(topology)
-    if not (is_dynamic and lost and has_static_leader(topology)):
-        return None
-    return Refusal(
-        Rule.ASK_EVERY_SERVER,
-        f"{name} is down and cannot be started safely.",
-        evidence=(f"{', '.join(lost)}: the dynamic configuration is lost (R10), so {name} could not join the leader",),
-        next=(REPAIR_ZOO_CFG,),
-        exit_code=ExitCode.NOT_HEALTHY,
-    )
-
-
-def _refuse_unstartable_member(topology: Topology, member: Restarted, command: str) -> Refusal | None:
-    name = member.host
-    server = member.server
-    facts = topology.survey.by_name(name)
-    disk = facts.disk.value if facts else None
-    problem = why_not_start(disk, server, Release.read(release_of(topology)))
-    if not problem:
-        return None
-
-    remove = f"zkprov remove-node {name}"
-    if not why_not_new(facts, server):
-        suggestions = (
-            Suggestion(f"zkprov replace-node {name} --same-host", "starts it on its new, empty disk"),
-            Suggestion(remove, "or removes it"),
-        )
-        evidence = "its disk is empty" if disk is None else problem
-        return Refusal(Rule.EMPTY_JOINER, f"{name} is down and has no data.", evidence=(evidence,), next=suggestions)
-
-    if correction := suggest_correcting_id(name, disk, server):
-        return Refusal(
-            Rule.EMPTY_JOINER,
-            f"{name} is down and has a wrong id.",
-            evidence=(f"{problem}; its id in the configuration is {server.id}",),
-            next=(
-                correction,
-                Suggestion(f"zkprov restart --only {name}", "then starts it"),
-                Suggestion(remove, "otherwise; add-node then adds it as a new server"),
-            ),
-        )
-
-    if disk is None:
-        return refuse_unread_disk(topology, name, command)
-
-    headline = f"{name} is down and cannot be started safely."
-    again = Suggestion(command, AGAIN)
-    if disk.has_data and not why_not_its_disk(disk, server):
-        first_steps = [manual_step("correct the lines of its files that are named above"), again]
-    else:
-        first_steps = [Suggestion("zkprov status", "shows all servers")]
-    add_again = Suggestion(remove, "removes it; add-node then adds it as a new server")
-    return Refusal(Rule.EMPTY_JOINER, headline, evidence=(f"{name}: {problem}",), next=(*first_steps, add_again))
 
 
 def _refuse_loss_of_quorum(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:

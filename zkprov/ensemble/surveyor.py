@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.cluster.time_limits import cut_short
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.cluster.unheard import may_answer_next_time
+from zkprov.checks.cluster.unheard import may_answer_next_time, silent_servers
 from zkprov.ensemble.machines.compose_hosts import ComposeHosts
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.targets import SurveyTargets
@@ -52,12 +52,10 @@ class Surveys:
 
     def take(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Survey:
         """Survey the hosts in `names`, or all. A full survey is repeated while it ends before late answers have come."""
-        taken = 1
-        survey = self.take_once(names, clients=clients)
-        while names is None and should_ask_again(survey, taken):
-            taken += 1
-            survey = self.take_once(clients=clients)
-        return survey
+        taken = [self.take_once(names, clients=clients)]
+        while names is None and should_ask_again(taken):
+            taken.append(self.take_once(clients=clients))
+        return taken[-1]
 
     def take_once(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Survey:
         """A single survey, for a loop that repeats it anyway.
@@ -139,11 +137,14 @@ def _without_silent_parts(target: Target, facts: ServerFacts | None) -> Target:
     return replace(target, disk=None) if facts.disk.is_unanswered else target
 
 
-def should_ask_again(survey: Survey, taken: int) -> bool:
-    """Whether another full survey may bring answers that came too late for this one. `taken`: the surveys so far."""
-    if taken == 1 and may_answer_next_time(topology_of(survey)):
-        return True  # only once, because a firewall may keep that server silent for good
-    return taken < MOST_SURVEYS and cut_short(survey)
+def should_ask_again(taken: Sequence[Survey]) -> bool:
+    """Whether another full survey may bring answers that came too late for the last of these."""
+    *earlier, survey = taken
+    was_silent = {facts.name for before in earlier for facts in silent_servers(before)}
+    is_newly_silent = any(facts.name not in was_silent for facts in silent_servers(survey))
+    if is_newly_silent and may_answer_next_time(topology_of(survey)):
+        return True  # only once for each server, because a firewall may keep it silent for good
+    return len(taken) < MOST_SURVEYS and cut_short(survey)
 
 
 def _refuse_keeper(survey: Survey) -> None:

@@ -114,6 +114,8 @@ class Excuse(Enum):
     """A host that the command does not need gives no answer. It has no member that serves, so it may be switched off."""
     SILENT_MEMBER = auto()
     """A member's server answers nothing. `status` and `check` report it as failed, and judge only the others."""
+    LEAVER = auto()
+    """Only the host of a member that is being removed gives no answer. The plan then leaves out that member's stop."""
     NOT_ASKED_AGAIN = auto()
     """zkprov repeats neither a question to a host that shows no life, nor a program of a change, which may have acted."""
 
@@ -144,12 +146,17 @@ def excuses_for(command: Command, world: World, missed: Set[tuple[str, str]]) ->
             excuses.add(Excuse.NOT_ASKED_AGAIN)
     if bystanders and bystanders == {name for _, name in missed}:
         excuses.add(Excuse.BYSTANDER)
+    if words[:1] == ("remove-node",) and {name for _, name in missed} == set(words[1:2]):
+        excuses.add(Excuse.LEAVER)
     return excuses
 
 
 def check_withheld(usual: Decision, withheld: Decision, excuses: Set[Excuse], *, is_once: bool) -> None:
     """Raises `Violation`. `usual`: the decision with all answers. `is_once`: whether no question lost more than one."""
     if excuses & {Excuse.ACCEPTED, Excuse.BYSTANDER}:
+        return
+    has_only_removed = bool(withheld.acts) and withheld.acts <= usual.acts and _names_unknown(usual, withheld)
+    if Excuse.LEAVER in excuses and usual.exit_code and has_only_removed and not is_once:
         return
     has_failed_member = Excuse.SILENT_MEMBER in excuses and Gate.MEMBERS_ANSWER in withheld.failing
     if gain := next(_gains(usual, withheld, has_failed_member=has_failed_member), ""):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zkprov.checks.cluster.server_reports import leads, number_in, reported_mode
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.verdict import Unanswered
-from zkprov.model.survey.facts import Mode, ServerFacts
+from zkprov.model.survey.facts import Mode, ServerFacts, Survey
 from zkprov.model.survey.server_settings import may_lead_unseen
 
 COUNTS_OF_LEARNERS = ("zk_synced_followers", "zk_synced_observers")
@@ -13,7 +13,7 @@ COUNTS_OF_LEARNERS = ("zk_synced_followers", "zk_synced_observers")
 
 def unheard_servers(topology: Topology) -> list[Unanswered]:
     """The silent servers that may be members, if the other members show that one of them still serves."""
-    silent = _silent(topology)
+    silent = silent_servers(topology.survey)
     # in a static configuration, only its own answer shows which member a server is
     if len(topology.members) >= len(topology.live_servers):
         silent = [facts for facts in silent if facts in topology.members]
@@ -27,14 +27,14 @@ def may_answer_next_time(topology: Topology) -> bool:
     If no server answers at all, nothing can show its life, so it gets the benefit of the doubt.
     """
     if not any(facts.up for facts in topology.survey.servers):
-        return bool(_silent(topology))
+        return bool(silent_servers(topology.survey))
     has_leader = any(map(leads, topology.members))
-    has_process = any(facts.disk.value and facts.disk.value.active for facts in _silent(topology))
+    has_process = any(facts.disk.value and facts.disk.value.active for facts in silent_servers(topology.survey))
     return bool(unheard_servers(topology)) or (has_process and not has_leader)
 
 
-def _silent(topology: Topology) -> list[ServerFacts]:
-    not_up = [facts for facts in topology.survey.servers if not facts.up]
+def silent_servers(survey: Survey) -> list[ServerFacts]:
+    not_up = [facts for facts in survey.servers if not facts.up]
     return [facts for facts in not_up if facts.srvr.is_lost or facts.srvr.has_no_route]
 
 

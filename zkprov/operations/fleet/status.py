@@ -17,6 +17,7 @@ from zkprov.ensemble.surveyor import should_ask_again
 from zkprov.ensemble.surveys.watch import AGAIN_S, Watcher
 from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
+from zkprov.model.survey.facts import Survey
 from zkprov.observe.sessions import Loop
 from zkprov.observe.survey import SurveyRequest, take_surveys
 from zkprov.system.tasks import THREADS, at_once
@@ -42,7 +43,7 @@ class _WatchedEnsemble:
         self.ensemble = ensemble
         self.watcher = Watcher(ensemble, clients=False)
         self.health: Health | None = None
-        self.surveys_taken = 0
+        self.surveys_taken: list[Survey] = []
         self._deadline: Deadline | None = None
         """Until then, a second leader may not have noticed yet that it was deposed."""
 
@@ -137,8 +138,8 @@ def _survey_once(
     now: list[_WatchedEnsemble] = []
     later: list[_WatchedEnsemble] = []
     for watched, survey in zip(pending, surveys, strict=True):
-        watched.surveys_taken += 1
-        if not watched.ensemble.surveys.accept(survey) or should_ask_again(survey, watched.surveys_taken):
+        watched.surveys_taken.append(survey)
+        if not watched.ensemble.surveys.accept(survey) or should_ask_again(watched.surveys_taken):
             now.append(watched)
             continue
         try:

@@ -132,13 +132,16 @@ class HealSteps(QuorumlessRun):
 
         topology = check_health(survey).topology
         has_fenced = any(step.number < self.current_step.number for step in self._fence_steps)
-        planned = {server.name for side in self.split.sides for server in side.servers}
-        # a silent server may lead; after a fence, it may also have just lost its leader
-        may_lead = frozenset() if has_fenced else silent_with_data(survey) - planned
+        may_lead = self._silent_outside_plan(survey)
         led = [side for side in sides_of(topology) if side.leader or may_lead.intersection(side.servers)]
         if why := why_sides_differ(self.split, led, topology, begun=has_fenced):
             raise StaleError(why, place=f"plan {self.plan.id}", remedy=(STATUS, HEAL_AGAIN))
         return survey
+
+    def _silent_outside_plan(self, survey: Survey) -> frozenset[str]:
+        """The servers that run with data, give no answer, and are on no side of the plan. Each may lead."""
+        planned = {server.name for side in self.split.sides for server in side.servers}
+        return silent_with_data(survey) - planned
 
     # Back up
 
@@ -269,6 +272,10 @@ class HealSteps(QuorumlessRun):
             summary = f"{', '.join(others)} leads, but is not on side {self.split.keep}"
             evidence = [Evidence(name, "claims to lead") for name in others]
             return failed_gate(Gate.ONE_LEADER, summary, evidence=evidence, remedy=STATUS)
+        on_sides = {name for side in sides_of(topology) for name in side.servers}
+        if silent := sorted(self._silent_outside_plan(topology.survey) & on_sides):
+            summary = f"{', '.join(silent)} gives no answer, and may lead outside side {self.split.keep}"
+            return failed_gate(Gate.ONE_LEADER, summary, remedy=STATUS)
         return one_quorum_for_repair(topology, self.plan.options.accepted)
 
     # Elect a leader

@@ -54,6 +54,7 @@ def _without_silent_leader(health: Health) -> Suggestions:
     if is_dynamic and len(topology.live_voters) == 2 and readable & topology.live_voters and len(names) == 1:
         return (
             manual_step(f"only if it stays out of reach, {switch_off}: writes then stop until you have run recover"),
+            manual_step(f"if recover refuses, switch {names[0]} on again: writes then continue"),
         )
     return ()
 

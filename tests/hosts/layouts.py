@@ -77,6 +77,8 @@ class Layout(NamedTuple):
     unit: str = "zookeeper"
     data_dir: str = "/var/lib/zookeeper"
     settings: str = ""
+    has_names: bool = True
+    """Otherwise the server lines have IP addresses, at which zkprov needs no tunnel."""
 
     def __str__(self) -> str:
         return self.name
@@ -106,7 +108,10 @@ class Layout(NamedTuple):
             if len(machines) == 1:
                 settings += "standaloneEnabled=false\n"
             self.log_to_file(machine)
-            write(machine, self.zoo_cfg, settings + self.lines(len(machines), number))
+            lines = self.lines(len(machines), number)
+            for peer in () if self.has_names else machines:
+                lines = lines.replace(f"={peer.name}:", f"={peer.address}:")
+            write(machine, self.zoo_cfg, settings + lines)
             machine.shell(f"""
                 echo {number} >{self.data_dir}/myid
                 systemctl daemon-reload

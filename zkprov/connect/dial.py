@@ -207,6 +207,12 @@ class Dialer:
         except (Unanswered, TimeoutError):
             return None
 
+    def resolved(self) -> tuple[tuple[str, str], ...]:
+        """Each name that was resolved so far, with each of its addresses."""
+        ended = {at: task for at, task in self._resolved.items() if task.done() and not task.cancelled()}
+        found = {(at.host, ip) for at, task in ended.items() if not task.exception() for ip, _ in task.result()}
+        return tuple(sorted(found))
+
     async def _ask_resolver(self, at: HostPort) -> tuple[Address, ...]:
         def ask() -> tuple[Address, ...]:
             entries = socket.getaddrinfo(at.host, at.port, type=socket.SOCK_STREAM)

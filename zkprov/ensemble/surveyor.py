@@ -63,7 +63,7 @@ class Surveys:
         `clients`: whether to ask for each server's clients, which no gate needs.
         A full survey raises `BadInput` if it finds ClickHouse Keeper, and no ZooKeeper.
         """
-        survey = self._ask(self.questions(names, clients=clients))
+        survey = self.targets.identify(self._ask(self.questions(names, clients=clients)))
         if names is not None:
             return survey
 
@@ -77,7 +77,7 @@ class Surveys:
         running = {facts.name: facts for facts in last.servers if facts.up}
         questions = self.questions(list(running), clients=False)
         targets = [_without_silent_parts(target, running.get(target.name)) for target in questions.targets]
-        return self._ask(questions._replace(targets=targets))
+        return self.targets.identify(self._ask(questions._replace(targets=targets)))
 
     def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
         """What `take` asks with these arguments."""

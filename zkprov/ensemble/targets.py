@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from zkprov.checks.cluster.identities import with_identities
 from zkprov.connect.tunnels import Tunnels
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines.protocol import DiskReader, Machines
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
-from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT
+from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.target import Target
 
@@ -46,6 +47,10 @@ class SurveyTargets:
             for server in retired
             if server.client is not None and server.fate != "destroyed" and server.client not in in_use
         ]
+
+    def identify(self, survey: Survey) -> Survey:
+        """The survey of these targets, in which hosts are matched with the members that do not answer."""
+        return with_identities(survey, [self._hosts.located(host) for host in self._hosts.inventory.hosts])
 
     def _of_host(self, host: InventoryHost, read_disk: DiskReader) -> Target:
         if host.found_beside:

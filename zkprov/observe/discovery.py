@@ -14,7 +14,7 @@ from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server, loopback
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.survey.facts import NAMED_BY, FactOutcome
 from zkprov.model.survey.own_line import means_itself
 from zkprov.model.text.shell import plain_name
 from zkprov.observe import four_letter_words
@@ -154,7 +154,7 @@ class Discovery:
         if any(target.address in server.addresses for target in self._targets):
             return
 
-        label = f"named by {self._id_or_name(by)}"
+        label = f"{NAMED_BY}{self._id_or_name(by)}"
         target = Target(str(key), client, expected_id=server.id, known_as=(label,), unasked=why)
         self._named.add(key)
         if client:

@@ -64,6 +64,7 @@ class Asked(NamedTuple):
     servers: tuple[ServerFacts, ...]
     shared: tuple[SharedAddress, ...]
     local_ends: frozenset[tuple[str, int]]
+    resolved: tuple[tuple[str, str], ...]
 
 
 class Questions:
@@ -461,7 +462,9 @@ class Questions:
         self._sessions.silent.note(servers)
         self._note_crowded(servers)
         servers = [server for server in servers if belongs_in_survey(server)]
-        return Asked(merge_aliases(servers, session_ids), shared, frozenset(self._dialer.local_ends))
+        return Asked(
+            merge_aliases(servers, session_ids), shared, frozenset(self._dialer.local_ends), self._dialer.resolved()
+        )
 
     def _note_crowded(self, servers: Sequence[ServerFacts]) -> None:
         for server in servers:

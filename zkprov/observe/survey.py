@@ -126,13 +126,21 @@ async def _ask_all(request: SurveyRequest, timeout_s: float, clock: Callable[[],
         sessions=request.want_sessions, words=request.words, discover=request.discover, dependents=request.dependents
     )
     questions = Questions(request.sessions, timeout_s, scope, disks)
-    servers, shared, local_ends = await questions.ask(request.targets)
+    servers, shared, local_ends, resolved = await questions.ask(request.targets)
     own = request.sessions.own_ids | frozenset(request.own_sessions)
     took = time.monotonic() - started
     servers = tuple(_without_own(s, own, local_ends) for s in servers)
     if debug_log.is_on():
         _log_survey(request.ensemble, servers, took)
-    return Survey(request.ensemble, began, round(took, 3), servers, dependents=tuple(request.dependents), shared=shared)
+    return Survey(
+        request.ensemble,
+        began,
+        round(took, 3),
+        servers,
+        dependents=tuple(request.dependents),
+        shared=shared,
+        resolved=resolved,
+    )
 
 
 def _log_survey(ensemble: str, servers: Sequence[ServerFacts], took_s: float) -> None:

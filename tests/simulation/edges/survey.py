@@ -30,6 +30,7 @@ from zkprov.model.survey.facts import (
     ZabState,
 )
 from zkprov.observe.absent_hosts import PATIENCE_S
+from zkprov.observe.aliases import merge_aliases
 from zkprov.observe.answers import server_of
 from zkprov.observe.four_letter_words import NOT_SERVING
 from zkprov.observe.questions import WORDS
@@ -84,7 +85,7 @@ class Surveyor:
         if slow_s := self._world.slow_answers_s:
             servers = tuple(replace(facts, srvr=replace(facts.srvr, at=slow_s)) for facts in servers)
             self._process.spend(max(0.0, began + slow_s - self._world.now))
-        return Survey(ensemble, began, round(self._world.now - began, 3), servers)
+        return Survey(ensemble, began, round(self._world.now - began, 3), merge_aliases(servers, {}))
 
     def opens_session(self, at: HostPort, *, keep: bool = False) -> bool:
         """Opening a session is a write, so it needs a leader that can commit."""
@@ -105,17 +106,21 @@ class Surveyor:
 
     def _named_members(self, asked: Sequence[Target]) -> list[Target]:
         """The members that a serving target names, and that are no targets themselves."""
-        known = {target.client for target in asked}
-        named = []
+        clients = {target.client for target in asked if target.client}
+        named: dict[str, Target] = {}
         servers = (self._answering(target.client) for target in asked if target.client)
         configs = {server.config: server.id for server in servers if server is not None and server.serves}
         for config, by in configs.items():
             for line in config.servers:
-                at = client_of(line)[0] if line.client else HostPort(line.address.host, 2181)
-                if at not in known:
-                    known.add(at)
-                    named.append(Target(str(at), at, expected_id=line.id, known_as=(f"named by {by}",)))
-        return named
+                at, why = client_of(line)
+                guess = HostPort(line.address.host, 2181)
+                if at is None and guess not in clients and self._answering(guess):
+                    at, why = guess, ""
+                name = str(at or f"{line.address.host}:{line.address.quorum_port}")
+                if at not in clients and not any(target.address in line.addresses for target in asked):
+                    target = Target(name, at, expected_id=line.id, known_as=(f"named by {by}",), unasked=why)
+                    named.setdefault(name, target)
+        return list(named.values())
 
     def _facts(
         self, target: Target, disk: Fact[Any] | None, words: Collection[str], want_sessions: bool, in_session: bool

@@ -8,6 +8,7 @@ from tests.simulation.explore.changes import CHANGES, Change
 from tests.simulation.explore.every_point import Scenario, points_of
 
 SPARES = "spare zk6, zk7, zk8, zk9, zk10"
+LAYOUTS = ("healthy", "adopted")
 BREAKS = ("power off {}", "hang {}", "no ssh {}", "cut off {}", "read only {}", "crash {0}; wipe {0}")
 NEVER_ANSWERED = ("host", "disk", "next-start", "links", "program", "admin-server", "mntr", "hash", "ledger", "pace")
 LATENT = ("old list {}", "overwrite {}", "outdate config {}", "lose myid {}", "lose java {}", "close quorum port {}")
@@ -37,7 +38,7 @@ def _draw_broken_hosts(random: Random) -> Scenario:
     names = random.sample([f"zk{number + 1}" for number in range(voters)], voters // 2)
     faults = [fault for name in names for fault in _draw_break(random).format(name).split("; ")]
     setup, command = random.choice(COMMANDS)
-    before = (f"healthy {voters}", SPARES, *setup)
+    before = (f"{random.choice(LAYOUTS)} {voters}", SPARES, *setup)
     if random.random() < 0.15:
         return (*before, *faults, "wait 15s", command, "get out")
 

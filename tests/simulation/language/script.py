@@ -158,6 +158,7 @@ class Setup:
     in_containers: bool = False
     in_pods: bool = False
     without_rule: str = ""
+    adopted: bool = False
 
 
 @dataclass(frozen=True)
@@ -276,8 +277,8 @@ def _add_line(script: Script, line: str) -> None:
 
 def _setup_changes(line: str) -> dict[str, object]:
     """The fields of `Setup` that the line sets; none if it is another kind of line."""
-    if found := re.fullmatch(r"(healthy|static|empty) (\d+)(?: observers (\d+))?", line):
-        kind = {"static": found[1] == "static", "empty": found[1] == "empty"}
+    if found := re.fullmatch(r"(healthy|static|adopted|empty) (\d+)(?: observers (\d+))?", line):
+        kind = {word: found[1] == word for word in ("static", "adopted", "empty")}
         return {**kind, "voters": int(found[2]), "observers": int(found[3] or 0)}
     if found := re.fullmatch(r"without rule (R\d+)", line):
         return {"without_rule": found[1]}

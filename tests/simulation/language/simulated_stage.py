@@ -98,6 +98,10 @@ class SimulatedStage:
             self.world = build.empty(setup.voters, seed=setup.seed, release=release)
         elif setup.standalone:
             self.world = build.standalone(seed=setup.seed, release=release)
+        elif setup.adopted:
+            self.world = build.adopted(setup.voters, setup.observers, seed=setup.seed, release=release, leader=leader)
+            for machine in self.world.machines.values():
+                faults.own_unit(self.world, machine)
         else:
             self.world = build.healthy(
                 setup.voters, setup.observers, seed=setup.seed, release=release, static=setup.static, leader=leader

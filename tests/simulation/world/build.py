@@ -84,6 +84,18 @@ def healthy(
     voters: int, observers: int = 0, *, seed: int = 0, release: str = RELEASE, static: bool = False, leader: int = 0
 ) -> World:
     """An ensemble that has run for an hour, and that zkprov has never changed. The highest id leads by default."""
+    return _started(_installed(voters, observers, seed, release, static=static), leader)
+
+
+def adopted(voters: int, observers: int = 0, *, seed: int = 0, release: str = RELEASE, leader: int = 0) -> World:
+    """Like `healthy`, but its configuration began as a static one. So its server lines have no client port."""
+    world = _installed(voters, observers, seed, release, static=True)
+    for machine in world.machines.values():
+        machine.files[machine.host.zoo_cfg] += "reconfigEnabled=true\ndb.autocreate=false\n"
+    return _started(world, leader)
+
+
+def _installed(voters: int, observers: int, seed: int, release: str, *, static: bool) -> World:
     world = World(seed)
     for number in range(1, voters + observers + 1):
         role = Role.PARTICIPANT if number <= voters else Role.OBSERVER
@@ -91,6 +103,11 @@ def healthy(
     machines = list(world.machines.values())
     for machine in machines:
         install(machine, config_of(machines), static=static)
+    return world
+
+
+def _started(world: World, leader: int) -> World:
+    for machine in world.machines.values():
         machine.files[initialize_path(machine)] = ""
         world.start(machine)
         assert machine.server is not None, machine.last_failure

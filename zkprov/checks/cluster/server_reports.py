@@ -86,14 +86,14 @@ def member_at(live: Members, facts: ServerFacts) -> Server | None:
 def is_at(facts: ServerFacts, member: Server) -> bool:
     """Whether the server was asked at the member's client endpoint.
 
-    If the member's line has no endpoint for remote clients (TLS), its host is enough, unless the
+    If the member's line has no endpoint for remote clients, its host is enough, unless the
     server's own configuration has it elsewhere.
     """
     if facts.client is not None and client_of(member) == facts.client:
         return True
     if len(member.addresses) > 1 and client_of(member) is not None and facts.client in member.client_endpoints:
         return True
-    if facts.address is None or facts.address not in member.addresses:
+    if facts.address not in member.addresses and facts.listed_as not in member.addresses:
         return False
     own = own_config(facts)
     return own is None or member.id not in own.ids or same_server(own.get(member.id), member)

@@ -12,6 +12,7 @@ from functools import cached_property
 import msgspec
 
 from zkprov.checks.cluster.change_by_one import ChangeByOne, change_by_one
+from zkprov.checks.cluster.identities import is_on_host
 from zkprov.checks.cluster.last_result import keeps_last_result
 from zkprov.checks.cluster.live_config import live_config_of
 from zkprov.checks.cluster.server_reports import member_at
@@ -108,7 +109,7 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
         The line may have a name where the inventory has an address.
         """
         for server in self.live_servers:
-            if host.is_server(server):
+            if is_on_host(server, host, self.survey):
                 return server
         facts = self.survey.by_name(host.name)
         if facts is None or not facts.serving or self.standing[facts.name] is not ServerStanding.MEMBER:

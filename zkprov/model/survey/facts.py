@@ -24,6 +24,8 @@ T = TypeVar("T")
 
 NO_RIGHT = "not allowed to read it"
 """In the detail of a fact: the ACL of a znode forbids zkprov to read it."""
+NAMED_BY = "named by "
+"""The beginning of an entry in `known_as`: another server has it in its configuration."""
 CONNECTED = "connected to "
 """Begins an entry of `known_as` for a server that was found by its connection to the server named there."""
 KEEPER = "ClickHouse Keeper is not supported"
@@ -311,6 +313,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `has_container`: whether the inventory says that it runs in a container or a pod
     `has_local_line`: whether its static configuration names it by an address that others cannot use, such as 0.0.0.0
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
+    `listed_as`: the address of its server line, for a host of the inventory whose server does not say who it is
     """
 
     name: str
@@ -339,6 +342,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     has_local_line: bool = False
     how_to_reach: str = ""
     has_container: bool = False
+    listed_as: ServerAddress | None = None
 
     @property
     def why_ending(self) -> str:
@@ -523,6 +527,7 @@ class Survey(msgspec.Struct, frozen=True):
     `began`: seconds since 1970 by this machine's clock. `took`: seconds.
     `dependents`: the systems whose state was read on each server, in the order of its answer.
     `shared`: the addresses that are several servers. Their mixed answers are not in `servers`.
+    `resolved`: the host names that this machine has resolved for it, each with one of its IP addresses.
     """
 
     ensemble: str
@@ -532,6 +537,7 @@ class Survey(msgspec.Struct, frozen=True):
     format: int = 1
     dependents: tuple[Dependent, ...] = ()
     shared: tuple[SharedAddress, ...] = ()
+    resolved: tuple[tuple[str, str], ...] = ()
 
     def by_name(self, name: str) -> ServerFacts | None:
         return next((s for s in self.servers if s.name == name), None)

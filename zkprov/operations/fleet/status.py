@@ -137,7 +137,8 @@ def _survey_once(
     surveys = take_surveys([_request(watched.ensemble) for watched in pending], loop, timeout_s=timeout_s)
     now: list[_WatchedEnsemble] = []
     later: list[_WatchedEnsemble] = []
-    for watched, survey in zip(pending, surveys, strict=True):
+    for watched, answers in zip(pending, surveys, strict=True):
+        survey = watched.ensemble.surveys.targets.identify(answers)
         watched.surveys_taken.append(survey)
         if not watched.ensemble.surveys.accept(survey) or should_ask_again(watched.surveys_taken):
             now.append(watched)

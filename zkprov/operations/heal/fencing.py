@@ -13,6 +13,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.identities import is_on_host
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import member_at
@@ -151,7 +152,7 @@ class Fencing:
 
     def _facts_of(self, server: Server) -> ServerFacts | None:
         for host in self.inventory.hosts:
-            if host.is_server(server):
+            if is_on_host(server, host, self.survey):
                 return self.survey.by_name(host.name)
         return next((facts for facts in self.survey.servers if member_at(Members.of(server), facts)), None)
 
@@ -203,7 +204,7 @@ class Fencing:
         """The line that the kept configuration has for this server."""
         host = self.inventory.host(loser.host) if loser.host else None
         for server in self.members.servers:
-            if host is not None and host.is_server(server):
+            if host is not None and is_on_host(server, host, self.survey):
                 return server
         facts = self.survey.by_name(loser.name)
         return None if facts is None else member_at(self.members, facts)
@@ -212,7 +213,7 @@ class Fencing:
         """The members that an earlier repair has fenced, whose hosts are empty now."""
         hosts = [host for host in self.inventory.hosts if host.name not in handled]
         for server in self.members.servers:
-            name = next((host.name for host in hosts if host.is_server(server)), None)
+            name = next((host.name for host in hosts if is_on_host(server, host, self.survey)), None)
             if name is None:
                 continue
             facts = self.survey.by_name(name)
@@ -449,6 +450,7 @@ def _as_emptied(facts: ServerFacts) -> ServerFacts:
         expected_id=facts.expected_id,
         admin=facts.admin,
         address=facts.address,
+        listed_as=facts.listed_as,
         disk=ABSENT,
     )
 

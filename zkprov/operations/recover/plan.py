@@ -16,6 +16,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.electorate import configs_on_disk
+from zkprov.checks.cluster.identities import host_of_member
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gates.own_disk import is_blank
@@ -128,7 +129,7 @@ class _RecoveryPlanner:
         return self._refuse_older_configuration(survivors) or self._rebuild(survivors, gone)
 
     def _host_of(self, server: Server) -> InventoryHost | None:
-        return next((host for host in self.inventory.hosts if host.is_server(server)), None)
+        return host_of_member(server, self.inventory.hosts, self.survey)
 
     def _find_survivors(self, reached: Mapping[str, DataExtent | str]) -> list[Survivor] | Refusal:
         """The voters whose disks have data; refused if that of one cannot be read."""

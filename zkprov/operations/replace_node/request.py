@@ -6,6 +6,7 @@ import msgspec
 
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.cluster.identities import is_on_host
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
@@ -42,7 +43,7 @@ def request_replace(
 
     leaver = member_named(topology, members[0])
     line = topology.live.get(leaver.id) if topology.live and leaver.id is not None else None
-    if leaver.name == host.name or (line is not None and host.is_server(line)):
+    if leaver.name == host.name or (line is not None and is_on_host(line, host, topology.survey)):
         problem = f"{new} is {old}: a server cannot replace itself"
         remedy = f"name another host; if {old} has a new disk: zkprov replace-node {old} --same-host"
         raise BadInput(problem, place=ensemble.inventory.path, remedy=remedy)

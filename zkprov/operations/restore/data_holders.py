@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from zkprov.checks.cluster.identities import host_of_member
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, config_on_disk, our_ids_in
 from zkprov.checks.cluster.topology import ServerStanding, Topology
@@ -106,7 +107,7 @@ def is_confirmed(base: Members, topology: Topology) -> bool:
 
 
 def holder_of(server: Server, inventory: Inventory, survey: Survey) -> DataHolder:
-    host = next((host for host in inventory.hosts if host.is_server(server)), None)
+    host = host_of_member(server, inventory.hosts, survey)
     if host is not None:
         return DataHolder(server, host.name, host, survey.by_name(host.name))
     client = client_of(server)

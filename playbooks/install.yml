@@ -19,6 +19,7 @@
       - {path: "{{ zkprov_log_dir }}", owner: "{{ zkprov_user }}", mode: "0750"}
     zkprov_looked_for: &look
       config_dir: "{{ zkprov_config_dir }}"
+      zoo_cfg: "{{ zkprov_config_file }}"
       data_dir: "{{ zkprov_data_dir }}"
       data_log_dir: "{{ zkprov_data_log_dir }}"
       log_dir: "{{ zkprov_log_dir }}"

@@ -15,14 +15,14 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import holder
 from ansible.module_utils.zkprov.process.java import heap_of, java_of, memory_kb
+from ansible.module_utils.zkprov.process.operator_unit import keeps_operator_unit
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
-from ansible.module_utils.zkprov.process.systemd import systemctl, systemd_version, unit_state
+from ansible.module_utils.zkprov.process.systemd import systemd_version, unit_state
 from ansible.module_utils.zkprov.server.data_folders import holds_data
 from ansible.module_utils.zkprov.software.releases import current, is_installed
 from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
 
-OURS = "Written by zkprov"
 PACKAGE_MANAGERS = ("apt-get", "dnf", "yum")
 """Those with which install.yml installs Java."""
 
@@ -61,8 +61,7 @@ def folder_changes(params: "dict[str, Any]", foreign: bool) -> "list[dict[str, s
 def read_host(params: "dict[str, Any]") -> "dict[str, Any]":
     expect_server(params["user"], (params["data_dir"], params["data_log_dir"]))
     state = unit_state(params["unit"])
-    loaded = state.get("LoadState") == "loaded"
-    foreign = loaded and OURS not in systemctl("cat", params["unit"] + ".service")
+    foreign = keeps_operator_unit(params)
     try:
         has_user = bool(pwd.getpwnam(params["user"]))
     except KeyError:
@@ -152,7 +151,7 @@ def main() -> None:
         "user",
         "release",
     )
-    optional = ("heap", "classpath", "archive", "start_command", "container")
+    optional = ("heap", "classpath", "archive", "start_command", "container", "zoo_cfg")
     module = AnsibleModule(
         argument_spec={
             **{name: {"type": "str", "required": True} for name in required},

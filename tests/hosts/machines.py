@@ -133,6 +133,13 @@ class Machines:
             known.append(f"{machine.address},{machine.name} {public}")
         self.known_hosts.write_text("".join(known))
 
+    def renew_host_key(self, machine: Machine) -> str:
+        """As a reinstallation does. Returns the new line for known_hosts, which keeps the former one."""
+        host_key, public = _new_key()
+        (machine.root / "etc/ssh/ssh_host_ed25519_key").write_text(host_key)
+        machine.shell("systemctl restart ssh")
+        return f"{machine.address},{machine.name} {public}"
+
     def _base(self) -> Path:
         """For subclasses: the root file system that all machines share."""
         return base(*self._packages)

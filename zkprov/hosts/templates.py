@@ -23,7 +23,7 @@ from zkprov.model.config.java_properties import entry
 from zkprov.model.config.zoo_cfg import OF_VOTERS, RULES, why_not_settable
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, adopted_settings
+from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, adopted_settings, may_be_adopted
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import TooLarge
 from zkprov.model.release.release import Release
@@ -51,6 +51,7 @@ DEFAULTS = {
     "autopurge.purgeInterval": "1",
 }
 """Settings that `zkprov_settings` in the inventory can replace. Without the whitelist, a survey gets only `srvr`."""
+_REQUIRED = ("initLimit", "syncLimit", "4lw.commands.whitelist")
 
 
 def render_host(  # noqa: PLR0913 - optional inputs, by keyword
@@ -137,6 +138,7 @@ def _variables(
         "release": release,
         "rules": rules,
         "settings": _settings(host, release, live),
+        "names_log_dir": host.data_log_dir != host.data_dir or not _was_left_out("dataLogDir", host, live),
         "client_settings": _client_settings(host, server, live),
         "dynamic_config_file": dynamic_file,
         "static_list": static_lines,
@@ -166,16 +168,21 @@ def _settings(host: InventoryHost, release: Release, live: Disk | None) -> dict[
     settings = dict(DEFAULTS)
     if host.role is Role.PARTICIPANT:
         settings |= OF_VOTERS
+    settings = {key: value for key, value in settings.items() if key in _REQUIRED or not _was_left_out(key, host, live)}
     settings |= host.posture_settings
     settings |= {key: value for key, value in host.settings.items() if key not in RULES}
     if live is None:
         return settings
 
-    adopted_keys = [LISTEN_ON_ALL]
-    # otherwise the template itself writes whether there is an AdminServer
-    if host.admin_port and release.has_admin_by_default:
-        adopted_keys.append(ADMIN_ENABLED)
-    return settings | adopted_settings(host, live.settings, adopted_keys)
+    # an adoption or an upgrade writes this line; for a later release, the template does
+    if host.admin_port and release.has_admin_by_default and live.settings.get(ADMIN_ENABLED) == "true":
+        settings[ADMIN_ENABLED] = "true"
+    return settings | adopted_settings(host, live.settings, [LISTEN_ON_ALL])
+
+
+def _was_left_out(key: str, host: InventoryHost, live: Disk | None) -> bool:
+    """Whether an adopted member runs without this line. zkprov's default must not add it."""
+    return live is not None and may_be_adopted(host) and key not in live.settings
 
 
 def _setting(key: str, value: object) -> str:

@@ -12,7 +12,7 @@ from zkprov.lab import sasl
 from zkprov.lab.provision import release_number
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.config.zoo_cfg import OF_VOTERS
+from zkprov.model.config.zoo_cfg import OF_VOTERS, POINTER, RULES, scan_zoo_cfg
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.security.tls_mode import ClientFiles
@@ -82,7 +82,6 @@ def configuration_of(hosts: Sequence[InventoryHost]) -> Members:
     )
 
 
-# Not written by the templates, because a lab also makes ensembles that the rules forbid, to test the refusals.
 def founders_files(host: InventoryHost, founders: Sequence[InventoryHost]) -> dict[str, str]:
     """The files of one of the first servers. `initialize` lets an empty server vote."""
     settings = {**_own_settings(host), "dynamicConfigFile": f"{host.config_dir}/{_DYNAMIC_FILE}"}
@@ -119,15 +118,14 @@ def static_files(host: InventoryHost, members: Sequence[InventoryHost]) -> dict[
 
 
 def _own_settings(host: InventoryHost) -> dict[str, str]:
-    settings = {**host.settings, "dataDir": host.data_dir, "dataLogDir": host.data_log_dir, **host.posture_settings}
-    if host.admin is None:
-        settings["admin.enableServer"] = "false"
-        return settings
-    if not Release.parse(host.release or "").has_admin_by_default:
-        settings["admin.enableServer"] = "true"
-    settings["admin.serverAddress"] = host.admin.host
-    settings["admin.serverPort"] = str(host.admin.port)
-    return settings
+    """The lines that the template writes on any host. A lab may lack a default or break a rule, to test the refusals."""
+    from zkprov.hosts.templates import DEFAULTS, ZOO_CFG, render_host
+
+    plain = msgspec.structs.replace(host, settings={})
+    files = render_host(plain, Members.of(server_of(host)), release=Release.parse(host.release or ""))
+    optional = {*DEFAULTS, *RULES, *OF_VOTERS, POINTER}
+    lines = scan_zoo_cfg(files[ZOO_CFG], ZOO_CFG).settings
+    return host.settings | {key: value for key, value in lines.items() if key not in optional}
 
 
 def _text_of(lines: Iterable[str]) -> str:

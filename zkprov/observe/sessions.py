@@ -306,6 +306,10 @@ class Sessions:
         if not self._is_loop_shared:
             self.loop.close(self.end_all())
             return
+        self.release()
+
+    def release(self) -> None:
+        """Close all sessions. The next survey opens new ones."""
         with contextlib.suppress(TimeoutError):
             self.run(self.end_all(), CLOSE_S + END_S + 2)
 

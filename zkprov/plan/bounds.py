@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.releases import TRUST_EMPTY
+from zkprov.checks.cluster.releases import KEEP_ADMIN_SERVER, TRUST_EMPTY
 from zkprov.checks.cluster.static_lists import differs_by_one
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.cluster.server import Server, ServerAddress
@@ -153,7 +153,7 @@ def _forbidden_acts(step: Step, plan: Plan, permits: Permit) -> Iterator[str]:
     if step.definition and (Permit.RECREATE not in permits or changes_host):
         yield f"step {step.number} creates a container again, which such a step does not do"
 
-    settings = {TRUST_EMPTY}
+    settings = {TRUST_EMPTY, KEEP_ADMIN_SERVER} if step.release else {TRUST_EMPTY}
     if Permit.CHANGE_SECURITY in permits and plan.options.configure:
         settings.update(SWITCHING)
     if step.kind is StepKind.RESTART and not settings.issuperset(step.settings):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from zkprov.checks.changes.set_twice import set_twice_warnings
 from zkprov.checks.cluster.releases import vulnerabilities_text
 from zkprov.model.config.setting_mistakes import setting_warnings
 from zkprov.model.config.zoo_cfg import OF_VOTERS
@@ -34,7 +35,8 @@ def with_setting_warnings(plan: Plan, inventory: Inventory) -> Plan:
     releases = _releases_afterwards(plan) or parse_releases(host.release for host in hosts if host.release)
     # zkprov writes its own settings for every release
     names = [name for host in hosts for name in host.settings if name not in OF_VOTERS]
-    warnings = setting_warnings(names, releases)
+    set_twice = dict.fromkeys(warning for host in hosts for warning in set_twice_warnings(host))
+    warnings = (*setting_warnings(names, releases), *set_twice)
     # a sync has those of its members already
     return plan.with_notes(*(new for new in warnings if not any(note.endswith(new) for note in plan.notes)))
 

@@ -18,7 +18,7 @@ def _change(name: str, before: str, command: str, servers: str) -> Change:
     return Change(name, tuple(before.split("; ")), command, tuple(servers.split()))
 
 
-CHANGES = (
+_ON_OWN_LAYOUT = (
     _change("add", "healthy 3; spare zk4", "add zk4", "zk1 zk3 zk4"),
     _change("add-second", "healthy 1; spare zk2", "add zk2", "zk1 zk2"),
     _change("add-two", "healthy 3; spare zk4, zk5", "add zk4 zk5", "zk1 zk3 zk4 zk5"),
@@ -96,4 +96,21 @@ CHANGES = (
         "zkprov backup restore --wiped zk1=disk --wiped zk2=disk --wiped zk3=disk",
         "zk1 zk2 zk3",
     ),
+)
+_ON_OTHER_LAYOUTS = {
+    "adopted": ("remove-dead", "replace", "replace-disk", "restart", "start", "sync-dead", "recover", "restore"),
+    "static": ("restart", "start", "upgrade"),
+}
+
+
+def _on_layout(change: Change, layout: str) -> Change:
+    first, *rest = change.before
+    return change._replace(name=f"{change.name}-{layout}", before=(first.replace("healthy", layout), *rest))
+
+
+CHANGES = _ON_OWN_LAYOUT + tuple(
+    _on_layout(change, layout)
+    for layout, names in _ON_OTHER_LAYOUTS.items()
+    for change in _ON_OWN_LAYOUT
+    if change.name in names
 )

@@ -23,6 +23,7 @@ COMMANDS = (
     (("new port zk1",), "zkprov set-address zk1"),
 )
 STOPPING = ("restart", "restart-config", "reboot", "upgrade", "downgrade", "remove-leader", "demote", "replace")
+ON_OTHER_LAYOUTS = ("restart-adopted", "replace-adopted", "restart-static")
 ELECTION = Change(
     "remove-by-election", ("healthy 3", "long log zk1"), "remove zk3 --override R4 --reason x", ("zk1", "zk2", "zk3")
 )
@@ -54,7 +55,7 @@ def _draw_break(random: Random) -> str:
 
 def latent_faults(count: int, seed: int) -> list[Scenario]:
     """For the promises that no act does harm. The run continues, or is killed and then resumed or aborted."""
-    changes = [ELECTION, *(change for change in CHANGES if change.name in STOPPING)]
+    changes = [ELECTION, *(change for change in CHANGES if change.name in (*STOPPING, *ON_OTHER_LAYOUTS))]
     scenarios = []
     for number in range(count):
         random = Random(f"{seed} {number}")

@@ -4,6 +4,7 @@ Set-up, before all other lines:
     healthy 3 | healthy 3 observers 1 | static 3 | standalone | spare zk4, zk5 | leader zk2 | release 3.8.6 | seed 7
     idle (no client writes) | empty 3 (hosts without ZooKeeper) | without rule R2
     in containers (each host has a Compose file with the official image, and no unit)
+    adopted 3 (dynamic, but its server lines have no client port)
     in pods (of a StatefulSet; after `static N`)
 Commands, each of which gives one summary line:
     add zk4 | remove zk3 | replace … | restart | sync | resume | abort | status | zkprov ANY WORDS

@@ -100,8 +100,6 @@ class SimulatedStage:
             self.world = build.standalone(seed=setup.seed, release=release)
         elif setup.adopted:
             self.world = build.adopted(setup.voters, setup.observers, seed=setup.seed, release=release, leader=leader)
-            for machine in self.world.machines.values():
-                faults.own_unit(self.world, machine)
         else:
             self.world = build.healthy(
                 setup.voters, setup.observers, seed=setup.seed, release=release, static=setup.static, leader=leader

@@ -10,9 +10,12 @@ from collections.abc import Sequence
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import uptime_s
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
+from zkprov.model.host.capacity import HostCapacity, heap_by
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.text.sizes import short_size
 
+SHOWN_BY_CONF = ("tickTime", "initLimit", "syncLimit", "maxClientCnxns", "minSessionTimeout", "maxSessionTimeout")
 UPTIME_TOLERANCE_S = 1.0
 
 
@@ -66,6 +69,37 @@ def why_not_written(facts: ServerFacts, lines: Sequence[str]) -> GateResult | No
     if lacking := [line for line in lines if line not in present]:
         return files_replaced(facts.name, f"zoo.cfg lacks {', '.join(lacking)}")
     return None
+
+
+def why_not_in_force(facts: ServerFacts) -> GateResult | None:
+    """The running server must report the values of its zoo.cfg, as far as `conf` shows them."""
+    if facts.conf.value is None or facts.disk.value is None:
+        return None  # `conf` may be forbidden; the gates do not pass while an answer is lost
+    for key in SHOWN_BY_CONF:
+        written = facts.disk.value.settings.get(key, "")
+        running = facts.conf.value.settings.get(key, "")
+        # a negative value stands for a default
+        if written.isdecimal() and running.isdecimal() and int(written) != int(running):
+            return _without_effect(facts.name, f"{key}={running}", written)
+    return None
+
+
+def why_other_heap(name: str, seen: HostCapacity) -> GateResult | None:
+    """The running server must have the heap that zkprov's unit and `jvm_flags` name."""
+    if seen.in_unit is None or seen.running is None:
+        return None
+    written = heap_by(seen.in_unit, seen.memory_kb)
+    running = heap_by(seen.running, seen.memory_kb)
+    if written is None or running in (None, written):
+        return None
+    return _without_effect(name, f"a heap of {short_size(running or 0)}", short_size(written))
+
+
+def _without_effect(name: str, running: str, written: str) -> GateResult:
+    summary = f"{name} runs with {running}, although its new files have {written}"
+    return failed_gate(
+        Gate.FILES, summary, remedy=f"find out what overrides it on {name}, such as a drop-in of its unit"
+    )
 
 
 def files_replaced(name: str, difference: str) -> GateResult:

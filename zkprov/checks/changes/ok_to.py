@@ -52,6 +52,10 @@ def complete_stop(
     risks += _risks_of_silent(health, answer.leavers)
     risks += _risks_of_unanswered(health) if stopped else []
     gates = _gates_about_hosts(health) if stopped else []
+    if _has_wrong_id(health) and any(gate.gate is Gate.SAME_CONFIG and gate.verdict is Verdict.FAIL for gate in gates):
+        # that gate refuses already, and the failures of the next start only repeat its cause
+        gates = [gate for gate in gates if gate.gate is not Gate.NEXT_START]
+        risks = [risk for risk in risks if risk.gate is not Gate.NEXT_START]
 
     notes = []
     for leaver in answer.leavers:
@@ -64,6 +68,12 @@ def complete_stop(
         notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in start.unknown]
     answer = msgspec.structs.replace(answer, notes=(*answer.notes, *notes))
     return _completed(answer, health, gates, risks, accepted if all(map(covers, risks)) else ())
+
+
+def _has_wrong_id(health: Health) -> bool:
+    topology = health.topology
+    serving = [facts for facts in topology.members if facts.serving]
+    return any(facts.disk.value and facts.disk.value.my_id != topology.member_id(facts) for facts in serving)
 
 
 def _risk_of_loss(name: str, loss: StartVerdict) -> Risk:

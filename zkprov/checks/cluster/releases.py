@@ -34,6 +34,8 @@ DIGEST_MD5 = "digest-md5"
 """The word with which an operator accepts that clients are rejected if they log in with DIGEST-MD5."""
 TRUST_EMPTY = "snapshot.trust.empty=true"
 """Lets a server start without a snapshot. It then writes one as soon as it is in sync (ZOOKEEPER-3781, from 3.5.10)."""
+KEEP_ADMIN_SERVER = "admin.enableServer=true"
+"""`zkprov_admin_port` decides this line, so an upgrade writes it."""
 ONLY_FLAGS = "znode.container."
 """ZooKeeper reads these properties without its prefix, so a line of zoo.cfg has no effect."""
 RELEASE_NAME = re.compile(r"(?<![\w.])(\d+\.\d+\.\d+)(?![\w.])")
@@ -139,18 +141,26 @@ class MissingSetting(NamedTuple):
 
 
 def needs_setting(
-    topology: Topology, release: Release, *, in_new_containers: bool = False, with_kerberos: Set[str] = frozenset()
+    topology: Topology,
+    release: Release,
+    *,
+    in_new_containers: bool = False,
+    with_kerberos: Set[str] = frozenset(),
+    edited: Set[str] = frozenset(),
 ) -> MissingSetting | None:
     """A problem that `release` would cause because zoo.cfg lacks a line, and the members without that line.
 
     `in_new_containers`: whether the zoo.cfg counts that a new container would have
     `with_kerberos`: the servers whose clients are known to log in with Kerberos
+    `edited`: the servers that get `KEEP_ADMIN_SERVER` from the plan
     """
     for concern in CONCERNS:
         if not concern.unless or not concern.concerns(release):
             continue
         members = map(_in_new_container, topology.members) if in_new_containers else topology.members
         lacking = [facts.name for facts in members if _lacks_setting(facts, concern, with_kerberos)]
+        if concern.unless == KEEP_ADMIN_SERVER:
+            lacking = [name for name in lacking if name not in edited]
         if lacking:
             return MissingSetting(concern, tuple(f"{name}: zoo.cfg has no {concern.unless}" for name in lacking))
     return None

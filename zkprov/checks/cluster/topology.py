@@ -104,17 +104,14 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
         return {self.member_id(facts): facts for facts in reversed(self.members)}
 
     def member_on(self, host: InventoryHost) -> Server | None:
-        """The member on the host: by its server line, otherwise by the server that answers there.
-
-        The line may have a name where the inventory has an address.
-        """
-        for server in self.live_servers:
-            if is_on_host(server, host, self.survey):
-                return server
+        """The member on the host: by what its server or its disk shows, otherwise by its server line."""
         facts = self.survey.by_name(host.name)
-        if facts is None or not facts.serving or self.standing[facts.name] is not ServerStanding.MEMBER:
-            return None
-        return self.live_server(self.member_id(facts))
+        if facts is not None and self.standing[facts.name] is ServerStanding.MEMBER:
+            server_id = self.member_id(facts)
+            may_be_copy = sum(self.member_id(other) == server_id for other in self.members) > 1
+            if facts.serving or not may_be_copy:
+                return self.live_server(server_id)
+        return next((server for server in self.live_servers if is_on_host(server, host, self.survey)), None)
 
     def is_gone(self, host: InventoryHost) -> bool:
         """Whether the host is absent, and has neither a member nor a running server."""

@@ -90,6 +90,8 @@ def same_config(
         if disk is None:
             objections.unknown.append(why_disk_unknown(topology, server, facts))
             continue
+        if facts.has_empty_disk and disk.my_id is None:
+            continue  # its memory is unknown already, and `members answer` names the cause
         is_cured = (
             server.id in restarts.pending
             and _has_missed_write(server, disk, live)

@@ -72,6 +72,8 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
             what = f"{facts.srvr}; its client port in the configuration is {port} (zkprov_client_port)"
             objections.failed.append(Evidence(facts.name, what))
             at_other_port.append(facts.name)
+        elif facts.has_empty_disk:
+            objections.failed.append(Evidence(facts.name, "is down, and its disk is empty: new, wiped or not mounted"))
         else:
             objections.failed.append(why_unknown(facts, facts.srvr))
 

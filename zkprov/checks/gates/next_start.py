@@ -49,11 +49,14 @@ def next_start(
             unknown.append(why_disk_unknown(topology, server, facts))
         elif elsewhere := facts.disk.value.server_elsewhere:
             unknown.append(OutOfReach(facts.name, elsewhere))
+        elif facts.has_empty_disk and facts.disk.value.my_id is None:
+            unknown.append(OutOfReach(facts.name, "not tried without data"))
         else:
             # the trial judges a zoo.cfg that a restart is about to write
             in_files = () if server.id in restarts.new_zoo_cfg else why_next_start_fails(topology, facts.name)
             failed += [Evidence(facts.name, f"would not start again: {why}") for why in in_files]
-            suggestions += [CORRECT_LINES] if in_files else []
+            if in_files and facts.disk.value.my_id == server.id:
+                suggestions.append(CORRECT_LINES)  # otherwise `same config` says how to correct the id
 
             on_host = (starts or {}).get(facts.name, StartVerdict())
             if in_files:

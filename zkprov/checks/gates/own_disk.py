@@ -85,9 +85,9 @@ def why_not_new(facts: ServerFacts | None, server: Server) -> str:
     if why := why_unread(facts):
         return why
     disk = facts.disk.value if facts is not None else None
-    if disk is None:
+    if facts is None or disk is None:
         return ""
-    if why := _why_in_use(disk):
+    if why := _why_in_use(facts, disk):
         return why
     if disk.my_id not in (None, server.id):
         return f"its myid is {disk.my_id}"
@@ -97,9 +97,11 @@ def why_not_new(facts: ServerFacts | None, server: Server) -> str:
     return _why_not_its_config(disk, server, left=False)
 
 
-def _why_in_use(disk: Disk) -> str:
+def _why_in_use(facts: ServerFacts, disk: Disk) -> str:
     """What shows that a server runs on the disk, has data there, or could vote without any; empty if nothing does."""
-    if disk.active or disk.server_elsewhere:
+    # systemd may repeat a start that fails at once
+    only_tries = facts.has_empty_disk and (disk.process is None or disk.my_id is None)
+    if disk.server_elsewhere or (disk.active and not only_tries):
         return disk.server_elsewhere or "a server runs on its files"
     if disk.has_data:
         return "it has data, so it is not a new disk"

@@ -11,7 +11,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Obstacle, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
-from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.facts import Mode, ServerFacts
 from zkprov.model.text.shell import shell_command
 
 DELETES_EMPTY_LOG = Release(3, 9, 3)
@@ -61,6 +61,8 @@ def _skipped_epochs(topology: Topology, data: DataFacts) -> Iterator[DataFault]:
     for other in topology.members:
         if not other.serving or other.disk.value is None:
             continue
+        if other.srvr.value is not None and other.srvr.value.mode is Mode.STANDALONE:
+            continue  # it has a history of its own
         history = other.disk.value.history
         # a log from before its newest snapshot may begin with a transaction that was never committed
         committed = [zxid for zxid in history.logs if history.snapshots and zxid > history.snapshots[-1]]

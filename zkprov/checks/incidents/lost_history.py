@@ -129,7 +129,7 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
         disk = stopped.disk.value
         if stopped.serving or stopped.name in leader.names or disk is None or not disk.has_data:
             continue
-        if disk.history.newest_s is None:
+        if disk.history.newest_s is None or _continues(_files_of(leaders_facts), disk.history):
             continue
         emptied = [facts for facts in side if _began_empty_after(facts, disk.history)]
         if leaders_facts in emptied:
@@ -140,6 +140,15 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
             what = f"is down, with data up to zxid {_end_of(stopped):#x}; {loss}"
             return Evidence(stopped.name, what), *_ages_of_data(emptied, disk.history.newest_s, stopped.name)
     return ()
+
+
+def _continues(leaders: History, stopped: History) -> bool:
+    """Whether the leader was elected with the very data of the stopped server, such as a later copy of the same files.
+
+    A new leader takes a snapshot at its last zxid.
+    """
+    has_same_logs = set(stopped.logs) <= set(leaders.logs)
+    return bool(stopped.end) and stopped.end in leaders.snapshots and has_same_logs
 
 
 def _started_again(

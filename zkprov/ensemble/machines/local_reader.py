@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from zkprov.hosts.local import releases
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess, own_flags
-from zkprov.hosts.local.server import fixed_flags, flags_for, flags_in_lines
+from zkprov.hosts.local.server import NO_JMX_LOGGING, flags_for, flags_in_lines
 from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.errors import NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.host.certificates import Stores
@@ -159,7 +159,7 @@ class LocalReader(HostReader):
         try:
             release = change.release or releases.current_release(Path(f"{host.config_dir}.zkprov"))
             software = releases.source_of(host, release) if release else releases.wanted_source(host)
-            flags = (*flags_for(host, software, _next_flags(host, change)), *fixed_flags(host))
+            flags = (*flags_for(host, software, _next_flags(host, change)), NO_JMX_LOGGING)
         except NotHealthyError as error:
             return StartFacts((Obstacle(StartPart.JARS, error.problem),))
         except OSError as error:

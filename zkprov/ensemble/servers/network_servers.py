@@ -116,7 +116,12 @@ class NetworkServers:
     ) -> Lock:
         from zkprov.ensemble import lock
 
-        return lock.take(client, path, who, wait_s, stop, meanwhile)
+        def while_waiting(holder: str, left_s: float) -> None:
+            # a survey's sessions never move to another server, so the holder would report them as lost clients
+            self.sessions.release()
+            meanwhile(holder, left_s)
+
+        return lock.take(client, path, who, wait_s, stop, while_waiting)
 
     def canary(
         self,

@@ -144,7 +144,14 @@ def measure_pace(ensemble: Ensemble, topology: Topology) -> Pace:
         suspects -= keeping_pace(live, logging_times(before, last), lost)
 
     pace = pace_of(live, suspects, first, last, ensemble.clock.monotonic() - began)
-    return pace._replace(unknown=dict.fromkeys(voters.keys() - reporting.keys(), NEEDS_METRICS))
+    unknown = {server_id: _why_no_counters(facts) for server_id, facts in voters.items() if server_id not in reporting}
+    return pace._replace(unknown=unknown)
+
+
+def _why_no_counters(facts: ServerFacts) -> str:
+    if facts.mntr.value is None:
+        return f"it needs mntr: {facts.mntr.detail or facts.mntr.outcome}"
+    return NEEDS_METRICS
 
 
 def _read_counters(ensemble: Ensemble, voters: Mapping[int, ServerFacts]) -> dict[int, LogCounters]:

@@ -350,6 +350,15 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         return self.disk.value.why_ending if self.disk.value else ""
 
     @property
+    def has_empty_disk(self) -> bool:
+        """Whether the server is down, and its host has no data. That explains a missing `myid` too."""
+        disk = self.disk.value
+        if disk is None:
+            return self.is_port_closed and self.disk.outcome is FactOutcome.ABSENT
+        may_have_data = disk.has_data or disk.data_elsewhere or disk.server_elsewhere or disk.unexpected_problems
+        return self.is_port_closed and not may_have_data
+
+    @property
     def is_keeper(self) -> bool:
         """Whether ClickHouse Keeper has answered."""
         return self.srvr.outcome is FactOutcome.JUNK and self.srvr.detail == KEEPER

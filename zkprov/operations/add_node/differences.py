@@ -53,7 +53,7 @@ def _of_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> Iterator[Diffe
         if jvm.flags is not None
     ]
     common = common_settings([flags_in("\n".join(map(public_flag, flags))) for flags in running])
-    heap = (f"-Xmx{host.heap}",) if host.heap and not host.is_local else ()
+    heap = (f"-Xmx{host.heap}",) if host.heap else ()
     for flag in (*heap, *host.jvm_flags):
         if not running or flag == IGNORE_UNKNOWN or any(jvm.runs_with(flag) for jvm in member_jvms):
             continue

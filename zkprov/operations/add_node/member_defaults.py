@@ -85,7 +85,7 @@ def with_defaults(
     settings |= login_settings
 
     taken = [f"heap {java.heap}"] if java.heap else []
-    taken += [public_flag(flag) for flag in flags if flag != IGNORE_UNKNOWN and not flag.startswith(_MAX_HEAP)]
+    taken += [public_flag(flag) for flag in flags if flag != IGNORE_UNKNOWN]
     taken += [f"{key}={public_value(key, value)}" for key, value in settings.items()]
     completed = msgspec.structs.replace(
         host,
@@ -182,8 +182,6 @@ def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm)
     # the other flags about the heap fit only the members' heap
     left_out = (_MAX_HEAP,) if heap else _HEAP_FLAGS
     flags = [flag for flag in offered if not flag.startswith(left_out)]
-    if heap and host.is_local:
-        flags.append(f"{_MAX_HEAP}{heap}")
     if any(flag.startswith("-XX:") for flag in flags):
         flags.insert(0, IGNORE_UNKNOWN)
     return _JavaOptions(tuple(flags), heap)

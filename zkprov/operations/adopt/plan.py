@@ -44,6 +44,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import REPAIRING_FORMAT, STARTING_FORMAT, Options, Plan, Refusal, Restarted
 from zkprov.plan.provenance import plan_of, with_backup
 from zkprov.plan.rules.refusals import refusal_for, refuse_for_state
+from zkprov.plan.rules.ways_out import rebuild_static_members
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Permit, Traits
@@ -108,7 +109,8 @@ def plan_adopt(health: Health, inventory: Inventory, request: AdoptRequest) -> P
         obstacles.append(too_old)
     obstacles += common_obstacles(health.topology, live, inventory, gaps, change)
     if obstacles:
-        return join_obstacles(obstacles)
+        refusal = join_obstacles(obstacles)
+        return msgspec.structs.replace(refusal, next=(*rebuild_static_members(health.topology), *refusal.next))
 
     if gaps.restarts or not changes_no_release:
         return _plan_restarts(health, live, inventory, request, change)

@@ -9,8 +9,9 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.checks.changes.leader_handover import leader_in
-from zkprov.checks.cluster.server_reports import leads, member_at, reported_release, reports_mode
-from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.changes.set_twice import set_twice_warnings, why_heap_is_ignored
+from zkprov.checks.cluster.server_reports import leads, reported_release, reports_mode
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Condition, Health
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.java_properties import entry
@@ -27,6 +28,7 @@ from zkprov.model.security.tls_mode import mode_in
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.operations.configure.diff import (
+    FLAGS,
     MY_ID,
     RELEASE,
     RESTART_RUNS_IT,
@@ -246,21 +248,6 @@ def _release_command(present: str, wanted: str) -> str:
     return f"zkprov upgrade --to {wanted}"
 
 
-def member_on(topology: Topology, host: InventoryHost) -> Server | None:
-    """The member on a host: by what its server answers, otherwise by the address in the inventory.
-
-    The configuration may have a name where the inventory has an address.
-    """
-    live = topology.live
-    facts = topology.survey.by_name(host.name)
-    if live is None:
-        return None
-    by_answer = None
-    if facts is not None and topology.standing.get(facts.name) is ServerStanding.MEMBER:
-        by_answer = member_at(live, facts)
-    return by_answer or next(filter(host.is_server, live.servers), None)
-
-
 def with_present_digest(seen: ComparedHost) -> ComparedHost:
     """The host with the super user's digest among its wanted files, if an adoption may have written it.
 
@@ -315,7 +302,7 @@ def _in_restart_order(drifts: Sequence[HostDrift]) -> tuple[HostDrift, ...]:
 def _members_without_host(topology: Topology, hosts: Sequence[InventoryHost]) -> tuple[int, ...]:
     if topology.live is None:
         return ()
-    members = [member_on(topology, host) for host in hosts]
+    members = [topology.member_on(host) for host in hosts]
     return tuple(sorted(topology.live.ids - {member.id for member in members if member}))
 
 
@@ -339,7 +326,7 @@ def _host_drift(seen: ComparedHost) -> HostDrift:
         order=None,
         files=files,
         bare=is_bare,
-        refused=seen.refused,
+        refused=(*seen.refused, *_heap_without_effect(seen)),
         unread=tuple(_why_unread(seen)),
         notes=tuple(notes),
         digest_unknown=seen.digest_unknown,
@@ -395,4 +382,17 @@ def _notes(seen: ComparedHost, there: Installed) -> list[str]:
         notes.append("its server does not answer")
     release = reported_release(seen.facts) if seen.facts else None
     notes += setting_warnings(seen.host.settings, [release] if release else [])
+    notes += set_twice_warnings(seen.host)
     return notes
+
+
+def _heap_without_effect(seen: ComparedHost) -> tuple[str, ...]:
+    """A violation if a restart would write a new `zkprov_heap` that a flag overrides. An old one only gets a warning."""
+    there = seen.there.value
+    why = why_heap_is_ignored(seen.host)
+    if not why or there is None or seen.wanted is None or seen.member is None:
+        return ()
+    wanted = f"{seen.wanted.unit} {seen.wanted.files.get(FLAGS)}".split()
+    present = f"{there.unit.text if there.unit else ''} {there.files.get(FLAGS)}".split()
+    flag = f"-Xmx{seen.host.heap}"
+    return (f"{Rule.DATA_FITS}: {why}",) if flag in wanted and flag not in present else ()

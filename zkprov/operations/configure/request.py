@@ -29,7 +29,7 @@ from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.operations.configure.assumed import listed_release
 from zkprov.operations.configure.diff import OF_START, UNIT, ZOO_CFG, WantedFiles
-from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, member_on
+from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan
 from zkprov.operations.member_arguments import live_members
 from zkprov.plan.rules.admission import free_id, ids_seen
 
@@ -203,7 +203,7 @@ def render_files(ensemble: Ensemble, health: Health, host: InventoryHost, for_re
     release_text = for_release or release_of(topology) or host.release or ""
     release = Release.parse(release_text, place=f"{ensemble.inventory.path}: zkprov_release")
 
-    member = member_on(topology, host)
+    member = topology.member_on(host)
     if member is None:
         server = _line_of_joiner(ensemble.inventory, topology, live, host)
         configuration = joiner_config(live, server)

@@ -218,7 +218,8 @@ class RecoverRun(FirstServerRun):
         if host.service.is_active():
             self.say(f"{host.name}: stop")
             self.meters.start("stopping", host.name)
-            host.service.stop(STOP_S)
+        # also without a process, because systemd may be about to start one
+        host.service.stop(STOP_S)
 
     def _check_backup(self, first: Host) -> None:
         """Raises NotHealthyError if the backup of the first server is damaged. No disk is moved before this check."""

@@ -97,8 +97,8 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server,
     if not run.gates.survey_is_fresh:
         health = run.gates.wait_until_passed()
 
+    host.service.stop(STOP_S)  # systemd may still try to start it
     if host.data.has_folders():
-        host.service.stop(STOP_S)
         run.confirm_ownership(step)
         folder = host.data.set_aside(set_aside_label(run))
         run.events.emit(Acting(what=f"{step.host}: its former files were moved to {folder}"))

@@ -21,7 +21,7 @@ from zkprov.checks.cluster.newcomers import NewMajority, newcomers_in, newcomers
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
-from zkprov.checks.health import Health
+from zkprov.checks.health import Condition, Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
@@ -141,6 +141,8 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
 
 def _refuse_unless_down(health: Health, request: NewDiskRequest) -> Refusal | None:
     member = member_named(health.topology, request.name)
+    if member.up and health.condition is Condition.UNSAFE:
+        return refuse_for_state(health, request.command)  # a reinstalled package starts a standalone server
     if member.up:
         return Refusal(
             rule=Rule.EMPTY_JOINER,

@@ -5,20 +5,21 @@ from __future__ import annotations
 import secrets
 from collections.abc import Mapping
 
-from zkprov.checks.changes.effects import files_replaced
+from zkprov.checks.changes.effects import files_replaced, why_not_in_force, why_other_heap
 from zkprov.checks.changes.start_again import second_quorum_by_start
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.steps.effects import prove
-from zkprov.ensemble.surveys.host_files import read_installed
+from zkprov.engine.steps.effects import prove, prove_on
+from zkprov.ensemble.surveys.host_files import read_capacities, read_installed
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import Act
 from zkprov.model.config.secrets import Seal
+from zkprov.model.host.capacity import names_largest_heap
 from zkprov.model.suggestion import STATUS
-from zkprov.operations.configure.diff import UNIT, ZOO_CFG, WantedFiles, drift_of
+from zkprov.operations.configure.diff import FLAGS, UNIT, ZOO_CFG, WantedFiles, drift_of
 from zkprov.operations.configure.request import render_files
 from zkprov.plan.step import Step
 
@@ -95,6 +96,21 @@ class RenderedFiles:
 
         if wanted.files:
             prove(run, why_not)
+        _prove_in_force(run, health, step)
+
+
+def _prove_in_force(run: ActiveRun, health: Health, step: Step) -> None:
+    """Raises `GateFailed` if the running server shows other values than its new files."""
+    survey = health.topology.survey
+    if ZOO_CFG in step.files:
+        prove_on(run, step.host, why_not_in_force, survey)
+
+    host = run.ensemble.inventory_host(step.host)
+    names_heap = host.heap or names_largest_heap(host.jvm_flags)
+    if names_heap and {UNIT, FLAGS}.intersection(step.files):
+        seen = read_capacities(run.ensemble, survey, [host.name]).get(host.name)
+        if seen is not None and (failure := why_other_heap(host.name, seen)):
+            raise GateFailed(failure)
 
 
 RENDERED = RenderedFiles()

@@ -17,7 +17,6 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
-from zkprov.operations.configure.plan import member_on
 from zkprov.operations.set_address.plan import member_on_disk, wanted_line
 from zkprov.plan.plan import Moved
 
@@ -80,7 +79,7 @@ def hosted_members(topology: Topology, live: Members, hosts: Sequence[InventoryH
     members = {}
     for host in hosts:
         facts = topology.survey.by_name(host.name)
-        server = member_on(topology, host)
+        server = topology.member_on(host)
         if server is None and facts is not None and facts.disk.value is not None:
             server = member_on_disk(facts.disk.value, host, live, is_up=facts.up)
         if server is not None:

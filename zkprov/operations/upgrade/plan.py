@@ -57,7 +57,9 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
         if isinstance(path, Refusal):
             return path
         for release in path:
-            found = needs_setting(health.topology, release, with_kerberos=self.with_kerberos)
+            found = needs_setting(
+                health.topology, release, with_kerberos=self.with_kerberos, edited=self.without_admin_line
+            )
             if found is None:
                 continue
             concern, members = found

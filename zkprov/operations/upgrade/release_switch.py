@@ -11,7 +11,7 @@ member may run at each step, which replaces the gate `release` meanwhile.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import ClassVar
 
 import msgspec
@@ -19,6 +19,7 @@ import msgspec
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.checks.cluster.releases import (
+    KEEP_ADMIN_SERVER,
     TRUST_EMPTY,
     kerberos_servers,
     lacks_snapshot,
@@ -30,6 +31,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import DefinedRelease, Release, concerns
 from zkprov.model.rules import Rule
@@ -57,6 +59,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     `defined`: host → the release that a file of the operator chooses, so that zkprov cannot
     `known`: the releases that all hosts can have
     `with_kerberos`: the servers whose clients log in with Kerberos
+    `without_admin_line`: the servers whose AdminServer a release would switch off, unless zkprov edits their zoo.cfg
     """
 
     kind: ClassVar[PlanKind]
@@ -66,6 +69,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     defined: Mapping[str, DefinedRelease] = {}
     known: frozenset[Release] = frozenset()
     with_kerberos: frozenset[str] = frozenset()
+    without_admin_line: frozenset[str] = frozenset()
 
     @property
     def accepts(self) -> str:
@@ -107,7 +111,12 @@ def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest
     if refusal := draft.refuse_for_state({Gate.DYNAMIC}):
         return refusal
     known = _available_releases(draft.inventory, request)
-    request = msgspec.structs.replace(request, known=known, with_kerberos=kerberos_servers(draft.inventory))
+    request = msgspec.structs.replace(
+        request,
+        known=known,
+        with_kerberos=kerberos_servers(draft.inventory),
+        without_admin_line=_without_admin_line(draft),
+    )
     path = _path_to_target(health, request)
     if isinstance(path, Refusal):
         return path
@@ -119,10 +128,22 @@ def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest
 
     old = next(release for release in running_releases(health.topology).values() if release != request.target)
     earlier = len(draft.steps)
-    _append_switches(roll, old, path)
+    _append_switches(roll, old, path, request.without_admin_line)
     roll.record()
     draft.notes += _switch_notes(health, old, path, request, draft.steps[earlier:])
     return None
+
+
+def _without_admin_line(draft: Draft) -> frozenset[str]:
+    """Not a container, whose image may write its zoo.cfg."""
+    names = set()
+    for host in draft.inventory.hosts:
+        disk = draft.health.topology.survey.disk(host.name)
+        if disk is None or not host.admin_port or host.has_image:
+            continue
+        if ADMIN_ENABLED not in disk.settings and disk.effective.get(ADMIN_ENABLED) != "false":
+            names.add(host.name)
+    return frozenset(names)
 
 
 def _available_releases(inventory: Inventory, request: SwitchRequest) -> frozenset[Release]:
@@ -166,7 +187,10 @@ def _switch_notes(
                 f"{name} lacks {chosen.image}: it is pulled, and its release is checked, before the first stop"
             )
     notes += request.notes(old)
-    notes += new_default_notes(health.topology, (old, *path))
+    edited = ", ".join(step.host for step in steps if KEEP_ADMIN_SERVER in step.settings)
+    if edited:
+        notes.append(f"zoo.cfg gets {KEEP_ADMIN_SERVER} on {edited}, so that the AdminServer keeps running")
+    notes += new_default_notes(health.topology, (old, *path), written={ADMIN_ENABLED} if edited else set())
     # servers also run the releases in between, and restart under load with them
     notes += [f"{release}: {concern}" for release in path for concern in concerns(release)]
     if not request.target.allows_membership_changes:
@@ -186,7 +210,7 @@ def settings_of_first_start(health: Health, host: str, before: Release, release:
 
 
 def first_start_notes(steps: Iterable[Step]) -> tuple[str, ...]:
-    hosts = ", ".join(step.host for step in steps if step.kind is StepKind.RESTART and step.settings)
+    hosts = ", ".join(step.host for step in steps if step.kind is StepKind.RESTART and TRUST_EMPTY in step.settings)
     return (f"no snapshot yet on {hosts}: each starts once with {TRUST_EMPTY}, and then has one",) if hosts else ()
 
 
@@ -406,7 +430,7 @@ def _add_to_releases(inventory: Inventory) -> Suggestion:
     return manual_step(f"add it to zkprov_releases ({inventory.path})")
 
 
-def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release]) -> None:
+def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release], without_admin_line: Set[str]) -> None:
     """The installation of each release on the path, then a rolling restart for each."""
     draft = roll.draft
     first = roll.members[0]
@@ -419,11 +443,15 @@ def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release]
     needs_soak = len(roll.members) >= len(draft.members.servers)
     for before, release in itertools.pairwise((old, *path)):
         may_hand_over = before.allows_membership_changes and release.allows_membership_changes
+        ends_admin_server = before.has_admin_by_default and not release.has_admin_by_default and before < release
         for member in roll.members:
+            settings = settings_of_first_start(draft.health, member.host, before, release)
+            if ends_admin_server and member.host in without_admin_line:
+                settings += (KEEP_ADMIN_SERVER,)
             draft.append(
                 roll.step(member, may_hand_over=may_hand_over),
                 release=str(release),
-                settings=settings_of_first_start(draft.health, member.host, before, release),
+                settings=settings,
                 undo=f"start it with {before} again",
             )
             draft.settle(at_least_s=draft.options.soak_s if needs_soak and member is first else 0.0)

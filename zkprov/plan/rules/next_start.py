@@ -72,7 +72,7 @@ def next_start(
 def _how_to_set_heap(host: InventoryHost, seen: HostCapacity, *, own_start: bool) -> str:
     if own_start and not seen.reads_file:
         return BY_OWN_START
-    if own_start or host.is_local or names_largest_heap(host.jvm_flags):
+    if own_start or names_largest_heap(host.jvm_flags):
         return BY_FLAGS
     return BY_HEAP
 

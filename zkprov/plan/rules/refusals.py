@@ -34,7 +34,7 @@ from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_forgetful_members
-from zkprov.plan.rules.ways_out import replace_members, unanswered_members
+from zkprov.plan.rules.ways_out import rebuild_static_members, replace_members, unanswered_members
 
 AGAIN = "again, when this is fixed"
 AFTER_THAT = "again, after that"
@@ -60,7 +60,7 @@ def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozens
         return refusal_for(configuration_unknown(health), command)
 
     if Gate.DYNAMIC not in unneeded and (refusal := _refuse_unchangeable(health.topology, command)):
-        return refusal
+        return msgspec.structs.replace(refusal, next=rebuild_static_members(health.topology) or refusal.next)
 
     stopping_gate = first_stop([gate for gate in health.gates if gate.gate not in unneeded])
     if stopping_gate is None:
@@ -228,6 +228,8 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
 def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> Suggestions:
     """What to do about a stopped member whose disk forbids a plain start; empty if it can simply be started."""
     has_empty_disk = not why_not_new(facts, server)
+    if has_empty_disk and (manually := rebuild_static_members(health.topology)):
+        return manually
     if has_empty_disk and (silent := ", ".join(sorted(unanswered_members(health)))):
         return (
             manual_step(f"{facts.name} has an empty disk, and cannot return while {silent} leaves a check unanswered"),

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, ok_to_stop
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.releases import too_old
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Condition, Health
@@ -21,8 +23,10 @@ def replace_members(health: Health) -> Suggestions:
     if silent_leader := _without_silent_leader(health):
         return silent_leader
     is_dynamic = topology.live is not None and bool(topology.live.version)
-    if not is_dynamic or too_old(topology) or health.spare < 0 or health.incidents or current_blockers(health):
+    if health.spare < 0 or health.incidents or current_blockers(health):
         return ()
+    if not is_dynamic or too_old(topology):
+        return rebuild_static_members(topology)
     unanswered = unanswered_members(health)
     broken = [facts for facts in topology.members if not facts.serving or facts.name in unanswered]
     names = [facts.name for facts in broken]
@@ -37,6 +41,23 @@ def replace_members(health: Health) -> Suggestions:
     if silent:
         return suggest_giving_up(silent)
     return _replace(health, names)
+
+
+def rebuild_static_members(topology: Topology) -> Suggestions:
+    """For the first lost member of a static ensemble. zkprov changes no such member, and `adopt` needs all of them."""
+    if topology.live is None or topology.live.version or not any(map(leads, topology.members)):
+        return ()
+    for facts in topology.members:
+        line = topology.live_server(topology.member_id(facts))
+        has_lost_host = not facts.up and facts.disk.is_unanswered
+        if line is None or facts.has_container or not (facts.has_empty_disk or has_lost_host):
+            continue
+        set_up = f"with myid {line.id}, the zoo.cfg of the others and no data"
+        first = f"set {facts.name} up again manually, {set_up}"
+        if has_lost_host:
+            first = f"if {facts.name} is lost, switch it off for good; set up a host at {line.address.host} {set_up}"
+        return manual_step(first), manual_step("start that server only while the others have a leader")
+    return ()
 
 
 def _without_silent_leader(health: Health) -> Suggestions:

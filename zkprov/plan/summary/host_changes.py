@@ -148,7 +148,7 @@ def _changes_for_new_server(host: InventoryHost, *, without_unit: bool) -> Itera
     if not host.start_command and not host.has_image:
         yield "Java", "is installed if it is missing"
         yield f"the user {host.user}", "is added if it is missing"
-        unless = "" if without_unit else ", unless it is your own unit and zkprov has never changed it"
+        unless = "" if without_unit else ", unless your own, unchanged unit can start a new server"
         yield f"{UNITS}/{host.unit}.service*", f"is written{unless}"
         yield host.install_dir, "gets the release"
     for folder in dict.fromkeys(folders):

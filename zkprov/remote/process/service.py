@@ -30,13 +30,22 @@ def is_active(zoo_cfg: str, unit: str) -> bool:
         return True
     state = unit_state(unit)
     if state.get("SubState") == "exited":
-        # the unit of an init script stays active whatever becomes of the server; the largest number means "unknown"
-        tasks = state.get("TasksCurrent", "")
-        return tasks.isdigit() and 0 < int(tasks) < 2**63
+        return not has_ended_unnoticed(state)
     is_up = state.get("ActiveState") in ("active", "activating", "deactivating", "reloading")
     return is_up and state.get("SubState") != "auto-restart"
 
 
 def at_rest(zoo_cfg: str, unit: str) -> bool:
     """Whether no server runs, and systemd is not about to start one."""
-    return not servers(zoo_cfg) and unit_state(unit).get("ActiveState", "inactive") in ("inactive", "failed")
+    if servers(zoo_cfg):
+        return False
+    state = unit_state(unit)
+    return state.get("ActiveState", "inactive") in ("inactive", "failed") or has_ended_unnoticed(state)
+
+
+def has_ended_unnoticed(state: "Dict[str, str]") -> bool:
+    """Whether an active unit has no process. That of an init script stays active whatever becomes of its server."""
+    tasks = state.get("TasksCurrent", "")
+    # the largest number means "unknown"
+    has_tasks = tasks.isdigit() and 0 < int(tasks) < 2**63
+    return state.get("SubState") == "exited" and not has_tasks

@@ -19,6 +19,7 @@ STATE_PROPERTIES = (
     "SubState",
     "UnitFileState",
     "FragmentPath",
+    "SourcePath",
     "Result",
     "NeedDaemonReload",
     "ExecStop",

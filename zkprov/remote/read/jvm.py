@@ -1,22 +1,19 @@
 """Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host."""
 
-import glob
 import hashlib
 import json
 import os
 import re
 from typing import Any, Dict, List, Optional
 
-from ..files.records import text_in
-from ..files.start_paths import drop_in_path
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..logins.names import is_login_flag, properties_in
 from ..process.java import heap_of, memory_kb
-from ..process.java_command import OURS, expanded
+from ..process.java_command import expanded
 from ..process.java_options import started_options
+from ..process.operator_unit import keeps_operator_unit
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
-from ..process.systemd import unit_state
 from ..secrets.disclosure import names_password, public_flag
 from ..secrets.harmless_names import PROPERTY_FLAGS
 
@@ -57,18 +54,6 @@ def _has_password(flag: str) -> bool:
     return names_password(name) or names_password(value)
 
 
-def has_own_unit(unit: str) -> bool:
-    """Whether a new server on this host would be started by a unit that zkprov did not write.
-
-    A unit with one of zkprov's drop-ins belongs to an adopted or removed server. The playbook `install` replaces it.
-    """
-    path = unit_state(unit).get("FragmentPath", "") if unit else ""
-    if not path:
-        return False
-    drop_ins = glob.glob(os.path.join(glob.escape(os.path.dirname(drop_in_path(unit))), "zkprov-*.conf"))
-    return not any(OURS in text_in(file) for file in (path, *drop_ins))
-
-
 def answer(request: Dict[str, Any]) -> Dict[str, Any]:
     if request.get("container"):
         from ..container.java import java_in
@@ -76,7 +61,7 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
         java = java_in(request["container"])
         return {**describe_flags(java.flags), "memory_kb": java.memory_kb, "own_unit": True}
     flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
-    return {**describe_flags(flags), "memory_kb": memory_kb(), "own_unit": has_own_unit(request["unit"])}
+    return {**describe_flags(flags), "memory_kb": memory_kb(), "own_unit": keeps_operator_unit(request)}
 
 
 if "ARGUMENTS" in globals():

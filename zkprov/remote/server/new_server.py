@@ -14,10 +14,11 @@ import shlex
 
 from ..files.file_changes import create_file, make_folders, move, remove_file, sync_folder
 from ..files.records import write
-from ..files.safe_files import allows, is_there, read_whole, status_of, user_groups
+from ..files.safe_files import is_there, read_whole
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Problem
 from ..process.fence import check_fence, control_locked
+from ..process.operator_unit import can_write_beside
 from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server
 from ..process.systemd import systemctl, unit_state
@@ -84,9 +85,7 @@ def new_zoo_cfg(arguments: "dict[str, Any]") -> str:
     if named == usual or is_our_unit(arguments["unit"]):
         return usual
 
-    uid = pwd.getpwnam(arguments["user"]).pw_uid
-    folder = os.path.dirname(named)
-    if uid and not allows(status_of(folder), uid, user_groups(uid), os.W_OK):
+    if not can_write_beside(named, arguments["user"]):
         remedy = "remove zkprov_config_file and zkprov_unit for this host, so that zkprov installs its own unit"
         raise Problem("unhealthy", f"the user {arguments['user']} cannot write next to {named}", remedy)
     return named

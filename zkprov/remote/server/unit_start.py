@@ -7,7 +7,7 @@ import shlex
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.programs import run_program
-from ..process.service import servers
+from ..process.service import has_ended_unnoticed, servers
 from ..process.systemd import systemctl, unit_state
 from .bound_units import start_bound_units
 from .disabled_marker import check_enabled
@@ -34,7 +34,8 @@ def start_unit(arguments: "dict[str, Any]", check: bool) -> bool:
         changed = True
         if not check:
             systemctl("enable", "--quiet", unit)
-    if not servers(zoo_cfg_in_use(arguments)) and state.get("ActiveState") != "active":
+    is_down = state.get("ActiveState") != "active" or has_ended_unnoticed(state)
+    if is_down and not servers(zoo_cfg_in_use(arguments)):
         changed = True
         if not check:
             launch(arguments, state)
@@ -46,6 +47,9 @@ def launch(arguments: "dict[str, Any]", state: "dict[str, str]") -> None:
     if not os.path.isfile(zoo_cfg):
         raise Problem("unhealthy", f"no {zoo_cfg}", "configure the host first")
     check_ports_free(arguments)
+    if has_ended_unnoticed(state):
+        # systemd does not start an active unit
+        systemctl("stop", "--job-mode=ignore-requirements", arguments["unit"] + ".service")
     launch_unit(arguments["unit"], state)
 
 

@@ -49,7 +49,7 @@ def test_the_common_heap_and_java_flags_are_taken() -> None:
     assert taken == ("heap 2g", "-Xms1g", "-XX:+UseG1GC")
     # on this machine, the heap is a flag like others
     found, _ = with_defaults(host(4), {}, [], running, BIG)
-    assert "-Xmx2g" in found.jvm_flags
+    assert found.flags[0] == "-Xmx2g"
 
 
 @pytest.mark.parametrize(

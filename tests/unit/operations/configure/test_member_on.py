@@ -6,13 +6,13 @@ import msgspec
 
 from tests.support.surveys import healthy, host
 from zkprov.checks.verdict import Purpose
-from zkprov.operations.configure.plan import configure_plan, member_on
+from zkprov.operations.configure.plan import configure_plan
 
 
 def test_a_member_is_found_by_what_its_server_answers() -> None:
     health = healthy(3).spare("zk4").health(Purpose.LOOK)
     hosts = [msgspec.structs.replace(host(n), address=f"zk{n}.example.org") for n in (1, 2, 3, 4)]
-    found = [member_on(health.topology, one) for one in hosts]
+    found = [health.topology.member_on(one) for one in hosts]
     assert [m.id if m else None for m in found] == [1, 2, 3, None]
     assert configure_plan(health, [], hosts=hosts).beside == ()
     assert configure_plan(health, [], hosts=hosts[:2]).beside == (3,)
@@ -20,4 +20,4 @@ def test_a_member_is_found_by_what_its_server_answers() -> None:
 
 def test_a_member_that_is_down_is_found_by_its_address() -> None:
     health = healthy(3).down(2, disk=True).health(Purpose.LOOK)
-    assert (found := member_on(health.topology, host(2))) is not None and found.id == 2
+    assert (found := health.topology.member_on(host(2))) is not None and found.id == 2

@@ -151,14 +151,13 @@ def test_an_upgrade_that_could_lock_clients_out_is_refused(more: dict[str, str],
     assert isinstance(upgrade(on(made, "3.9.4"), "3.9.5"), Plan), "that release lets them in"
 
 
-def test_an_upgrade_that_would_disable_the_admin_server_is_refused() -> None:
+def test_an_upgrade_writes_the_line_that_keeps_the_admin_server() -> None:
     made = on(healthy(3), "3.9.5")
-    found = upgrade(made, "3.10.0")
-    assert isinstance(found, Refusal) and "admin.enableServer=true" in found.next[0][1]
-    assert [command for command, _ in found.next] == ["", "zkprov upgrade --to 3.10.0"], "no word accepts it"
+    restarts = [step for step in planned(made, "3.10.0").steps if step.kind == "restart"]
+    assert [step.settings for step in restarts] == [("admin.enableServer=true",)] * 3
     for i in (1, 2, 3):
         made = made.having(i, disk=disk_of(i, made.live, settings={**SETTINGS, "admin.enableServer": "true"}))
-    assert isinstance(upgrade(made, "3.10.0"), Plan)
+    assert not any(step.settings for step in planned(made, "3.10.0").steps)
 
 
 def test_only_a_release_of_an_unknown_line_needs_a_confirmation() -> None:

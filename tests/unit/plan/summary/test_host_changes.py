@@ -58,7 +58,7 @@ def test_each_part_of_a_step_is_named(step, line):
 def test_a_new_host_without_a_unit_gets_one_without_any_condition():
     line = "- /etc/systemd/system/zookeeper.service* is written"
     assert line in changes(kind=StepKind.START, without_unit={"zk1"})
-    assert f"{line}, unless it is your own unit and zkprov has never changed it" in changes(kind=StepKind.START)
+    assert f"{line}, unless your own, unchanged unit can start a new server" in changes(kind=StepKind.START)
 
 
 def test_a_lab_has_no_hosts_to_name():

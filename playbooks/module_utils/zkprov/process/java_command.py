@@ -1,0 +1,1 @@
+../../../../zkprov/remote/process/java_command.py

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/process/operator_unit.py

@@ -1,0 +1,53 @@
+"""Repairs and changes of the configuration on ensembles that others have built."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.scene import Scene
+
+
+@pytest.mark.parametrize("layout", ["healthy", "adopted", "static"])
+@pytest.mark.parametrize("fault", ["power off zk1", "wipe zk1"])
+def test_a_lost_member_keeps_its_name(layout: str, fault: str) -> None:
+    status = Scene(f"{layout} 3", "crash zk1", fault, "wait 20s").play("status")
+    assert status.verdict == "degraded" and ":2888" not in status.render()
+    assert "correct these lines" not in status.render() and "myid is missing" not in status.render()
+
+
+@pytest.mark.parametrize(("fault", "new"), [("power off zk1", "zk4"), ("wipe zk1", "--same-host")])
+def test_a_static_ensemble_gets_no_advice_that_is_refused(fault: str, new: str) -> None:
+    scene = Scene("static 3", "spare zk4", "crash zk1", fault, "wait 20s")
+    for command in ("status", f"replace zk1 {new}", "zkprov adopt"):
+        said = " ".join(scene.play(command).render().split())
+        assert "with myid 1" in said and "zkprov replace-node" not in said
+
+
+def test_a_missing_id_is_named_once() -> None:
+    scene = Scene("adopted 3", "lose myid zk1")
+    refused = scene.play("zkprov ok-to-stop zk1")
+    assert refused.exit_code == 3 and refused.render().count("myid is missing") == 1
+    assert "correct these lines" not in scene.play("zkprov check").render()
+
+
+def test_an_adopted_member_gets_no_default_that_it_runs_without() -> None:
+    scene = Scene("adopted 3")
+    machine = scene["zk1"]
+    lines = machine.files[machine.host.zoo_cfg].splitlines(keepends=True)
+    defaults = ("autopurge.", "dataLogDir", "observer.")
+    machine.files[machine.host.zoo_cfg] = "".join(line for line in lines if not line.startswith(defaults))
+    assert "in sync" in scene.play("sync").render()
+    assert scene.play("edit all settings.autopurge.purgeInterval=1", "sync").exit_code == 0
+    assert machine.server.settings["autopurge.purgeInterval"] == "1"
+
+
+@pytest.mark.parametrize("command", ["restart --config", "sync"])
+def test_a_new_heap_that_a_flag_overrides_is_refused(command: str) -> None:
+    scene = Scene("healthy 3", "edit all jvm_flags=-Xmx1024m", "restart --config")
+    refused = scene.play("edit all heap=2g", command)
+    assert refused.exit_code == 3 and "zkprov_heap: 2g has no effect" in refused.render()
+
+
+def test_a_setting_that_is_also_a_flag_is_named() -> None:
+    scene = Scene("healthy 3", "edit all jvm_flags=-Dzookeeper.snapCount=500 settings.snapCount=900")
+    assert "snapCount in zkprov_jvm_flags has no effect" in scene.play("restart --config").render()

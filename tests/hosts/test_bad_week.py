@@ -33,6 +33,7 @@ class Week:
             machine.power_on()
         known = ("3.8.6" if layout.packages else layout.release, "3.9.7", "3.10.0")
         self.old = Years(lambda *_, **__: self.machines, folder, layout, spares=1, known=known)
+        self.old.made.variables["zkprov_admin_port"] = 8080  # a short newcomer period needs its digests
         self.old.made.of(3)
         self.zkprov(*ADOPT).expect(0)
 

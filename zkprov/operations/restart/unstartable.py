@@ -13,6 +13,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.plan.plan import Refusal, Restarted
 from zkprov.plan.rules.refusals import AGAIN, refuse_unread_disk
+from zkprov.plan.rules.ways_out import rebuild_static_members
 
 
 def refuse_unstartable(topology: Topology, members: Sequence[Restarted], command: str) -> Refusal | None:
@@ -57,7 +58,7 @@ def _refuse_unstartable_member(topology: Topology, member: Restarted, command: s
 
     remove = f"zkprov remove-node {name}"
     if not why_not_new(facts, server):
-        suggestions = (
+        suggestions = rebuild_static_members(topology) or (
             Suggestion(f"zkprov replace-node {name} --same-host", "starts it on its new, empty disk"),
             Suggestion(remove, "or removes it"),
         )

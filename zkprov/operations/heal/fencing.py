@@ -15,6 +15,7 @@ import msgspec
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.identities import is_on_host
 from zkprov.checks.cluster.newcomers import newcomers_rule
+from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology, topology_of
@@ -241,7 +242,25 @@ class Fencing:
             or self._refuse_confirmed_but_running()
             or self._refuse_unreachable_losers()
             or self._refuse_unread_kept_disks()
+            or self._refuse_data_elsewhere()
         )
+
+    def _refuse_data_elsewhere(self) -> Refusal | None:
+        """The backup and the fence would miss that data."""
+        for loser in self.losers:
+            disk = self.survey.disk(loser.name)
+            if loser.gone or disk is None or not disk.data_elsewhere:
+                continue
+            correct = manual_step(f"correct zkprov_data_dir and zkprov_data_log_dir of {loser.name}, then:")
+            steps = steps_after_reinstall(self.health.topology, self.survey.by_name(loser.name))
+            return Refusal(
+                Rule.ASK_EVERY_SERVER,
+                f"zkprov cannot back up the data of {loser.name}.",
+                evidence=(disk.data_elsewhere,),
+                next=steps or (correct, Suggestion(self._command())),
+                exit_code=ExitCode.NOT_HEALTHY,
+            )
+        return None
 
     def _refuse_wrong_confirmation(self) -> Refusal | None:
         to_fence = {loser.name for loser in self.losers}

@@ -18,6 +18,7 @@ from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_may_be_up
 from zkprov.checks.cluster.newcomers import NewMajority, newcomers_in, newcomers_rule, newcomers_to_await
+from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
@@ -141,8 +142,11 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
 
 def _refuse_unless_down(health: Health, request: NewDiskRequest) -> Refusal | None:
     member = member_named(health.topology, request.name)
+    if steps := steps_after_reinstall(health.topology, health.topology.survey.by_name(request.name)):
+        evidence = ("its zoo.cfg names no servers, like that of a package",)
+        return Refusal(Rule.EMPTY_JOINER, f"{request.name} has the files of a standalone server.", evidence, steps)
     if member.up and health.condition is Condition.UNSAFE:
-        return refuse_for_state(health, request.command)  # a reinstalled package starts a standalone server
+        return refuse_for_state(health, request.command)
     if member.up:
         return Refusal(
             rule=Rule.EMPTY_JOINER,

@@ -7,6 +7,7 @@ from zkprov.checks.changes.removed_servers import can_finish_removal, suggest_sw
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
+from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.server_reports import is_at
 from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
@@ -74,7 +75,9 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
         failing = [gate for gate in failing if gate.gate != Gate.RELEASE]  # an upgrade would be refused
     remedies = [gate.remedy for gate in failing if gate.remedy]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
-        return [REPAIR_ZOO_CFG.line()]  # other advice would start servers with the wrong zoo.cfg
+        # other advice would start servers with the wrong zoo.cfg
+        steps = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
+        return [step.line() for step in steps or (REPAIR_ZOO_CFG,)]
     if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable)):
         of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
         return next_lines((*of_starts, *to_quorum))

@@ -1,0 +1,30 @@
+"""Recognizes a member whose machine was reinstalled, and now has the zoo.cfg of a package. With it, a server runs standalone."""
+
+from __future__ import annotations
+
+from zkprov.checks.cluster.server_reports import reported_mode
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import Mode, ServerFacts
+
+
+def steps_after_reinstall(topology: Topology, facts: ServerFacts | None) -> Suggestions:
+    """How this member returns. Empty unless it looks reinstalled, and the others have a leader.
+
+    The command refuses a host that still has the member's data.
+    """
+    disk = facts.disk.value if facts else None
+    if facts is None or disk is None or disk.acting is None or facts not in topology.members or facts.has_container:
+        return ()
+    has_files_of_package = not disk.acting.members.servers and disk.my_id is None
+    has_own_data = disk.has_data and not disk.data_elsewhere
+    is_in_quorum = facts.serving and reported_mode(facts) is not Mode.STANDALONE
+    has_leader = any(reported_mode(member) is Mode.LEADER for member in topology.members)
+    is_dynamic = topology.live is not None and bool(topology.live.version)
+    if not has_files_of_package or has_own_data or is_in_quorum or not (has_leader and is_dynamic):
+        return ()
+
+    first = f"if {facts.name} was reinstalled, stop ZooKeeper there, and move {disk.acting.source} aside"
+    if disk.has_data:
+        first += f"; what clients wrote to it remains only in {disk.settings.get('dataDir')}"
+    return manual_step(first), Suggestion(f"zkprov replace-node {facts.name} --same-host", "then starts it as a member")

@@ -8,9 +8,10 @@ from __future__ import annotations
 import os
 import pwd
 import re
+import shlex
 import socket
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
@@ -36,7 +37,8 @@ class SshTarget(msgspec.Struct, frozen=True):
     """An sshd to log in to: directly, by `proxy_command`, or `via` a jump host.
 
     `name`: as requested. `agent`: the path of its socket. `known_hosts`: the user's files, then the system's. `alias`:
-    HostKeyAlias. `family`: an address family of `socket`.
+    HostKeyAlias. `family`: an address family of `socket`. `known_hosts_command`: its words, with the tokens for the
+    key still in them. `unfollowed`: the options with which `ssh` may log in, and zkprov cannot.
     """
 
     name: str
@@ -52,6 +54,10 @@ class SshTarget(msgspec.Struct, frozen=True):
     family: int = socket.AF_UNSPEC
     proxy_command: str = ""
     via: SshTarget | None = None
+    certificate_files: tuple[str, ...] = ()
+    known_hosts_command: tuple[str, ...] = ()
+    revoked_host_keys: str = ""
+    unfollowed: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return self.host if self.port == 22 else f"{self.host}:{self.port}"
@@ -121,7 +127,30 @@ def target_from_options(name: str, options: Mapping[str, Sequence[str]], via: Ss
         family=families.get(one("addressfamily"), socket.AF_UNSPEC),
         proxy_command=expanded(_unless_none(one("proxycommand")), tokens) if via is None else "",
         via=via,
+        certificate_files=_distinct_paths(options.get("certificatefile", ()), tokens),
+        known_hosts_command=_command_words(_unless_none(one("knownhostscommand")), tokens),
+        revoked_host_keys=_expand_path(_unless_none(one("revokedhostkeys")), tokens),
+        unfollowed=_unfollowed(one),
     )
+
+
+def _command_words(command: str, tokens: Mapping[str, str]) -> tuple[str, ...]:
+    """`%%` stays, because more tokens are replaced later."""
+    try:
+        return tuple(_expand_path(word, {**tokens, "%": "%%"}) for word in shlex.split(command))
+    except ValueError as error:
+        raise ConfigRefused(f"KnownHostsCommand: {error}") from None
+
+
+def _unfollowed(value_of: Callable[[str], str]) -> tuple[str, ...]:
+    is_used = {
+        "PKCS11Provider": bool(_unless_none(value_of("pkcs11provider"))),
+        "HostbasedAuthentication": value_of("hostbasedauthentication") == "yes",
+        # many distributions switch it on for all hosts
+        "GSSAPIAuthentication": value_of("gssapiauthentication") == "yes" and "KRB5CCNAME" in os.environ,
+        "ControlPath": os.access(_unless_none(value_of("controlpath")), os.F_OK),
+    }
+    return tuple(option for option, used in is_used.items() if used)
 
 
 def expanded(text: str, tokens: Mapping[str, str]) -> str:

@@ -16,10 +16,9 @@ from typing import IO, TYPE_CHECKING
 from zkprov.connect.ssh.auth import log_in
 from zkprov.connect.ssh.config import SshTarget
 from zkprov.connect.ssh.errors import printable, unreachable
-from zkprov.connect.ssh.known_hosts import known_host
+from zkprov.connect.ssh.host_keys import HostKeys
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import Obstacle, UnreachableError
-from zkprov.model.limits import TooLarge
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.environment import for_others
 from zkprov.system.waiting import Deadline
@@ -284,11 +283,9 @@ def _connect_by_command(target: SshTarget) -> Carrier:
 
 
 def _check_host_key(target: SshTarget, carrier: Carrier, transport: paramiko.Transport, deadline: Deadline) -> None:
-    try:
-        known = known_host(target.alias or target.host, target.port, target.known_hosts, alias=bool(target.alias))
-    except TooLarge as error:
-        raise unreachable(target, FactOutcome.DENIED, str(error), error.remedy) from None
-    _prefer_key_types(transport, {key.kind for key in known.keys})
+    host_keys = HostKeys(target, deadline)
+    options = transport.get_security_options()
+    options.key_types = host_keys.in_preferred_order(options.key_types)
 
     left_s = max(0.01, deadline.left_s)
     transport.banner_timeout = transport.handshake_timeout = transport.auth_timeout = left_s
@@ -298,21 +295,7 @@ def _check_host_key(target: SshTarget, carrier: Carrier, transport: paramiko.Tra
     if not done.is_set() or not transport.is_active() or transport.host_key is None:
         raise _greeting_failed(target, carrier, transport, deadline)
 
-    key = transport.host_key
-    refusal = known.refusal(key.get_name(), key.asbytes(), str(target))
-    if refusal is not None:
-        raise unreachable(target, FactOutcome.DENIED, refusal.problem, refusal.remedy)
-
-
-def _prefer_key_types(transport: paramiko.Transport, kinds: set[str]) -> None:
-    """Ask for these types first, so that the host shows a key that can be checked."""
-
-    def is_other_type(algorithm: str) -> bool:
-        is_known_rsa = algorithm.startswith("rsa-") and "ssh-rsa" in kinds
-        return algorithm not in kinds and not is_known_rsa
-
-    options = transport.get_security_options()
-    options.key_types = sorted(options.key_types, key=is_other_type)
+    host_keys.check(transport.host_key)
 
 
 def _greeting_failed(

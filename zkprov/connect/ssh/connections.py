@@ -46,12 +46,14 @@ from zkprov.terminal.line import waiting_for
 if TYPE_CHECKING:
     import paramiko
 
+ANSIBLES_CONNECT_TIMEOUT_S = 10.0
+
 
 class Connections:
     """The SSH connections of a command. Use it with `with`.
 
     Threads may share it: one of them opens a host's connection, and all use it. `timeout_s`: for each question,
-    including the time to connect, which ConnectTimeout may shorten. `patience_s`: is added once the host has opened a
+    including the time to connect, which ConnectTimeout may change. `patience_s`: is added once the host has opened a
     session. `config`: a file in place of `~/.ssh/config` (`ssh -F`). `sudo_password`: finds the password for a host whose
     sudo asks for one.
     """
@@ -354,7 +356,17 @@ class Connections:
                     ) from None
 
     def _acquire(self, target: SshTarget, deadline: Deadline) -> tuple[SshConnection, bool]:
-        """The connection of `target`, with one more user, and whether it was opened for this one."""
+        """The connection of `target`, with one more user, and whether it was opened for this one.
+
+        A long ConnectTimeout adds to `deadline` what opening the connection has taken.
+        """
+        began = time.monotonic()
+        more_s = _long_connect_timeout_s(target)
+        acquired = self._acquire_until(target, Deadline.at(deadline.instant + more_s))
+        deadline.instant += min(more_s, time.monotonic() - began)
+        return acquired
+
+    def _acquire_until(self, target: SshTarget, deadline: Deadline) -> tuple[SshConnection, bool]:
         import_paramiko()
         with self._lock:
             slot = self._slots.setdefault(target, _Slot())
@@ -422,9 +434,9 @@ class Connections:
                     raise
 
     def _connect_deadline(self, target: SshTarget, deadline: Deadline) -> Deadline:
-        """The deadline for opening one connection, which ConnectTimeout may shorten."""
-        connect_timeout_s = target.connect_timeout_s or self.timeout_s
-        return Deadline(min(deadline.left_s, self.timeout_s, connect_timeout_s))
+        """The deadline for opening one connection, which ConnectTimeout may change."""
+        usual_s = min(self.timeout_s, target.connect_timeout_s or self.timeout_s)
+        return Deadline(min(deadline.left_s, _long_connect_timeout_s(target) or usual_s))
 
     def _release(self, connection: SshConnection) -> None:
         with self._lock:
@@ -458,6 +470,13 @@ class _Slot:
         self.connection: SshConnection | None = None
         self.failed: UnreachableError | None = None
         self.failed_at = 0.0
+
+
+def _long_connect_timeout_s(target: SshTarget) -> float:
+    """The ConnectTimeout of a host behind a proxy that is slow to start; 0 if it is not above Ansible's default."""
+    seconds = target.connect_timeout_s or 0.0
+    has_proxy = target.proxy_command or target.via
+    return seconds if has_proxy and seconds > ANSIBLES_CONNECT_TIMEOUT_S else 0.0
 
 
 def _ready_sign(marker: str, ready: threading.Event | None) -> ReadySign | None:

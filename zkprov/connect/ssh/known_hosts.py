@@ -10,12 +10,14 @@ import binascii
 import hashlib
 import hmac
 import re
+import time
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 import msgspec
 
+from zkprov.connect.ssh.host_certificate import HostCertificate
 from zkprov.limited_read import read_text
 from zkprov.model.limits import KNOWN_HOSTS
 from zkprov.model.text.shell import shell_command
@@ -45,7 +47,7 @@ class _Line(NamedTuple):
 
 
 class KnownHost(msgspec.Struct, frozen=True):
-    """`authorities`: `@cert-authority` lines that would apply, but that zkprov does not follow."""
+    """`authorities`: `@cert-authority` lines that apply."""
 
     names: tuple[str, ...]
     files: tuple[str, ...]
@@ -53,15 +55,18 @@ class KnownHost(msgspec.Struct, frozen=True):
     revoked: tuple[KnownKey, ...] = ()
     authorities: tuple[KnownKey, ...] = ()
 
-    def refusal(self, kind: str, key: bytes, at: str) -> KeyRefusal | None:
+    def refusal(self, kind: str, key: bytes, at: str, certificate: HostCertificate | None = None) -> KeyRefusal | None:
         """Why a host that shows this key is refused, and what to do; None if the key is known."""
         shown = f"{kind} {fingerprint(key)}"
         for revoked in self.revoked:
-            if revoked.key == key:
+            if revoked.key == key or (certificate is not None and revoked.key == certificate.authority):
                 problem = f"its host key ({shown}) is revoked: {revoked.place}"
                 return KeyRefusal(problem, "do not log in; give the host a new key")
         if any(known.key == key for known in self.keys):
             return None
+        if certificate is not None and any(known.key == certificate.authority for known in self.authorities):
+            why = certificate.why_invalid(self.names[-1], time.time())
+            return KeyRefusal(f"its host certificate {why}", "give the host a new certificate") if why else None
 
         file = next((file for file in self.files if file != "/dev/null"), "~/.ssh/known_hosts")
         show = shell_command("ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub", short(kind))
@@ -84,13 +89,16 @@ class KnownHost(msgspec.Struct, frozen=True):
             return f"its host key ({shown}) is unknown: {self.keys[0].place} has only keys of another type ({kinds})"
         if self.authorities:
             line = self.authorities[0].place
-            return f"its host key ({shown}) is unknown, and zkprov does not support @cert-authority ({line})"
+            return f"its host key ({shown}) is unknown, and has no certificate of the @cert-authority in {line}"
         files = " and ".join(self.files) or "all files"
         return f"its host key ({shown}) is unknown for {self.names[0]} in {files}"
 
 
-def known_host(name: str, port: int, files: Sequence[str], *, alias: bool = False) -> KnownHost:
-    """What `files` say about a host. Files that cannot be read are skipped. `alias`: `name` is a HostKeyAlias."""
+def known_host(name: str, port: int, files: Sequence[str], *, alias: bool = False, by_command: str = "") -> KnownHost:
+    """What `files` say about a host. Files that cannot be read are skipped. `alias`: `name` is a HostKeyAlias.
+
+    `by_command`: the lines that KnownHostsCommand has printed
+    """
     plain = name.lower()
     names = (plain,) if alias or port == 22 else (f"[{plain}]:{port}", plain)
 
@@ -98,8 +106,9 @@ def known_host(name: str, port: int, files: Sequence[str], *, alias: bool = Fals
     without_port = []
     revoked = []
     authorities = []
-    for file in files:
-        for line in _lines(file):
+    texts = {file: _text_of(file) for file in files} | {"KnownHostsCommand": by_command}
+    for file, text in texts.items():
+        for line in _lines(file, text):
             is_exact = _matches(line.patterns, names[0])
             if not is_exact and not _matches(line.patterns, plain):
                 continue
@@ -117,7 +126,7 @@ def known_host(name: str, port: int, files: Sequence[str], *, alias: bool = Fals
         files=tuple(files),
         keys=tuple(exact or without_port),  # like ssh, use a key without the port only if none is known with it
         revoked=tuple(revoked),
-        authorities=() if exact else tuple(authorities),
+        authorities=tuple(authorities),
     )
 
 
@@ -142,11 +151,14 @@ def _scan_command(name: str) -> str:
     return shell_command("ssh-keyscan {}", name)
 
 
-def _lines(file: str) -> Iterator[_Line]:
+def _text_of(file: str) -> str:
     try:
-        text = read_text(file, KNOWN_HOSTS, pipe=True, errors="replace")
+        return read_text(file, KNOWN_HOSTS, pipe=True, errors="replace")
     except (OSError, ValueError):
-        return
+        return ""
+
+
+def _lines(file: str, text: str) -> Iterator[_Line]:
     for number, line in enumerate(text.splitlines(), start=1):
         words = line.split()
         marker = words.pop(0) if words and words[0].startswith("@") else ""

@@ -273,9 +273,19 @@ def document_of(host: InventoryHost, answer: Output, marker: str) -> Any:
         raise unreachable(host.name, FactOutcome.JUNK, "the answer is not JSON") from None
 
 
+def refusal_without_terminal(host: InventoryHost, message: str) -> UnreachableError | None:
+    """For `Defaults requiretty`, which only sudo's message shows."""
+    if host.access is None or "must have a tty" not in message:
+        return None
+    remedy = f"add this line to sudoers there with visudo: Defaults:{host.access.user or 'USER'} !requiretty"
+    return denied_by_sudo(host.name, f"sudo refuses: {message}", remedy)
+
+
 def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError:
     access = host.access
     why = f": {message}" if message else ""
+    if refusal := refusal_without_terminal(host, message):
+        return refusal
     if access and access.sudo and status == 1:
         shell = f"sh -c exec {access.python} {_WHOLE_STDIN}"
         line = f"{access.user or 'USER'} ALL=(root) NOPASSWD: /bin/{shell}, /usr/bin/{shell}"

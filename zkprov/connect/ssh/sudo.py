@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 
 from zkprov.connect.ssh.errors import changed, denied_by_sudo
-from zkprov.connect.ssh.run_program import PROMPT, CommandOutput, last_line
+from zkprov.connect.ssh.run_program import PROMPT, CommandOutput, last_line, refusal_without_terminal
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
 
@@ -80,5 +80,7 @@ def _refusal(host: InventoryHost, answer: CommandOutput, password: SudoPassword)
         problem = f"sudo rejects the password from {password.source}"
         return denied_by_sudo(host.name, problem, "correct the password")
     message = last_line(answer.error.replace(PROMPT.encode(), b""))
+    if refusal := refusal_without_terminal(host, message):
+        return refusal
     remedy = "check the password, and allow the user in sudoers there; see docs/security.md"
     return denied_by_sudo(host.name, f"sudo refuses: {message or 'it gave no reason'}", remedy)

@@ -115,7 +115,7 @@ def test_known_hosts_is_read_as_ssh_reads_it(
         found = refusal(connections, keys.host(sshd))
         assert found.outcome == FactOutcome.DENIED
         assert ("is revoked" in str(found)) == ("@revoked" in line)
-        assert ("does not support @cert-authority" in str(found)) == ("@cert" in line)
+        assert ("has no certificate of the @cert-authority" in str(found)) == ("@cert" in line)
 
 
 def test_a_host_key_alias_names_the_key(connections: Connections, keys: Keys, sshds: Make) -> None:

@@ -24,7 +24,7 @@ jobs:
     outputs:
       others: ${{ steps.others.outputs.groups }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/zkprov
       # with exec, zkprov gets the signal if the job is cancelled
@@ -48,7 +48,7 @@ jobs:
     env:
       ZKPROV_ENSEMBLE: ${{ matrix.ensemble }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/zkprov
       - run: exec timeout --signal=TERM 110m zkprov upgrade --to "$RELEASE" --yes --lock-timeout 5m --junit upgrade.xml

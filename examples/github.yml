@@ -37,7 +37,7 @@ jobs:
       artifact: ${{ steps.artifact.outputs.name }}
       pending: ${{ steps.pending.outputs.pending }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/zkprov
       - name: Name the plan after the content of the inventory
@@ -65,7 +65,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           NUMBER: ${{ github.event.number }}
         run: if [ -s plan.md ]; then gh pr comment "$NUMBER" --body-file plan.md; fi
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ${{ steps.artifact.outputs.name }}
           path: plan.*
@@ -81,10 +81,10 @@ jobs:
     runs-on: [self-hosted, zookeeper]
     environment: zookeeper
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/zkprov
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: ${{ needs.plan.outputs.artifact }}
       # With exec, zkprov gets the signal if the job is cancelled. GitHub cancels a job after 6 hours.
@@ -92,7 +92,7 @@ jobs:
         if: github.run_attempt != '1'
         run: exec zkprov resume "$(jq -r .plan.id plan.json)" --until 5h --lock-timeout 10m
       - name: Take the newest inventory, so that a later merge makes the plan stale
-        uses: actions/checkout@v4
+        uses: actions/checkout@v5
         with: {ref: main, clean: false, persist-credentials: false}
       - name: Apply
         run: exec zkprov apply plan.json --yes --until 5h --lock-timeout 10m
@@ -100,7 +100,7 @@ jobs:
         continue-on-error: true # there is no report if no run began
         run: zkprov report last --html run/report.html
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: run-${{ github.run_attempt }}
           path: run/
@@ -110,7 +110,7 @@ jobs:
     runs-on: [self-hosted, zookeeper]
     environment: zookeeper
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/zkprov
       - run: exec zkprov abort --yes --lock-timeout 10m
@@ -118,7 +118,7 @@ jobs:
         continue-on-error: true
         run: zkprov report last --html run/report.html
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: run-${{ github.run_attempt }}
           path: run/
@@ -128,7 +128,7 @@ jobs:
     if: github.event_name == 'schedule'
     runs-on: [self-hosted, zookeeper]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/zkprov
       - run: |

@@ -42,7 +42,7 @@ jobs:
         if: contains(matrix.command, 'containers') || contains(matrix.command, 'beyond')
         with:
           init-shell: none
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: chown -R root:root . && make setup

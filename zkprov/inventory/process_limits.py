@@ -3,60 +3,56 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import os
 import resource
 import signal
 import subprocess
 import threading
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
 
 from zkprov import limited_read
 from zkprov.model.limits import INVENTORY_ANSWER, INVENTORY_MEMORY, SYSTEM_FILE, TooLarge
 from zkprov.system.waiting import Deadline
 
-_ADDRESS_SPACE = 2 * INVENTORY_MEMORY.most
-"""A process reserves more than it uses."""
-_CHECK_EVERY_S = 0.1
-
-
-def limit_memory(pid: int) -> int:
-    """Limit the address space of the process, and return the limit. A lower limit of the operator stays."""
-    inherited, _ = resource.getrlimit(resource.RLIMIT_AS)
-    most = _ADDRESS_SPACE if inherited == resource.RLIM_INFINITY else min(_ADDRESS_SPACE, inherited)
-    resource.prlimit(pid, resource.RLIMIT_AS, (most, most))
-    return most
+_CHECK_EVERY_S = 0.2
 
 
 def wait_within_limits(process: subprocess.Popen[bytes], limit_s: float, place: str) -> tuple[bytes, bool]:
     """The output of the process, and whether it was killed for being late. Raises `TooLarge`."""
-    most_memory = limit_memory(process.pid) // 2
-    watchdog = _Watchdog(process.pid, limit_s, most_memory)
-    watchdog.start()
-    try:
+    with watching(process, limit_s, place) as watchdog:
         answer = process.stdout.read(INVENTORY_ANSWER.most + 1) if process.stdout else b""
         if len(answer) > INVENTORY_ANSWER.most:
             watchdog.kill()
             raise TooLarge(INVENTORY_ANSWER, place)
-        _, status, usage = os.wait4(process.pid, 0)
-        process.returncode = os.waitstatus_to_exitcode(status)
-    finally:
-        watchdog.ended.set()
-    # The peak may lie between two checks, and Ansible does not report a lack of memory: it reads a program that
-    # has printed too much as INI instead. The peak of a child starts at that of its parent. Both are in KiB.
-    has_grown = usage.ru_maxrss > resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    if watchdog.is_too_large or (has_grown and usage.ru_maxrss * 1024 > most_memory):
-        raise TooLarge(dataclasses.replace(INVENTORY_MEMORY, most=most_memory), place)
+        process.wait()
     return answer, watchdog.is_late
 
 
-class _Watchdog(threading.Thread):
-    """Kills a process that takes too long, or uses more than `most_memory` bytes."""
+@contextlib.contextmanager
+def watching(process: subprocess.Popen[bytes], limit_s: float, place: str) -> Iterator[Watchdog]:
+    """Raises `TooLarge` at the end, if the process was killed for its memory."""
+    watchdog = Watchdog(process.pid, limit_s)
+    watchdog.start()
+    try:
+        yield watchdog
+    finally:
+        watchdog.ended.set()
+    if watchdog.is_too_large:
+        raise TooLarge(INVENTORY_MEMORY, place)
 
-    def __init__(self, pid: int, limit_s: float, most_memory: int) -> None:
+
+class Watchdog(threading.Thread):
+    """Kills a process and its descendants if they take too long, or if one of them uses too much memory.
+
+    Only memory in use counts, because Java and Node.js reserve far more.
+    """
+
+    def __init__(self, pid: int, limit_s: float) -> None:
         super().__init__(daemon=True)
         self._pid = pid
         self._deadline = Deadline(limit_s)
-        self._most_memory = most_memory
         self.ended = threading.Event()
         self.is_late = False
         self.is_too_large = False
@@ -64,19 +60,32 @@ class _Watchdog(threading.Thread):
     def run(self) -> None:
         while not self.ended.wait(_CHECK_EVERY_S):
             self.is_late = self._deadline.is_over
-            self.is_too_large = self._resident_bytes() > self._most_memory
+            self.is_too_large = max(_memory_of_family(self._pid).values()) > INVENTORY_MEMORY.most
             if self.is_late or self.is_too_large:
                 self.kill()
                 return
 
     def kill(self) -> None:
-        # `Popen.kill` may reap the process, and its use of memory would be lost
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(self._pid, signal.SIGKILL)
+        for pid in _memory_of_family(self._pid):
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.kill(pid, signal.SIGKILL)
 
-    def _resident_bytes(self) -> int:
-        try:
-            pages = limited_read.read_text(f"/proc/{self._pid}/statm", SYSTEM_FILE).split()[1]
-        except OSError:
-            return 0
-        return int(pages) * resource.getpagesize()
+
+def _memory_of_family(ancestor: int) -> dict[int, int]:
+    """The process and each of its descendants → the bytes that it uses."""
+    children = defaultdict[int, list[int]](list)
+    pages = {}
+    for folder in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError, IndexError):
+            # proc(5): these follow the program's name, which may have blanks
+            fields = limited_read.read_bytes(folder / "stat", SYSTEM_FILE).rpartition(b")")[2].split()
+            children[int(fields[1])].append(int(folder.name))
+            pages[int(folder.name)] = int(fields[21])
+
+    family = {}
+    pending = [ancestor]
+    while pending:
+        pid = pending.pop()
+        family[pid] = pages.get(pid, 0) * resource.getpagesize()
+        pending += children.pop(pid, [])
+    return family

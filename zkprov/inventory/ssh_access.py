@@ -130,12 +130,14 @@ def _text(variables: Mapping[str, Any], name: str) -> str:
         return ""
     if isinstance(value, bool) or not isinstance(value, str | int):
         raise ValueError(f"{name}: not text")
-    text = str(value)
+    text = str(value).strip()
+    if name.endswith("_args"):
+        text = re.sub(r"[\t\r\n]", " ", text)  # a block of YAML may have one option on each line
     if "{{" in text or "{%" in text:
         raise ValueError(f"{name}: its rendered value is another template, which zkprov does not render")
     if not text.isprintable():
         raise ValueError(f"{name}: contains a line break or a control character")
-    return text.strip()
+    return text
 
 
 def _sudo(variables: Mapping[str, Any]) -> bool:

@@ -6,6 +6,7 @@ One playbook run on this machine renders them for a whole group, and contacts no
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import selectors
 import signal
@@ -22,7 +23,7 @@ from zkprov import debug_log
 from zkprov.debug_log import Exchange, Shown
 from zkprov.inventory.ansible import OPENINGS, VAULTED, Listing, command_path, environment_with, inventory_arguments
 from zkprov.inventory.host_variables import DECRYPTED, raise_all
-from zkprov.inventory.process_limits import limit_memory
+from zkprov.inventory.process_limits import watching
 from zkprov.inventory.ssh_access import effective
 from zkprov.inventory.variable_names import SECRETS
 from zkprov.limited_read import read_bytes
@@ -188,7 +189,7 @@ def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, di
         )
         try:
             with Exchange(path, f"run {program} to render templates", Shown.TWICE) as logged:
-                output, code = _piped(command, environment, folder / "answer")
+                output, code = _piped(command, environment, folder / "answer", path)
                 logged.answer("stopped at a limit" if code is None else debug_log.exit_text(code))
         except OSError as error:
             remedy = "pip install ansible-core"
@@ -203,7 +204,7 @@ def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, di
         raise BadInput(f"the templates in {what:.200} cannot be rendered: {why}", place=path, remedy=remedy) from None
 
 
-def _piped(command: list[str], environment: dict[str, str], pipe: Path) -> tuple[bytes, int | None]:
+def _piped(command: list[str], environment: dict[str, str], pipe: Path, path: str) -> tuple[bytes, int | None]:
     """What was written to the pipe, and the exit code; None if it took too long or was too much."""
     deadline = Deadline(LIMIT_S)
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
@@ -218,9 +219,9 @@ def _piped(command: list[str], environment: dict[str, str], pipe: Path) -> tuple
                 start_new_session=True,
             ) as play,
             selectors.DefaultSelector() as waiting,
+            # a template can produce more text than the memory holds; the deadline above ends the wait
+            watching(play, math.inf, path),
         ):
-            # a template can produce more text than the memory holds
-            limit_memory(play.pid)
             waiting.register(reader, selectors.EVENT_READ)
             try:
                 return _read_until_exit(play, reader, waiting, deadline)

@@ -68,7 +68,7 @@ INVENTORY_ANSWER = Limit("the variables of all hosts", 16 * MB, remedy="name an 
 INVENTORY_MEMORY = Limit(
     "the memory in which Ansible reads an inventory",
     1 * GB,
-    remedy="if the inventory is a program, check what it prints",
+    remedy="check what its programs and templates produce",
 )
 HOSTS_IN_RANGES = Limit("the host ranges of a file", 20_000, "hosts", remedy="correct the range")
 YAML_DEPTH = Limit(

@@ -14,6 +14,9 @@ from zkprov.plan.step_kinds import StepKind
 
 PLAYBOOK_PHASES = ("install", "configure", "start", "stop", "release", "retire", "backup")
 """The playbooks that have hooks. Which of them a step runs depends on the state of its host."""
+REPLACEABLE = ("install", "configure", "start", "stop", "release", "reboot", "backup", "reach")
+ONLY_MANUAL = ("preflight", "retire")
+"""These playbooks are for `ansible-playbook`. zkprov has programs of its own for their work."""
 
 
 def check_hooks(folder: Path, plan: Plan) -> Plan:
@@ -27,6 +30,9 @@ def check_hooks(folder: Path, plan: Plan) -> Plan:
             remedy = shlex.join(["chmod", "+x", str(command)])
             raise BadInput("this hook is not executable", place=str(command), remedy=remedy)
 
+    if ignored := ", ".join(path.name for path in _ignored_in(folder)):
+        plan = plan.with_notes(f"warning: zkprov never runs {ignored} in {folder}; docs/hosts.md lists the names")
+
     unmentioned = {path.stem for path in _hooks_in(folder)}
     if plan.options.reboot:
         unmentioned.discard("before-reboot")  # a plan with reboots has a note of its own for this hook
@@ -37,6 +43,18 @@ def hooks_text(folder: Path) -> str:
     """A line that names all hooks in the folder."""
     names = ", ".join(path.name for path in _hooks_in(folder)) or "none"
     return f"hooks in {folder}: {names}"
+
+
+def _ignored_in(folder: Path) -> list[Path]:
+    """The files that are named like a hook or like one of zkprov's playbooks, but never run. Others may be included."""
+    used = {*_hooks_in(folder), *(folder / f"{name}.yml" for name in REPLACEABLE)}
+    ignored = []
+    for path in sorted(set(folder.iterdir()) - used):
+        name = path.stem.lower().replace("_", "-")
+        is_like_playbook = name in (*REPLACEABLE, *ONLY_MANUAL) and path.suffix.lower() in (".yml", ".yaml")
+        if path.is_file() and (name.startswith(HOOKS) or is_like_playbook):
+            ignored.append(path)
+    return ignored
 
 
 def _hooks_in(folder: Path) -> list[Path]:

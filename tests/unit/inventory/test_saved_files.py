@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import codecs
+import dataclasses
 import subprocess
+import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -22,6 +23,7 @@ from zkprov.model.limits import (
     HOSTS_IN_RANGES,
     INVENTORY_FILE,
     INVENTORY_FILES,
+    INVENTORY_MEMORY,
     INVENTORY_TOTAL,
     YAML_DEPTH,
     YAML_VALUES,
@@ -34,6 +36,7 @@ pytestmark = pytest.mark.programs
 
 __all__ = ["calls", "own_cache", "write"]
 
+SMALL_MEMORY = dataclasses.replace(INVENTORY_MEMORY, most=200_000_000)
 INI = "[zk]\nzk1 zkprov_id=1\n"
 YAML = "zk:\n  hosts:\n    zk1:\n      zkprov_id: 1\n"
 BOMB = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n" + "".join(
@@ -176,11 +179,34 @@ class TestLimits:
 
 
 def test_a_program_that_prints_without_end_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.inventory.process_limits._ADDRESS_SPACE", 400_000_000)
-    # the peak of the test's own process may be above that limit
-    monkeypatch.setattr("resource.getrusage", lambda _: SimpleNamespace(ru_maxrss=0))
+    monkeypatch.setattr("zkprov.inventory.process_limits.INVENTORY_MEMORY", SMALL_MEMORY)
     Path(saved("hosts.sh", "#!/bin/sh\nyes\n")).chmod(0o755)
     assert "too large for the memory in which Ansible reads an inventory" in str(refused("hosts.sh"))
+
+
+def test_a_lookup_may_reserve_memory_but_not_use_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zkprov.inventory.process_limits.INVENTORY_MEMORY", SMALL_MEMORY)
+    inventory = saved(
+        "hosts.yml", YAML + f"""      zkprov_heap: "{{{{ lookup('pipe', '{sys.executable} heap.py') }}}}"\n"""
+    )
+    saved("heap.py", "import mmap; reserved = mmap.mmap(-1, 8 << 30, mmap.MAP_PRIVATE, prot=0); print('2g')")
+    assert read_inventory(inventory).hosts[0].heap == "2g"
+    saved("heap.py", "import time; used = b'x' * 300_000_000; time.sleep(600)")
+    assert "too large for the memory" in str(refused(saved("other.yml", Path(inventory).read_text())))
+
+
+def test_relative_paths_and_folded_options_mean_what_they_do_for_ansible() -> None:
+    saved("heap.txt", "3g\n")
+    variables = """\
+      zkprov_heap: "{{ lookup('file', 'heap.txt') }}"
+      ansible_private_key_file: "{{ playbook_dir }}/key"
+      ansible_ssh_extra_args: >
+        -o Compression=yes
+          -o ConnectTimeout=5
+"""
+    (host,) = read_inventory(saved("hosts.yml", YAML + variables)).hosts
+    assert (host.heap, host.access.key_file) == ("3g", str(Path.cwd() / "key"))
+    assert host.access.options == (("Compression", "yes"), ("ConnectTimeout", "5"))
 
 
 class TestConnections:

@@ -27,3 +27,18 @@ def test_other_files_and_hooks_of_other_steps_are_no_obstacle(tmp_path):
     assert check_hooks(tmp_path, ROLL) == ROLL
     (tmp_path / "before-promote").touch()
     assert check_hooks(tmp_path, ROLL).steps == ROLL.steps
+
+
+def test_files_that_never_run_get_a_warning(tmp_path) -> None:
+    for name in (
+        "retire.yml",
+        "preflight.yml",
+        "start.yaml",
+        "before-restrat.yml",
+        "after-stop.sh",
+        "stop.yml",
+        "vars.yml",
+    ):
+        (tmp_path / name).touch()
+    ignored = "after-stop.sh, before-restrat.yml, preflight.yml, retire.yml, start.yaml"
+    assert check_hooks(tmp_path, ROLL).notes[-1].startswith(f"warning: zkprov never runs {ignored} in")

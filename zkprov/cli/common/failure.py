@@ -67,6 +67,8 @@ def _as_plugin(error: click.ClickException | ZkprovError) -> tuple[str, int]:
 
 
 def _print_own_defect(error: BaseException, words: Sequence[str]) -> None:
+    import platform
+
     from zkprov import debug_log
 
     if os.environ.get("ZKPROV_TRACEBACK"):
@@ -78,6 +80,9 @@ def _print_own_defect(error: BaseException, words: Sequence[str]) -> None:
         "zkprov history  # shows whether a run was started",
         "to report it, run the command again with -v, and add its output",
     )
+    if platform.system() != "Linux" and isinstance(error, AttributeError):
+        message = "inventories and labs need Linux; on this system, only the commands with --connect can work"
+        remedy = ("run zkprov on a Linux machine", "or in its container: see docs/index.md")
     click.echo(f"error: {message}", err=True)
     click.echo("next   " + "\n       ".join(remedy), err=True)
     print_error_document(words, message, remedy, ExitCode.FAILED)

@@ -84,6 +84,9 @@ class Service(Protocol):
         """Whether the operator's hooks, playbooks or commands take part in a stop or a start."""
         return False
 
+    def check_can_return(self, *, reboots: bool) -> None:
+        """Try the ways to the host that only the time after a stop needs. Raises `NotHealthyError`."""
+
     def run_hook_before_stop(self) -> bool:
         """Run the operator's hook before the stop of a running server. Returns whether it ran now.
 

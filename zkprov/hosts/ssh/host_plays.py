@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from zkprov.hosts.ssh.playbooks import PlayFailed, PlayResult, Plays, has_hook, is_changed
+from zkprov.hosts.ssh.playbooks import PlayFailed, PlayResult, Plays, find_hooks, has_hook, is_changed
 from zkprov.hosts.ssh.variables import Interpreter, variables_of
 from zkprov.hosts.transport import Transport
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
@@ -23,6 +23,10 @@ class HostPlays:
 
     def has_hook(self, name: str) -> bool:
         return has_hook(self._plays.playbooks, name)
+
+    def has_hook_playbook(self, name: str) -> bool:
+        folder = self._plays.playbooks
+        return folder is not None and find_hooks(folder, name).playbook is not None
 
     def is_changed(self, playbook: str) -> bool:
         """Whether the operator's files may change what `playbook` does."""

@@ -290,7 +290,7 @@ class Plays:
                 forks=1,
                 cmdline=" ".join(option for option, is_set in options.items() if is_set) or None,
                 passwords=passwords,
-                envvars=self._environment(play.work),
+                envvars=self._environment(play.work) | self._base_folder(play),
                 settings={"pexpect_timeout": 0.2},
                 event_handler=handle_event,
                 # without it, ansible-runner replaces our signal handlers
@@ -361,6 +361,11 @@ class Plays:
             phase = play.name.partition("-")[2]
             options += f" -e zkprov_host={play.host} -e zkprov_phase={phase}"
         return f"ansible-playbook {options} {folder.absolute() / play.playbook.name} -vv"
+
+    def _base_folder(self, play: _Play) -> dict[str, str]:
+        """The operator's own playbooks and roles keep their folder as `playbook_dir`."""
+        is_own = play.name.startswith(HOOKS) or is_changed(self.playbooks, play.name)
+        return {} if is_own else {"ZKPROV_BASE_FOLDER": str(Path.cwd())}
 
     def _environment(self, work: Path) -> dict[str, str]:
         """Variables for Ansible, in addition to the operator's environment and ansible.cfg."""

@@ -63,6 +63,16 @@ class SshService(Service):
     def involves_operator(self) -> bool:
         return self._has_own("stop") or self._has_own("start")
 
+    def check_can_return(self, *, reboots: bool) -> None:
+        # Ansible logs in and calls sudo in a way of its own
+        has_hook = any(map(self._plays.has_hook_playbook, ("after-stop", "before-start")))
+        needs_ansible = reboots or has_hook or self._needs_playbook("start")
+        if needs_ansible and not self._needs_playbook("stop"):
+            self._plays.run("reach")
+
+    def _needs_playbook(self, phase: str) -> bool:
+        return False
+
     def run_hook_before_stop(self) -> bool:
         if self._has_run_stop_hook or not self._plays.has_hook("before-stop") or not self._needs_stop():
             return False

@@ -167,6 +167,8 @@ class _Restart:
         run = self._run
         step = self._step
         host = self._host
+        if not run.plan.only_starts and not step.begun:
+            host.service.check_can_return(reboots=step.reboots)
         health, hands_over = self._await_permission_to_stop()
         # a confirming survey leaves out a server that was down
         if self._has_started_by_itself(health) or (run.plan.only_starts and run.ensemble.probes.ask(step.host).serving):

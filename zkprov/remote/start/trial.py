@@ -120,6 +120,10 @@ class Trial:
         done = self.run(command + [word.replace("$", "$$") for word in words], jar)
         if BEGAN in output_of(done):
             return self.words_of(done, scratch)
+        # an older systemd ignores a setting in a unit that it does not know, but systemd-run rejects it
+        unknown = re.search(r"Unknown assignment:? (\w+)=", output_of(done))
+        if unknown and unknown.group(1) in settings:
+            return self.why_fails_in_sandbox(jar, {key: settings[key] for key in settings if key != unknown.group(1)})
         forbids_shell = done.returncode == NO_SHELL and any(settings.get(key) for key in HIDING)
         if done.returncode in FAILED_SET_UP and not forbids_shell:
             return "systemd cannot set up the sandbox of its unit (status %d)" % done.returncode

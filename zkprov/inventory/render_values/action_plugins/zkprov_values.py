@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from ansible import constants
 from ansible.parsing.vault import AnsibleVaultError
 from ansible.plugins.action import ActionBase
 
@@ -31,6 +32,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         result: dict[str, Any] = super().run(tmp, task_vars)
         folder = Path(os.environ["ZKPROV_VALUES"])
         asked: dict[str, list[str]] = json.loads((folder / "asked").read_text())
+        # `playbook_dir` and relative lookups then mean the same as for the command `ansible`
+        self._loader.set_basedir(constants.PLAYBOOK_DIR or str(Path.cwd()))
         hosts = (task_vars or {})["hostvars"]
         answer = {host: {name: _value(hosts, host, name) for name in names} for host, names in asked.items()}
         (folder / "answer").write_text(json.dumps(answer))

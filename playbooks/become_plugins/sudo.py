@@ -22,7 +22,7 @@ _builtin = _builtin_plugin()
 DOCUMENTATION = _builtin.DOCUMENTATION
 
 
-class BecomeModule(_builtin.BecomeModule):  # type: ignore[misc]
+class BecomeModule(_builtin.BecomeModule):  # type: ignore[misc, name-defined]
     def check_password_prompt(self, b_output: bytes) -> bool:
         """sudo-rs prints `[sudo: PROMPT] Password:`."""
         return bool(super().check_password_prompt(b_output.replace(b"[sudo: ", b"")))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -51,11 +51,12 @@ class Project:
     def server(self, number: int) -> InventoryHost:
         return InventoryHost(f"zoo{number}", self.machine.address, client_port=2180 + number)
 
-    def start_and_discover(self) -> None:
-        self.machine.shell("cd /srv/zk; docker compose up -d", timeout_s=120)
-        wait_for(lambda: all(mode(self.server(number)) for number in (1, 2, 3)), 120, "an ensemble that serves")
+    def start_and_discover(self, servers: Sequence[InventoryHost] = ()) -> None:
+        servers = servers or [self.server(number) for number in (1, 2, 3)]
+        self.machine.shell("cd /srv/zk; docker compose --profile zookeeper up -d", timeout_s=120)
+        wait_for(lambda: all(map(mode, servers)), 120, "an ensemble that serves")
         reach = ("--ssh-user", "ops", "--ssh-key", str(self.site.machines.key), "--foreign-config-manager", "stopped")
-        connect = ("--connect", f"{self.machine.address}:2181", "--timeout", "20")
+        connect = ("--connect", str(servers[0].client), "--timeout", "20")
         self.zkprov("discover", *connect, *reach, "--out", str(self.site.inventory), inventory=False).expect(0)
 
     def running(self) -> list[str]:

@@ -125,14 +125,14 @@ def reinstall_machine(week: Week) -> None:
     others = [line for line in machines.known_hosts.read_text().splitlines(keepends=True) if ",zk2 " not in line]
     machines.known_hosts.write_text("".join([*others, new_line]))
 
-    zoo_cfg = week.layout.zoo_cfg
-    advice = f"stop ZooKeeper there, and move {zoo_cfg} aside"
+    files = week.layout.config_dir if week.layout.packages else week.layout.zoo_cfg
+    advice = f"stop ZooKeeper there, and move {files} aside"
     if week.layout.packages:
         week.zkprov("heal", "--plan").expect(4, advice)
     else:
         week.zkprov("status").expect(3, advice)
     week.change_members("replace-node", "zk2", "--same-host").expect(3, advice)
-    machines["zk2"].shell(f"systemctl stop {week.layout.unit}; mv {zoo_cfg} {zoo_cfg}.aside")
+    machines["zk2"].shell(f"systemctl stop {week.layout.unit}; mv {files} {files}.aside")
     week.change_members("replace-node", "zk2", "--same-host").expect(0)
 
 

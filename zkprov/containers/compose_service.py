@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from zkprov.containers.shown_service import public_part
 from zkprov.model.container.definition import (
     UNKNOWN,
     Definition,
@@ -97,7 +98,6 @@ class _Neighbour(msgspec.Struct):
     network_mode: str = ""
     networks: dict[str, _Network | None] | list[str] = []
     extra_hosts: dict[str, Any] | list[str] = []
-    volumes: list[Any] = []
 
 
 class _Source(msgspec.Struct):
@@ -139,7 +139,9 @@ def compose_project(resolved: object, project: Project, edition: int) -> Compose
     for service, written in document.services.items():
         with contextlib.suppress(ValueError):
             usual_name = separator.join((name, service, "1"))
-            services.append(_neighbour(service, msgspec.convert(written, _Neighbour), usual_name))
+            neighbour = _neighbour(service, msgspec.convert(written, _Neighbour), usual_name)
+            shown, unshown = public_part(written)
+            services.append(msgspec.structs.replace(neighbour, shown=shown, unshown=unshown))
     return ComposeProject(name, tuple(services), edition)
 
 
@@ -160,9 +162,6 @@ def _neighbour(name: str, service: _Neighbour, usual_container_name: str) -> Com
         names={key: names_in(network or _Network()) for key, network in networks.items()},
         published=_published(service),
         extra_hosts=frozenset(re.split("[:=]", entry)[0].lower() for entry in service.extra_hosts),
-        hostname=service.hostname,
-        has_own_container_name=bool(service.container_name),
-        has_volumes=bool(service.volumes),
     )
 
 

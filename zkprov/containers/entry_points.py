@@ -68,6 +68,8 @@ _CONFLUENT_SETTINGS = {
     "ZOOKEEPER_ADMIN_ENABLE_SERVER": "admin.enableServer",
     "ZOOKEEPER_ADMIN_SERVER_PORT": "admin.serverPort",
 }
+SETTING_VARIABLES = _OFFICIAL_SETTINGS | _BITNAMI_SETTINGS | _CONFLUENT_SETTINGS
+"""A variable of a known image → its setting."""
 
 
 class Started(Exception):

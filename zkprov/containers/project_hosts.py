@@ -91,7 +91,7 @@ def _has_place_of(members: Members, server: Server) -> bool:
     return any(server.same_place(member) for member in members.servers)
 
 
-def _with_folders(host: InventoryHost, recreation: Recreation) -> InventoryHost:
+def with_data_folders(host: InventoryHost, recreation: Recreation) -> InventoryHost:
     """A volume has no folder until Compose has created the container."""
 
     def on_host(setting: str) -> str:
@@ -100,7 +100,11 @@ def _with_folders(host: InventoryHost, recreation: Recreation) -> InventoryHost:
         return path if is_mounted else ""
 
     data_dir = on_host("dataDir") or host.data_dir
-    host = replace(host, data_dir=data_dir, data_log_dir=on_host("dataLogDir") or data_dir)
+    return replace(host, data_dir=data_dir, data_log_dir=on_host("dataLogDir") or data_dir)
+
+
+def _with_folders(host: InventoryHost, recreation: Recreation) -> InventoryHost:
+    host = with_data_folders(host, recreation)
     if not recreation.zoo_cfg:
         return host
     folder, name = posixpath.split(recreation.zoo_cfg)

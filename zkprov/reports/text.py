@@ -207,9 +207,10 @@ def show_refusal(refused: Refusal) -> None:
     out = console(err=True)
     paragraph(out, str(refused), "", "  ", style="bold")
     for line in refused.evidence:
-        # lines to add to a file are indented
-        indent = " " * (2 + len(line) - len(line.lstrip(" ")))
-        paragraph(out, line, indent, f"{indent}  ")
+        if line.startswith(" "):
+            print_lines(out, [f"  {line}"])  # a line to copy into a file
+        else:
+            paragraph(out, line, "  ", "    ")
     fitting = [
         len(command) for command, what in refused.next if what and len(f"next  {command}  # {what}") <= out.width
     ]

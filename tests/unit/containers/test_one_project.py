@@ -8,6 +8,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from tests.support.printed_edit import with_printed_edit
 from tests.support.surveys import NAMES, NOW_MS, disk_of, facts, found, serving
 from tests.unit.operations.restart.test_plan import PROVENANCE
 from zkprov.checks.cluster.topology import topology_of
@@ -208,23 +209,51 @@ def test_the_plan_creates_the_new_server_before_any_restart():
 
 def test_without_the_service_the_refusal_has_all_lines():
     assert Site(services(3)).add_node("z4").evidence == (
-        f"{FILE} needs a service z4: copy z3, and change",
-        '  ports: ["2184:2181"]',
-        "  environment:",
-        "    ZOO_MY_ID: 4",
-        'z1, z2, z3, z4: append " server.4=z4:2888:3888;2181" to ZOO_SERVERS',
+        f"{FILE} needs a service z4:",
+        "  z4:",
+        "    image: zookeeper:3.9.5",
+        "    ports:",
+        "    - 2184:2181",
+        "    environment:",
+        "      ZOO_MY_ID: '4'",
+        "      ZOO_SERVERS: " + official(4, 4)["environment"]["ZOO_SERVERS"],
+        'z1, z2, z3: append " server.4=z4:2888:3888;2181" to ZOO_SERVERS',
     )
 
 
-def test_the_lines_fit_confluents_image():
-    three = services(3, confluent)
-    assert Site(three, three).add_node("z4").evidence[1:] == (
-        '  ports: ["2184:2184"]',
-        "  environment:",
-        "    ZOOKEEPER_SERVER_ID: 4",
-        "    ZOOKEEPER_CLIENT_PORT: 2184",
-        'z1, z2, z3, z4: append ";z4:2888:3888" to ZOOKEEPER_SERVERS',
-    )
+def with_any_address(number, count):
+    service = official(number, count, ports=[f"127.0.0.1:{2180 + number}:2181"], container_name=f"app-z{number}")
+    service["environment"]["ZOO_SERVERS"] = service["environment"]["ZOO_SERVERS"].replace(f"=z{number}:", "=0.0.0.0:")
+    return service
+
+
+def with_secrets(number, count):
+    service = official(number, count, healthcheck={"test": "login hunter2"})
+    service["environment"] |= {"ZOO_PASSWORD": "hunter2", "JVMFLAGS": "-Xmx1g -Dstore.password=hunter2"}
+    return service
+
+
+def with_own_places(number, count):
+    volumes = [f"data{number}:/data", f"/srv/zk/z{number}/log:/datalog", "/etc/localtime:/etc/localtime:ro"]
+    return official(number, count, volumes=volumes, networks={"inner": {"ipv4_address": f"10.1.0.{number}"}})
+
+
+@pytest.mark.parametrize("kind", [official, confluent, with_any_address, with_secrets, with_own_places])
+def test_the_printed_edit_gives_the_file_of_four_servers(kind):
+    three = services(3, kind)
+    printed = Site(three, three).add_node("z4").evidence
+    assert "hunter2" not in str(printed)
+    edited = with_printed_edit({"services": three}, printed)["services"]
+    wanted = services(4, kind)
+    wanted["z4"]["environment"] = {name: str(value) for name, value in wanted["z4"]["environment"].items()}
+    assert edited == wanted
+
+
+def test_any_address_in_the_position_of_another_server_is_refused():
+    four = services(4, with_any_address)
+    four["z4"]["environment"]["ZOO_SERVERS"] = four["z3"]["environment"]["ZOO_SERVERS"]
+    (evidence,) = Site(four, services(3, with_any_address)).restart().evidence
+    assert evidence.startswith("z4: ") and evidence.endswith("has 0.0.0.0 for server 3; write z3")
 
 
 def test_all_mistakes_in_a_copied_service_are_named_at_once():

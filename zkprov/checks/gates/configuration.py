@@ -101,7 +101,7 @@ def same_config(
             objections.add(objection, is_cured=is_cured)
 
     if change is not None and not may_change and not objections.failed:
-        return _change_in_progress(change, purpose)
+        return _change_in_progress(topology, change, purpose)
     how_to_read = _how_to_read([facts for _, facts in members if facts is not None])
     return gate_result(
         Gate.SAME_CONFIG,
@@ -141,7 +141,7 @@ def _expected(found: Members | None, live: Members, change: ChangeByOne | None) 
     return found if is_part_of_change else live
 
 
-def _change_in_progress(change: ChangeByOne, purpose: Purpose) -> GateResult:
+def _change_in_progress(topology: Topology, change: ChangeByOne, purpose: Purpose) -> GateResult:
     evidence = []
     for members in (change.smaller, change.larger):
         if ids := change.using(members):
@@ -154,11 +154,11 @@ def _change_in_progress(change: ChangeByOne, purpose: Purpose) -> GateResult:
     if change.locked_out:
         evidence.append(Evidence(change.names_of(change.locked_out), "cannot join this leader with these members"))
 
-    result = failed_gate(Gate.SAME_CONFIG, str(change), evidence=evidence, remedy=_how_to_continue(change))
+    result = failed_gate(Gate.SAME_CONFIG, str(change), evidence=evidence, remedy=_how_to_continue(topology, change))
     return msgspec.structs.replace(result, required=purpose is Purpose.CHANGE)
 
 
-def _how_to_continue(change: ChangeByOne) -> Suggestions:
+def _how_to_continue(topology: Topology, change: ChangeByOne) -> Suggestions:
     extra = change.name_of(change.extra)
     if change.is_only_extra_left:
         return (manual_step(f"stop {extra} for good; or, to add it, give all servers the members {change.larger}"),)
@@ -166,6 +166,10 @@ def _how_to_continue(change: ChangeByOne) -> Suggestions:
         return (manual_step(f"add {extra} to the inventory, then: zkprov restart"),)
     if change.target is None:
         return (manual_step("give all servers the same members, then: zkprov restart"),)
+    facts = topology.survey.by_name(extra)
+    has_container = facts is not None and facts.has_container and not facts.is_recreated
+    if has_container and change.grows and change.extra not in change.running and not topology.live_server(change.extra):
+        return (Suggestion(f"zkprov add-node {extra}", "creates its container, and restarts the members"),)
     return (Suggestion("zkprov restart", "finishes the change, the leader last"),)
 
 

@@ -10,9 +10,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
+import msgspec
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.output import check_writable, exit_with, print_document, print_json
+from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.general import output_option, yes_option_with
 from zkprov.cli.options.selected_ensemble import ensemble_of, inventory_of
 from zkprov.cli.options.target import Connect, TargetOptions, target_options
@@ -109,7 +111,7 @@ def _write_inventory(connect: Connect, args: DiscoverArguments) -> int:
     from zkprov.operations.discover.inventory_text import inventory_text
     from zkprov.operations.discover.plan import draft_of
     from zkprov.operations.discover.request import find_members, unfit
-    from zkprov.operations.discover.save import write_inventory
+    from zkprov.operations.discover.save import read_text_as_inventory, unreached_servers, write_inventory
     from zkprov.reports.discover import new_document, show
 
     out = args.out
@@ -129,7 +131,14 @@ def _write_inventory(connect: Connect, args: DiscoverArguments) -> int:
 
     file_name = str(out) if out else None
     text = inventory_text(draft, file_name or "FILE")
-    replaced = write_inventory(text, discovered, wish, out, overwrite=args.overwrite)
+    inventory = read_text_as_inventory(text, group, out)
+    with (
+        surroundings().ensemble(inventory, args.target.timeout_s, None, None) as written,
+        working("trying the inventory"),
+    ):
+        unreached = unreached_servers(written, discovered)
+    draft = msgspec.structs.replace(draft, gaps=(*draft.gaps, *unreached))
+    replaced = write_inventory(text, discovered, wish, out, overwrite=args.overwrite) if out else ()
     document = new_document(draft, discovered.members, text, file_name, replaced)
     if args.output == "json":
         print_json(document)
@@ -139,7 +148,7 @@ def _write_inventory(connect: Connect, args: DiscoverArguments) -> int:
     else:
         show(document, err=False)
 
-    has_unread_server = any(gap.blind for gap in draft.gaps)
+    has_unread_server = any(gap.blind for gap in draft.gaps) or any(gap.servers for gap in unreached)
     return ExitCode.NOT_HEALTHY if replaced or has_unread_server else ExitCode.DONE
 
 

@@ -98,7 +98,8 @@ def _agent_keys(target: SshTarget, deadline: Deadline) -> Iterator[Sequence[para
                 agent._connect(sock)  # type: ignore[attr-defined]  # the stubs leave it out
                 answers = True
         for key in agent.get_keys():
-            key.inner_key = None  # otherwise the agent would be asked for the key within an RSA certificate
+            # otherwise the agent would be asked for the key within an RSA certificate
+            key.inner_key = None  # type: ignore[attr-defined]
         yield agent.get_keys() if answers else None
 
 

@@ -8,6 +8,7 @@ from typing import Any
 import paramiko
 from paramiko.auth_handler import AuthHandler
 from paramiko.common import cMSG_USERAUTH_REQUEST
+from paramiko.pkey import PublicBlob
 
 from zkprov.connect.ssh.key_format import CERTIFICATE, kind_of
 from zkprov.connect.ssh.user_keys import Offer
@@ -19,7 +20,7 @@ class _OfferedKey(paramiko.PKey):
     """Shows exactly the bytes of the offer. paramiko's own classes would replace an RSA certificate by its key."""
 
     def __init__(self, offer: Offer) -> None:
-        self.public_blob = paramiko.PublicBlob(kind_of(offer.blob), offer.blob)
+        self.public_blob = PublicBlob(kind_of(offer.blob), offer.blob)
         self._signer = offer.signer
 
     def sign_ssh_data(self, data: bytes, algorithm: str | None = None) -> paramiko.Message:

@@ -309,7 +309,7 @@ def log_advice(host: InventoryHost, inventory_path: str = "") -> str:
     if statefulset := statefulset_of(inventory_path):
         advice = "see its log: " + statefulset.kubectl(shell_command("logs {}", host.name))
     elif host.container:
-        advice = f"see its log: {host.container.log_command} on {host.name}"
+        advice = f"see its log: {host.container.log_command} on {host.access.host if host.access else host.name}"
     elif host.has_unit:
         journalctl = shell_command("journalctl -u {}", host.unit)
         advice = f"see its log: {journalctl} on {host.name}"

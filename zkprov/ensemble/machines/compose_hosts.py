@@ -9,11 +9,18 @@ from msgspec.structs import replace
 
 from zkprov.checks.cluster.server_reports import config_on_disk, reported_config
 from zkprov.containers.images import repository_of
-from zkprov.containers.project_hosts import as_defined, awaits_files, draft_host, names_members, with_inner_client_port
+from zkprov.containers.project_hosts import (
+    as_defined,
+    awaits_files,
+    draft_host,
+    names_members,
+    with_data_folders,
+    with_inner_client_port,
+)
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.model.cluster.members import Members
 from zkprov.model.container.project import ComposeProject, ComposeService
-from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.host.disk_facts import Disk, Recreation
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import is_plain_name
@@ -57,7 +64,8 @@ class ComposeHosts:
                 hosts[host.name] = host
 
         self._hosts.inventory = replace(inventory, hosts=tuple(hosts.values()))
-        return any(
+        has_new_folder = any(hosts.get(host.name, host).data_dir != host.data_dir for host in inventory.hosts)
+        return has_new_folder or any(
             _place_of(host) != _place_of(inventory.host(name)) for name, host in hosts.items() if host.found_beside
         )
 
@@ -90,7 +98,7 @@ class ComposeHosts:
         if not host.compose_files or facts is None or host.found_beside:
             return host
         if facts.disk.value is not None:
-            return with_inner_client_port(host, facts.disk.value.published)
+            return with_inner_client_port(_with_own_volumes(host, facts.disk.value), facts.disk.value.published)
         recreation = self._recreation(host, survey, edition=0)
         return with_inner_client_port(host, recreation.published) if recreation else host
 
@@ -99,7 +107,7 @@ class ComposeHosts:
         inventory = self._hosts.inventory
         listed = [host for host in inventory.hosts if not host.found_beside]
         taken = {name for host in listed for name in (host.name, host.compose_service)}
-        for member in (host for host in listed if _shares_project(host, listed)):
+        for member in (host for host in listed if shares_project(host, listed)):
             disk = survey.disk(member.name)
             if disk is None or disk.recreation is None or (project := disk.recreation.project) is None:
                 continue
@@ -140,7 +148,15 @@ class ComposeHosts:
         return self._read[host.name][1]
 
 
-def _shares_project(member: InventoryHost, listed: Iterable[InventoryHost]) -> bool:
+def _with_own_volumes(host: InventoryHost, disk: Disk) -> InventoryHost:
+    """A host without data folders in the inventory gets those of its container. A volume has no path before that exists."""
+    names_no_folder = host.data_dir == host.data_log_dir == InventoryHost("", "").data_dir
+    if names_no_folder and disk.data_elsewhere and disk.recreation is not None and not disk.recreation.is_outdated:
+        return with_data_folders(host, disk.recreation)
+    return host
+
+
+def shares_project(member: InventoryHost, listed: Iterable[InventoryHost]) -> bool:
     """Otherwise each machine may have a copy of one file, whose other services run elsewhere."""
     others = (host for host in listed if host.name != member.name)
     return any((host.access, host.compose_files) == (member.access, member.compose_files) for host in others)

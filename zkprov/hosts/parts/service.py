@@ -86,6 +86,7 @@ class Service(Protocol):
 
     def check_can_return(self, *, reboots: bool) -> None:
         """Try the ways to the host that only the time after a stop needs. Raises `NotHealthyError`."""
+        return
 
     def run_hook_before_stop(self) -> bool:
         """Run the operator's hook before the stop of a running server. Returns whether it ran now.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from typing import Any
 
 import msgspec
 
@@ -37,6 +38,7 @@ class ComposeService(msgspec.Struct, frozen=True):
 
     `published`: port in its container → port on the host; None if it uses the host's network
     `extra_hosts`: the names that only its own container resolves
+    `shown`: its definition, without what may have a secret. `unshown`: the names of those keys and variables
     """
 
     name: str
@@ -45,9 +47,8 @@ class ComposeService(msgspec.Struct, frozen=True):
     names: dict[str, frozenset[str]] = {}
     published: dict[int, int] | None = None
     extra_hosts: frozenset[str] = frozenset()
-    hostname: str = ""
-    has_own_container_name: bool = False
-    has_volumes: bool = False
+    shown: dict[str, Any] = {}
+    unshown: tuple[str, ...] = ()
 
     def networks_of(self, address: str) -> set[str]:
         """The networks in which it has this name."""

@@ -453,7 +453,8 @@ class InventoryHost(msgspec.Struct, frozen=True):
 
         tunnels = {}
         for host, port in listening:
-            is_loopback_only = host is not None and loopback(host)
+            # servers on one machine may know each other as `localhost`, which means another machine here
+            is_loopback_only = (host is not None and loopback(host)) or self._is_localhost_elsewhere
             if self.tunnel or self.is_pod or is_loopback_only:
                 on_host = LOCAL if host is None or host in WILDCARDS else host
                 tunnels[self._reachable_at(host, port)] = HostPort(on_host, port)
@@ -462,6 +463,10 @@ class InventoryHost(msgspec.Struct, frozen=True):
     @property
     def _port_for_zkprov(self) -> int:
         return self.secure_client_port if self.posture.clients else self.client_port
+
+    @property
+    def _is_localhost_elsewhere(self) -> bool:
+        return loopback(self.address) and self.access is not None and not loopback(self.access.host)
 
     def _reachable_at(self, host: str | None, port: int) -> HostPort:
         if host is None or host in WILDCARDS or (not self.is_local and loopback(host)):

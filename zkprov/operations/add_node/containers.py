@@ -9,17 +9,20 @@ import msgspec
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.machines.compose_hosts import shares_project
 from zkprov.ensemble.preflight import next_container
 from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import is_plain_name, shell_command
+from zkprov.operations.add_node.service_draft import ServiceDraft
+from zkprov.operations.member_arguments import live_members
 from zkprov.operations.restart.new_member import refuse_creation, refuse_definitions
 from zkprov.operations.restart.request import request_restart
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.rules.kept_config import refuse_unfit_container
-from zkprov.plan.rules.new_service import Model, NewContainer, lines_of_members, lines_of_service, next_line
+from zkprov.plan.rules.new_service import Model, NewContainer, next_line
 
 
 def request_in_containers(
@@ -96,12 +99,11 @@ def _refuse_missing_service(  # noqa: PLR0913, PLR0917 - the ensemble, and the p
     project = model.recreation.project
     inventory = ensemble.inventory
     has_spare_host = len(inventory.hosts) > len(topology.members)
-    addresses = [server.address.host for server in topology.live_servers]
-    if inventory.host(name) or has_spare_host or project is None or not project.inner_addresses(addresses):
+    if inventory.host(name) or has_spare_host or project is None or not shares_project(model.host, inventory.hosts):
         return None
-    server = _wanted_line(topology, name, model, role)
-    missing = tuple(lines_of_service(name, server.id, model, project))
+    draft = ServiceDraft(name, _wanted_line(topology, name, model, role), model, project, live_members(topology))
+    missing = tuple(draft.lines())
     if _has_members_in_definition(topology, model):
-        missing += tuple(lines_of_members(topology, server, name, own=None))
+        missing += tuple(draft.objections(topology))
     refusal = refuse_definitions(name, model.recreation.source, missing, command)
     return msgspec.structs.replace(refusal, exit_code=ExitCode.WRONG_USAGE)

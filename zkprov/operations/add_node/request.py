@@ -180,6 +180,10 @@ def _address_variables(inventory: Inventory, name: str) -> dict[str, str]:
     if needs_zkprov_address:
         server_lines_use_names = all(host.address == host.name for host in hosts)
         variables["zkprov_address"] = name if server_lines_use_names else "ADDRESS"
+    if any(host.container for host in hosts):
+        variables["zkprov_container"] = "CONTAINER"
+    if any(host.compose_files for host in hosts):
+        variables["zkprov_compose_service"] = "SERVICE"
     return variables
 
 

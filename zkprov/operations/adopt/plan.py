@@ -109,8 +109,8 @@ def plan_adopt(health: Health, inventory: Inventory, request: AdoptRequest) -> P
         obstacles.append(too_old)
     obstacles += common_obstacles(health.topology, live, inventory, gaps, change)
     if obstacles:
-        refusal = join_obstacles(obstacles)
-        return msgspec.structs.replace(refusal, next=(*rebuild_static_members(health.topology), *refusal.next))
+        joined = join_obstacles(obstacles)
+        return msgspec.structs.replace(joined, next=(*rebuild_static_members(health.topology), *joined.next))
 
     if gaps.restarts or not changes_no_release:
         return _plan_restarts(health, live, inventory, request, change)

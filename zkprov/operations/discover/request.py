@@ -47,6 +47,12 @@ from zkprov.system.tasks import THREADS
 USUAL = {**DEFAULTS, **OF_VOTERS}
 """The settings that zkprov's template writes into zoo.cfg."""
 MOST_OTHERS = 5
+_APPLY_EDIT = (
+    manual_step(
+        "after an edit, replace one container at a time: docker compose up -d --no-deps SERVICE, or restart its unit"
+    ),
+    manual_step("wait until that server serves before the next one; then repeat this command"),
+)
 
 
 class DiscoveredEnsemble(NamedTuple):
@@ -169,7 +175,7 @@ def _check_any_server(members: Sequence[Member], asked: Sequence[ServerFacts]) -
     if others := _other_servers(hosts):
         remedy = f"name the client port of the server that you mean. These run there: {others}"
     elif in_containers:
-        remedy = (*in_containers, manual_step("after an edit, create one container at a time again; then repeat this"))
+        remedy = (*in_containers, *_APPLY_EDIT)
     elif any(member.host.hostname and member.reach for member in members):
         remedy = "no server runs there: start it, or name the host of another member"
     else:

@@ -6,48 +6,64 @@ import os
 import tempfile
 from pathlib import Path
 
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.inventory.read import read_inventory
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.discover.plan import Wish, WrongValue, wrong_values
 from zkprov.operations.discover.request import DiscoveredEnsemble
+from zkprov.operations.discover.values import Gap
 
 BESIDE = ("group_vars", "host_vars")
 """Folders whose values replace those of an inventory beside them."""
 
 
-def write_inventory(
-    text: str, found: DiscoveredEnsemble, wish: Wish, out: Path | None, *, overwrite: bool
-) -> tuple[WrongValue, ...]:
-    """Write the file, readable only by its owner. Returns the values that other files replace by wrong ones.
-
-    `out`: None to check the text only. Raises `BadInput`, and writes nothing, if it is not a valid inventory.
-    """
+def read_text_as_inventory(text: str, group: str, out: Path | None) -> Inventory:
+    """Without the files beside `out`. Raises `BadInput` if it is not a valid inventory."""
     with tempfile.TemporaryDirectory(prefix="zkprov-") as folder:
         isolated_file = Path(folder) / "hosts.yml"
         _write_private(isolated_file, text)
-        isolated = _read(isolated_file, wish.group, out)
-        if out is None:
-            return ()
+        return _read(isolated_file, group, out)
 
-        replaced: tuple[WrongValue, ...] = ()
-        unfinished = out.with_name(f".{out.stem}-{os.getpid()}.yml")
-        try:
-            _write_private(unfinished, text)
-            if any((out.parent / name).is_dir() for name in BESIDE):
-                wrong_anyway = _wrong_values_in(isolated, found, wish)
-                wrong_in_place = _wrong_values_in(_read(unfinished, wish.group, out), found, wish)
-                replaced = tuple(value for value in wrong_in_place if value not in wrong_anyway)
-            if overwrite:
-                unfinished.replace(out)
-            else:
-                # unlike a rename, this never replaces a file that was written meanwhile
-                os.link(unfinished, out)
-        except OSError as error:
-            remedy = "name another file with --out, or add --overwrite"
-            raise BadInput(f"cannot be written: {error.strerror}", place=str(out), remedy=remedy) from None
-        finally:
-            unfinished.unlink(missing_ok=True)
+
+def unreached_servers(written: Ensemble, found: DiscoveredEnsemble) -> tuple[Gap, ...]:
+    """The servers that run, but give no answer to a survey through the new inventory."""
+    running = [member.name for member in found.members if member.answers or (member.setup and member.setup.ports)]
+    how = "correct its zkprov_address and zkprov_client_port, or set zkprov_tunnel: true"
+    try:
+        silent = [facts for facts in written.survey(clients=False).servers if facts.name in running and not facts.up]
+    except ZkprovError as error:
+        return (Gap((), f"the inventory could not be tried: {error.problem}", "try it with zkprov status"),)
+    return tuple(
+        Gap((facts.name,), f"it runs, but this inventory does not reach it: {facts.srvr}", how) for facts in silent
+    )
+
+
+def write_inventory(
+    text: str, found: DiscoveredEnsemble, wish: Wish, out: Path, *, overwrite: bool
+) -> tuple[WrongValue, ...]:
+    """Write the file, readable only by its owner. Returns the values that other files replace by wrong ones.
+
+    Raises `BadInput`, and writes nothing, if those files make it invalid.
+    """
+    replaced: tuple[WrongValue, ...] = ()
+    unfinished = out.with_name(f".{out.stem}-{os.getpid()}.yml")
+    try:
+        _write_private(unfinished, text)
+        if any((out.parent / name).is_dir() for name in BESIDE):
+            wrong_anyway = _wrong_values_in(read_text_as_inventory(text, wish.group, out), found, wish)
+            wrong_in_place = _wrong_values_in(_read(unfinished, wish.group, out), found, wish)
+            replaced = tuple(value for value in wrong_in_place if value not in wrong_anyway)
+        if overwrite:
+            unfinished.replace(out)
+        else:
+            # unlike a rename, this never replaces a file that was written meanwhile
+            os.link(unfinished, out)
+    except OSError as error:
+        remedy = "name another file with --out, or add --overwrite"
+        raise BadInput(f"cannot be written: {error.strerror}", place=str(out), remedy=remedy) from None
+    finally:
+        unfinished.unlink(missing_ok=True)
     return replaced
 
 

@@ -13,7 +13,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.config.zoo_cfg import RULES, SUPER_DIGEST, why_not_settable
-from zkprov.model.disclosure import HIDDEN
+from zkprov.model.disclosure import HIDDEN, names_password
 from zkprov.model.host.certificates import LOCATIONS, client_tls, of_stores, quorum_tls
 from zkprov.model.host.server_setup import ContainerSetup, HostSetup, ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
@@ -354,7 +354,10 @@ def security_of(members: Sequence[Member], given: GivenAccess) -> Security:
         security.values["enforce_auth"] = True
     if kept := hidden_settings(members):
         where = "they stay on the servers (zkprov_kept_settings); to change one, put it into zkprov_settings, vaulted"
-        security.secrets.append(Secret(f"{', '.join(kept)} of zoo.cfg", where))
+        what = f"{', '.join(kept)} of zoo.cfg"
+        if not any(map(names_password, kept)):
+            what = f"the unknown settings {what}"
+        security.secrets.append(Secret(what, where))
     return security
 
 

@@ -20,7 +20,7 @@ from zkprov.engine.steps.server_start import await_serving, start_server
 from zkprov.engine.steps.stop_in_undo import prepare_stop
 from zkprov.ensemble.preflight import next_container
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.model.suggestion import ABORT, STATUS
+from zkprov.model.suggestion import ABORT, STATUS, inventory_edit
 from zkprov.operations.restart.new_member import refuse_creation
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.step import Step
@@ -42,6 +42,7 @@ def create(run: ActiveRun, step: Step) -> str:
 
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, also=lambda now: _why_not_joined(now, step))
     _check_release(health, step)
+    _check_folders(health, step)
     run.gates.keep_last()
     return "is in sync"
 
@@ -73,6 +74,14 @@ def _why_not_joined(health: Health, step: Step) -> GateResult | None:
     if has_members and is_in_sync:
         return None
     return failed_gate(Gate.JOINER, f"{step.host} is not in sync with the new members yet", remedy=STATUS)
+
+
+def _check_folders(health: Health, step: Step) -> None:
+    """The gates would notice wrong folders only after the last restart, which makes the server a member."""
+    disk = health.topology.survey.disk(step.host)
+    if disk is not None and disk.data_elsewhere:
+        remedy = inventory_edit(f"correct or remove zkprov_data_dir and zkprov_data_log_dir of {step.host}")
+        raise GateFailed(failed_gate(Gate.JOINER, f"{step.host}: {disk.data_elsewhere}", remedy=remedy))
 
 
 def _check_release(health: Health, step: Step) -> None:

@@ -503,10 +503,15 @@ def _append_rounds(roll: RollingRestart) -> None:
 
 def _restart_notes(roll: RollingRestart) -> Iterator[str]:
     request = roll.request
+    change = roll.draft.health.topology.change
     if why := roll.no_handover:
-        yield f"the leader restarts last without a handover, so the others elect ({why}); writes pause meanwhile"
+        # a leader that is being removed restarts first, and another note says so
+        when = "" if change is not None and change.leader_to_replace else " last"
+        yield f"the leader restarts{when} without a handover, so the others elect ({why}); writes pause meanwhile"
     release_gate = roll.draft.health.gate(Gate.RELEASE)
-    if release_gate.stops:
+    # a static configuration changes without a reconfig, which is what an old release cannot do
+    is_only_old = len(set(running_releases(roll.draft.health.topology).values())) == 1
+    if release_gate.stops and not (change is not None and is_only_old):
         yield f"release: {release_gate.summary}"
     for gate in (Gate.SAME_CONFIG, Gate.VOTING, Gate.SYNCED):
         yield from (f"the restart must cure this: {fault}" for fault in roll.draft.health.gate(gate).warnings)

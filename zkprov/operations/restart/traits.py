@@ -8,6 +8,8 @@ from zkprov.plan.traits import Permit, Traits
 
 
 def _restart(plan: Plan) -> list[str]:
+    if plan.joiners:
+        return ["add-node", *(joiner.host for joiner in plan.joiners)]
     restarts_all = len(plan.restarted) >= len(plan.base.servers)
     only = [] if restarts_all else _only_option(plan)
     return ["restart", *only, *change_options(plan.options), *_accept_options(plan)]

@@ -14,11 +14,12 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.new_container import recreation_of, why_unknown
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Role, Server, loopback
-from zkprov.model.container.project import ComposeProject
+from zkprov.model.container.project import ComposeProject, ComposeService
 from zkprov.model.container.spec import Mount
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.own_line import means_itself
 
 
 class NewContainer(NamedTuple):
@@ -34,33 +35,6 @@ class Model(NamedTuple):
     host: InventoryHost
     server: Server
     recreation: Recreation
-
-
-def lines_of_service(name: str, server_id: int, model: Model, project: ComposeProject) -> Iterator[str]:
-    """How to write the service `name`."""
-    member = model.host
-    recreation = model.recreation
-    yield f"{recreation.source} needs a service {name}: copy {member.compose_service}, and change"
-    own = project.service(member.compose_service)
-    if own is not None and own.hostname:
-        yield f"  hostname: {name}"
-    if own is not None and own.has_own_container_name:
-        yield f"  container_name: {name}"
-
-    port = _free_port(project, member.client_port if own and own.published else member.listening_port)
-    variables = recreation.variables
-    keeps_number = variables is not None and bool(variables.client_port) and member.listening_port == member.client_port
-    others = "  # and free numbers for the others" if own and len(own.published or ()) > 1 else ""
-    yield f'  ports: ["{port}:{port if keeps_number else member.listening_port}"]{others}'
-    if variables is None:
-        yield f"  environment:  # its id is {server_id}"
-    else:
-        yield "  environment:"
-        yield f"    {variables.my_id}: {server_id}"
-        if keeps_number:
-            yield f"    {variables.client_port}: {port}"
-    if own is not None and own.has_volumes:
-        yield "  volumes:  # new, empty ones"
 
 
 def _free_port(project: ComposeProject, after: int) -> int:
@@ -79,8 +53,7 @@ def lines_of_members(topology: Topology, server: Server, name: str, own: Recreat
     live = topology.live or Members(())
     wanted = live.with_server(server) if server.id not in live.ids else live
     recreations = {facts.name: recreation_of(topology, facts.name) for facts in topology.members}
-    # a service that does not exist yet will be a copy
-    recreations[name] = own or next(iter(recreations.values()), None)
+    recreations[name] = own
 
     names: dict[tuple[str, ...], list[str]] = {}
     for host, recreation in recreations.items():
@@ -92,6 +65,19 @@ def lines_of_members(topology: Topology, server: Server, name: str, own: Recreat
     for host, recreation in recreations.items():
         if recreation is not None and recreation.why_unreachable and host != name:
             yield f"{host}: {recreation.why_unreachable}"
+        if recreation is not None:
+            own_id = server.id if host == name else recreation.my_id
+            yield from (f"{host}: {line}" for line in _others_named_as_itself(recreation, own_id, wanted))
+
+
+def _others_named_as_itself(recreation: Recreation, own_id: int | None, wanted: Members) -> Iterator[str]:
+    """A copied list may have 0.0.0.0 in the position of its original."""
+    if recreation.config is None or own_id is None:
+        return
+    members = recreation.config.as_written
+    for line in members.servers:
+        if line.id != own_id and means_itself(line, members) and (right := wanted.get(line.id)):
+            yield f"{recreation.config.source} has {line.address.host} for server {line.id}; write {right.address.host}"
 
 
 def _to_get_members(recreation: Recreation, live: Members, wanted: Members, server: Server) -> tuple[str, ...]:
@@ -177,7 +163,8 @@ def _misfits_of_project(new: NewContainer, addresses: Collection[str]) -> Iterat
     taken = {port for service in others for port in (service.published or {}).values()}
     if own.published.get(host.listening_port) != host.client_port or host.client_port in taken:
         port = _free_port(project, host.client_port or host.listening_port)
-        yield f'publish its client port under a number of its own, such as ports: ["{port}:{host.listening_port}"]'
+        example = f"{_published_address(project, own)}{port}:{host.listening_port}"
+        yield f'publish its client port under a number of its own, such as ports: ["{example}"]'
 
     address, *of_members = addresses
     in_project = [(member, service) for member in of_members if (service := project.service_at(member))]
@@ -186,6 +173,14 @@ def _misfits_of_project(new: NewContainer, addresses: Collection[str]) -> Iterat
         yield f"it needs the members' network: networks: [{min(needed[0])}]"
     elif any(not networks & own.networks_of(address) for networks in needed):
         yield f"the members would not find it under the name {address}; set hostname: {address}"
+
+
+def _published_address(project: ComposeProject, own: ComposeService) -> str:
+    """Such as `127.0.0.1:`, if a service with the same image publishes a port only there; otherwise empty."""
+    ports = [
+        port for service in project.services if service.image == own.image for port in service.shown.get("ports", ())
+    ]
+    return next((port.rsplit(":", 2)[0] + ":" for port in ports if port.count(":") >= 2), "")
 
 
 def _misfits_of_ports(new: NewContainer, addresses: Collection[str]) -> Iterator[str]:

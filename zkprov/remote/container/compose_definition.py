@@ -67,11 +67,12 @@ def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
     is_compose_2 = command[1] == "compose"
     try:
         if is_compose_2 and any("profiles" in text_of(path) for path in container["compose_files"]):
-            # Compose 2 leaves out a service with a profile, unless it is named; then it leaves out the others
-            with contextlib.suppress(Problem):
-                text = output_of(words, RESOLVE_S)
-                if "\n  %s:\n" % container["service"] in text:
-                    return text
+            # Compose 2 leaves out a service with a profile. If the service is named, it leaves out the others
+            for attempt in (words, [*command, "--profile", "*", "config"]):
+                with contextlib.suppress(Problem):
+                    text = output_of(attempt, RESOLVE_S)
+                    if "\n  %s:\n" % container["service"] in text:
+                        return text
             words.append(container["service"])
         return output_of(words, RESOLVE_S)
     except NoAnswer:

@@ -74,8 +74,10 @@ def _remarks(plan: Plan) -> Iterator[tuple[str, str]]:
         yield from (("missing", lacking) for lacking in plan.missing)
     if plan.on_hosts:
         places = len({change.place for change in plan.on_hosts})
-        hosts = counted(len({host for change in plan.on_hosts for host in change.hosts}), "host")
-        yield "changes", f"{places} files, folders and units on {hosts} (--details lists them)"
+        count = len({host for change in plan.on_hosts for host in change.hosts})
+        has_containers = any(step.definition for step in plan.steps)  # they may share a host
+        where = f"for {counted(count, 'server')}" if has_containers else f"on {counted(count, 'host')}"
+        yield "changes", f"{places} files, folders and units {where} (--details lists them)"
     if plan.data is not None and sync_s(plan.data) >= NOTICEABLE_S:
         yield "data", data_text(plan.data)
     if any(len(set(counts)) > 1 for counts in plan.brokers.values()):

@@ -76,8 +76,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
     remedies = [gate.remedy for gate in failing if gate.remedy]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         # other advice would start servers with the wrong zoo.cfg
-        steps = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
-        return [step.line() for step in steps or (REPAIR_ZOO_CFG,)]
+        for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
+        return [step.line() for step in for_reinstalled or (REPAIR_ZOO_CFG,)]
     if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable)):
         of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
         return next_lines((*of_starts, *to_quorum))

@@ -42,7 +42,7 @@ def grow(made: Project, document: dict, ports: list[int], new: str) -> None:
     made.start_and_discover(servers)
     made.zkprov("status", "--timeout", "20").expect(0, "SAFE")
 
-    lines = made.zkprov("add-node", new, *QUICK, "-o", "json").expect(2).json["evidence"]
+    lines = made.zkprov("add-node", new, *QUICK, "-o", "json").expect(2).json["refusal"]["evidence"]
     print(*lines, sep="\n")
     file.write_text(yaml.safe_dump(with_printed_edit(document, lines)))
     made.zkprov("check", "--timeout", "20").expect(4, f"zkprov add-node {new}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from pathlib import Path
 
@@ -154,10 +155,10 @@ def lose_two_machines(week: Week) -> None:
 
 
 def restore_backup(week: Week) -> None:
-    week.zkprov("backup", "create").expect(0)
+    name = re.search(r"\w+-by-hand-\w+", week.zkprov("backup", "create").expect(0).said)[0]
     with client(week.host("zk1")) as session:
         session.create("/damage")
-    restored = week.change_members("backup", "restore").expect(0, "add-node")
+    restored = week.change_members("backup", "restore", name).expect(0, "add-node")
     (missing,) = (name for name in ("zk1", "zk2", "zk3") if f"add-node {name} --wait" in restored.said)
     week.change_members("add-node", missing, "--wait").expect(0)
     with client(week.host("zk1")) as session:

@@ -91,11 +91,19 @@ SET_UPS = {
     "a signature with SHA-1": SetUp(
         BY_AUTHORITY,
         SIGN_HOST.format("-h -s rsa -t ssh-rsa") + '; echo "@cert-authority * $(cat rsa.pub)" >authority',
-        "SHA-1",
+        "CASignatureAlgorithms",
     ),
     "a revoked authority": SetUp(BY_AUTHORITY, 'echo "@revoked * $(cat ca.pub)" >>authority', "revoked"),
     "KnownHostsCommand": SetUp(GOOD + "UserKnownHostsFile none; KnownHostsCommand /bin/sed -n /%H/p ./known_hosts"),
     "a failing KnownHostsCommand": SetUp(GOOD + "KnownHostsCommand /bin/false", refusal="KnownHostsCommand"),
+    "text after a key": SetUp(GOOD, "echo deploy key >>good"),
+    "a limit on authorities": SetUp(BY_AUTHORITY + "; CASignatureAlgorithms rsa-sha2-512", refusal="CASignature"),
+    "a limit on host keys": SetUp(BY_AUTHORITY + "; HostKeyAlgorithms ssh-ed25519", refusal="is unknown"),
+    "a certificate in known_hosts is revoked": SetUp(
+        BY_AUTHORITY, 'echo "@revoked * $(cat host-cert.pub)" >>authority', "revoked"
+    ),
+    "the certificate of a key is revoked": SetUp(GOOD + "RevokedHostKeys ./host-cert.pub", refusal="revoked"),
+    "a list in another format": SetUp(GOOD + "RevokedHostKeys ./list", "ssh-keygen -ef rsa.pub >list", "no public key"),
     "a revoked key": SetUp(GOOD + "RevokedHostKeys ./host.pub", refusal="revoked"),
     "another revoked key": SetUp(GOOD + "RevokedHostKeys ./other.pub"),
     "a revocation list": SetUp(GOOD + "RevokedHostKeys ./list", "ssh-keygen -k -f list host.pub", "revoked"),

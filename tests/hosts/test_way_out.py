@@ -89,6 +89,26 @@ def lose_host_in_upgrade(old: Years, members: list[str], dead: str, new: str, fo
     follow(old.zkprov, "upgrade", *NO_SOAK, *QUICK).expect(0, "all run 3.9.7")
 
 
+def lose_leader_of_two(old: Years) -> None:
+    """The leader serves, but zkprov reaches neither its server nor its host."""
+    leader = old.made.machines[next(host.name for host in old.hosts if mode(host) == "leader")]
+    leader.partition(old.made.machines.gateway)
+    old.zkprov("status", timeout_s=LONG_S).expect(4, f"switch {leader.name} off: writes then stop")
+    leader.power_cut()
+    wait_for(lambda: not any(map(mode, old.hosts)), 90, "the loss of the quorum")
+    follow(old.zkprov, "recover", "--dead", f"{leader.name}=switched off", *QUICK).expect(0, "is rebuilt")
+
+
+def test_one_of_two_voters_is_given_up(make_machines: MakeMachines, tmp_path: Path) -> None:
+    old = Years(make_machines, tmp_path, DEBIAN._replace(has_names=False))
+    old.zkprov(*ADOPT, timeout_s=LONG_S).expect(0)
+    old.zkprov("remove-node", "zk3", "--override", "R4", "--reason", "a test", *QUICK, timeout_s=LONG_S).expect(0)
+    (follower,) = (host for host in old.hosts if mode(host) == "follower")
+    with Load([follower], per_s=10) as load:
+        lose_leader_of_two(old)
+    assert load.acknowledged and not load.missing(follower)
+
+
 def test_the_advice_leads_out(make_machines: MakeMachines, tmp_path: Path) -> None:
     old = Years(make_machines, tmp_path, DEBIAN, spares=2)
     *members, first_spare, second_spare = (machine.name for machine in old.machines)

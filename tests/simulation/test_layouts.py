@@ -51,3 +51,7 @@ def test_a_new_heap_that_a_flag_overrides_is_refused(command: str) -> None:
 def test_a_setting_that_is_also_a_flag_is_named() -> None:
     scene = Scene("healthy 3", "edit all jvm_flags=-Dzookeeper.snapCount=500 settings.snapCount=900")
     assert "snapCount in zkprov_jvm_flags has no effect" in scene.play("restart --config").render()
+
+
+def test_the_second_server_of_an_idle_ensemble_gets_its_digest() -> None:
+    assert Scene("adopted 1", "idle", "spare zk2").play("add zk2 --season 40s --reason test").exit_code == 0

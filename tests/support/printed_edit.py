@@ -23,7 +23,7 @@ def with_printed_edit(document: dict, lines: Sequence[str]) -> dict:
                     service["environment"][said[3]] += said[2]
         elif said := re.fullmatch("add to the volumes at the top of the file: (.+)", line):
             edited.setdefault("volumes", {}).update({volume: {} for volume in said[1].split(", ")})
-        elif said := re.fullmatch("also copy from (.+) what may be secret: (.+)", line):
+        elif said := re.fullmatch("also copy from (.+), and adapt, what may be secret: (.+)", line):
             model = services[said[1]]
             for key in said[2].split(", "):
                 source, target = (model, new) if key in model else (model["environment"], new["environment"])

@@ -26,15 +26,18 @@ def public_part(service: Mapping[str, Any]) -> tuple[dict[str, Any], tuple[str, 
         shown["ports"] = [_short_port(port) for port in shown["ports"]]
     if "volumes" in shown:
         shown["volumes"] = [_short_volume(volume) for volume in shown["volumes"]]
-    shown["environment"] = {name: value for name, value in variables.items() if _is_harmless(name, value)}
+    shown["environment"] = {
+        name: value for name, value in variables.items() if value is not None and _is_harmless(name, value)
+    }
     return shown, (*sorted(present.keys() - shown.keys()), *sorted(variables.keys() - shown["environment"].keys()))
 
 
-def _variables(environment: Mapping[str, Any] | list[Any]) -> dict[str, str]:
+def _variables(environment: Mapping[str, Any] | list[Any]) -> dict[str, str | None]:
+    """None for a value that Compose passes through from its own environment."""
     if isinstance(environment, list):
         assignments = (str(assignment).partition("=") for assignment in environment)
-        return {name: value for name, _, value in assignments}
-    return {name: str(value) for name, value in environment.items() if value is not None}
+        return {name: value if equals else None for name, equals, value in assignments}
+    return {str(name): None if value is None else str(value) for name, value in environment.items()}
 
 
 def _is_harmless(name: str, value: str) -> bool:

@@ -249,6 +249,17 @@ def test_the_printed_edit_gives_the_file_of_four_servers(kind):
     assert edited == wanted
 
 
+def test_the_printed_service_shares_no_data_with_a_member():
+    three = services(3, with_own_places)
+    helper = {"image": "busybox", "volumes": three["z3"]["volumes"], "environment": {1: "a", "TZ": None}}
+    assert "    - data4:/data" in Site(three | {"helper": helper}, three).add_node("z4").evidence
+
+    for name, service in three.items():
+        service["volumes"] = ["/srv/all:/all"]
+        service["environment"]["ZOO_DATA_DIR"] = f"/all/{name}"
+    assert "      ZOO_DATA_DIR: /all/z4" in Site(three, three).add_node("z4").evidence
+
+
 def test_any_address_in_the_position_of_another_server_is_refused():
     four = services(4, with_any_address)
     four["z4"]["environment"]["ZOO_SERVERS"] = four["z3"]["environment"]["ZOO_SERVERS"]

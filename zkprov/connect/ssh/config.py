@@ -58,6 +58,8 @@ class SshTarget(msgspec.Struct, frozen=True):
     known_hosts_command: tuple[str, ...] = ()
     revoked_host_keys: str = ""
     unfollowed: tuple[str, ...] = ()
+    host_key_algorithms: tuple[str, ...] = ()
+    authority_algorithms: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return self.host if self.port == 22 else f"{self.host}:{self.port}"
@@ -131,6 +133,8 @@ def target_from_options(name: str, options: Mapping[str, Sequence[str]], via: Ss
         known_hosts_command=_command_words(_unless_none(one("knownhostscommand")), tokens),
         revoked_host_keys=_expand_path(_unless_none(one("revokedhostkeys")), tokens),
         unfollowed=_unfollowed(one),
+        host_key_algorithms=tuple(filter(None, one("hostkeyalgorithms").split(","))),
+        authority_algorithms=tuple(filter(None, one("casignaturealgorithms").split(","))),
     )
 
 

@@ -8,13 +8,17 @@ from zkprov.connect.ssh.key_format import kind_of, split_string
 
 
 class HostCertificate:
-    """`authority`: the key that claims to have signed it. Raises `ValueError` if it cannot be read."""
+    """`authority`: the key that claims to have signed it. Raises `ValueError` if it cannot be read.
 
-    def __init__(self, blob: bytes) -> None:
+    `algorithms`: those with which an authority may sign
+    """
+
+    def __init__(self, blob: bytes, algorithms: tuple[str, ...]) -> None:
         from cryptography.exceptions import UnsupportedAlgorithm
         from cryptography.hazmat.primitives import serialization as form
 
         self.blob = blob
+        self._algorithms = algorithms
         try:
             loaded = form.load_ssh_public_identity(f"{kind_of(blob)} ".encode() + base64.b64encode(blob))
             if not isinstance(loaded, form.SSHCertificate):
@@ -30,7 +34,7 @@ class HostCertificate:
         """Empty if it is valid for a host of this name. `now`: in seconds since 1970."""
         certificate = self._certificate
         if not self._is_signed():
-            return "has no valid signature, or one with SHA-1"
+            return "has no valid signature by one of the CASignatureAlgorithms"
         if not self._is_for_host or certificate.critical_options:
             return "is that of a user, or has critical options"
         if not certificate.valid_after <= now < certificate.valid_before:
@@ -48,4 +52,4 @@ class HostCertificate:
             return False
         _, _, after_authority = self.blob.rpartition(self.authority)
         signature, _ = split_string(after_authority)
-        return kind_of(signature) != "ssh-rsa"
+        return kind_of(signature) in self._algorithms

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from zkprov.connect.ssh.config import SshTarget, expanded
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.connect.ssh.host_certificate import HostCertificate
-from zkprov.connect.ssh.key_format import CERTIFICATE, kind_of
+from zkprov.connect.ssh.key_format import CERTIFICATE, key_in_line, kind_of, names_key
 from zkprov.connect.ssh.known_hosts import KnownHost, fingerprint, known_host
 from zkprov.limited_read import read_bytes
 from zkprov.model.limits import KNOWN_HOSTS, TooLarge
@@ -40,17 +40,20 @@ class HostKeys:
         kinds = {key.kind for key in self._known.keys}
         known = [name for name in algorithms if name in kinds or (name.startswith("rsa-") and "ssh-rsa" in kinds)]
         others = [name for name in algorithms if name not in known]
-        if not self._known.authorities:
-            return [*known, *others]
-        # a certificate of another type, from another authority, must not hide a known key
-        return [*(name + CERTIFICATE for name in known), *known, *(name + CERTIFICATE for name in others), *others]
+        with_certificate = [name + CERTIFICATE for name in (*known, *others)] if self._known.authorities else []
+        return [*filter(self._allows, with_certificate), *known, *others]
+
+    def _allows(self, certificate_kind: str) -> bool:
+        """By HostKeyAlgorithms, which has other names for RSA."""
+        spellings = {certificate_kind.replace("ssh-rsa", f"rsa-sha2-{bits}") for bits in (256, 512)}
+        return not spellings.isdisjoint(self._target.host_key_algorithms)
 
     def check(self, key: paramiko.PKey) -> None:
         target = self._target
         certificate = None
-        if key.public_blob is not None:
+        if key.public_blob is not None and self._allows(key.public_blob.key_type):
             with contextlib.suppress(ValueError):  # then only its key counts
-                certificate = HostCertificate(key.public_blob.key_blob)
+                certificate = HostCertificate(key.public_blob.key_blob, target.authority_algorithms)
         if target.revoked_host_keys and self._is_revoked(key.asbytes(), certificate):
             problem = (
                 f"its host key ({fingerprint(key.asbytes())}) is revoked: RevokedHostKeys {target.revoked_host_keys}"
@@ -79,7 +82,9 @@ class HostKeys:
         else:
             tokens |= {"I": "ORDER", "t": "NONE", "f": "NONE", "K": "NONE"}
         words = [expanded(word, tokens) for word in target.known_hosts_command]
-        return self._run("KnownHostsCommand", words).stdout.decode(errors="replace")
+        # the first answer only orders the algorithms, and `ssh` does not always ask for it
+        answers = (0,) if shown else range(256)
+        return self._run("KnownHostsCommand", words, answers).stdout.decode(errors="replace")
 
     def _is_revoked(self, key: bytes, certificate: HostCertificate | None) -> bool:
         """As in `ssh`, a file that cannot be read refuses every host."""
@@ -89,9 +94,14 @@ class HostKeys:
         except (OSError, TooLarge) as error:
             raise unreachable(self._target, FactOutcome.DENIED, f"RevokedHostKeys: {error}") from None
         if not content.startswith(_REVOCATION_LIST):
-            lines = [line.split() for line in content.splitlines() if not line.lstrip().startswith(b"#")]
-            blobs = (key,) if certificate is None else (key, certificate.blob, certificate.authority)
-            return any(_encoded(blob).encode() in words for blob in blobs for words in lines)
+            lines = [line.strip() for line in content.splitlines()]
+            revoked = [key_in_line(line) for line in lines if line and not line.startswith(b"#")]
+            if not all(revoked):
+                raise unreachable(
+                    self._target, FactOutcome.DENIED, f"RevokedHostKeys: a line of {file} is no public key"
+                )
+            keys = (key,) if certificate is None else (key, certificate.authority)
+            return any(names_key(listed, one) for listed in revoked for one in keys)
 
         shown = key if certificate is None else certificate.blob
         with tempfile.NamedTemporaryFile("w") as public:

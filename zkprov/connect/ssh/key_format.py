@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+
 CERTIFICATE = "-cert-v01@openssh.com"
 """How the type of a certificate ends."""
 
@@ -24,3 +26,18 @@ def is_certificate_of(certificate: bytes, key: bytes) -> bool:
     _, certified = split_string(after_kind)
     _, fields = split_string(key)
     return kind_of(certificate).endswith(CERTIFICATE) and certified.startswith(fields)
+
+
+def names_key(listed: bytes, key: bytes) -> bool:
+    """Whether an entry of a list of revoked keys is this key, or a certificate of it."""
+    return listed == key or is_certificate_of(listed, key)
+
+
+def key_in_line(line: bytes) -> bytes:
+    """The key or certificate in a line of a `.pub` file; empty for any other text."""
+    try:
+        kind, encoded, *_ = line.decode(errors="replace").split()
+        blob = base64.b64decode(encoded, validate=True)
+    except ValueError:
+        return b""
+    return blob if kind_of(blob) == kind else b""

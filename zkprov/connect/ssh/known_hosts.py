@@ -18,6 +18,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.connect.ssh.host_certificate import HostCertificate
+from zkprov.connect.ssh.key_format import names_key
 from zkprov.limited_read import read_text
 from zkprov.model.limits import KNOWN_HOSTS
 from zkprov.model.text.shell import shell_command
@@ -59,7 +60,7 @@ class KnownHost(msgspec.Struct, frozen=True):
         """Why a host that shows this key is refused, and what to do; None if the key is known."""
         shown = f"{kind} {fingerprint(key)}"
         for revoked in self.revoked:
-            if revoked.key == key or (certificate is not None and revoked.key == certificate.authority):
+            if names_key(revoked.key, key) or (certificate is not None and revoked.key == certificate.authority):
                 problem = f"its host key ({shown}) is revoked: {revoked.place}"
                 return KeyRefusal(problem, "do not log in; give the host a new key")
         if any(known.key == key for known in self.keys):

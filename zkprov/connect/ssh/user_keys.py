@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.connect.ssh.config import SshTarget
-from zkprov.connect.ssh.key_format import CERTIFICATE, is_certificate_of, kind_of, split_string
+from zkprov.connect.ssh.key_format import CERTIFICATE, is_certificate_of, key_in_line, kind_of, split_string
 from zkprov.limited_read import read_bytes
 from zkprov.model.limits import KEY_FILE, TooLarge
 
@@ -140,12 +140,7 @@ def _content(file: str) -> bytes:
 
 def _public_key_in(file: str) -> bytes:
     """The key or certificate in a `.pub` file; empty for any other file."""
-    try:
-        kind, encoded, *_ = _content(file).decode(errors="replace").split()
-        blob = base64.b64decode(encoded, validate=True)
-    except ValueError:
-        return b""
-    return blob if kind_of(blob) == kind else b""
+    return key_in_line(_content(file))
 
 
 def _public_half(file: str) -> bytes:
@@ -159,8 +154,10 @@ def _public_half(file: str) -> bytes:
 
 def _openssh_body(text: bytes) -> bytes:
     """It begins with the name of the cipher. Empty for another format."""
+    _, _, after_begin = text.partition(b"OPENSSH PRIVATE KEY-----")
+    encoded, _, _ = after_begin.partition(b"-----")
     try:
-        raw = base64.b64decode(b"".join(line for line in text.splitlines() if not line.startswith(b"-----")))
+        raw = base64.b64decode(encoded)
     except ValueError:
         return b""
     return raw.removeprefix(_MAGIC) if raw.startswith(_MAGIC) else b""

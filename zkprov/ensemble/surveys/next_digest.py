@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.standing import ServerStanding
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
@@ -26,7 +27,9 @@ def cause_next_digest(ensemble: Ensemble, health: Health) -> bool:
     This needs no rights and changes no znode.
     """
     leaders = [facts for facts in health.topology.survey.servers if leads(facts)]
-    with_digests = [facts for facts in health.topology.members if facts.hash.value is not None]
+    # the second server of an ensemble gets its vote before it is a member
+    compared = (*health.topology.members, *health.topology.with_standing(ServerStanding.JOINER))
+    with_digests = [facts for facts in compared if facts.hash.value is not None]
     if len(leaders) != 1 or len(with_digests) < 2:
         return False
     server = next((facts for facts in with_digests if not facts.accepts_no_clients), None)

@@ -52,6 +52,7 @@ TIMEOUT_S = 600.0
 _MARK = "ZKPROV_PLAY"
 _REPORT = "report.json"
 HOOKS = ("before-", "after-")
+HOOKS_WHILE_STOPPED = ("after-stop", "before-start", "before-reboot", "after-reboot")
 
 
 class PlayResult(msgspec.Struct, frozen=True):
@@ -365,6 +366,10 @@ class Plays:
     def _base_folder(self, play: _Play) -> dict[str, str]:
         """The operator's own playbooks and roles keep their folder as `playbook_dir`."""
         is_own = play.name.startswith(HOOKS) or is_changed(self.playbooks, play.name)
+        if play.name == "reach" and self.playbooks is not None:
+            # it stands for those that run while a server is stopped
+            has_hook_playbook = any(find_hooks(self.playbooks, name).playbook for name in HOOKS_WHILE_STOPPED)
+            is_own = has_hook_playbook or any(is_changed(self.playbooks, name) for name in ("start", "reboot"))
         return {} if is_own else {"ZKPROV_BASE_FOLDER": str(Path.cwd())}
 
     def _environment(self, work: Path) -> dict[str, str]:

@@ -34,6 +34,7 @@ class ServiceDraft:
         self._project = project
         self._own = project.service(model.host.compose_service) or ComposeService("", "", "")
         self._others = [service for service in project.services if service is not self._own]
+        self._peers = [service for service in self._others if self._is_member(service)]
         self._live = live
         self._id = line.id
         self._taken_ports = _ports_in_use(project) | {model.host.client_port}
@@ -44,6 +45,12 @@ class ServiceDraft:
         self.server = self._with_own_ports(line)
         self.definition = self._definition()
 
+    def _is_member(self, service: ComposeService) -> bool:
+        variables = self._model.recreation.variables
+        if variables is None:
+            return service.image == self._own.image
+        return variables.members in service.shown.get("environment", {})
+
     def lines(self) -> Iterator[str]:
         """What to write into the Compose file."""
         import yaml
@@ -52,10 +59,10 @@ class ServiceDraft:
         text = yaml.safe_dump({self._name: self.definition}, sort_keys=False, width=10_000)
         yield from (f"  {line}" for line in text.splitlines())
         if self._own.unshown:
-            yield f"also copy from {self._own.name} what may be secret: {', '.join(self._own.unshown)}"
+            yield f"also copy from {self._own.name}, and adapt, what may be secret: {', '.join(self._own.unshown)}"
         if self._model.recreation.variables is None:
             yield f"give it the id {self._id}"
-        if differing := self._differing_variables():
+        if differing := self._differing_values():
             yield f"check {', '.join(differing)}: the members have different values"
         if volumes := [source for source in self._new_sources if "/" not in source]:
             yield f"add to the volumes at the top of the file: {', '.join(volumes)}"
@@ -142,6 +149,12 @@ class ServiceDraft:
             return environment
         member = self._model.host
         environment[variables.my_id] = str(self._id)
+        for name, value in environment.items():
+            # members may have their own folders within one mount
+            if value.startswith("/") and any(peer.shown["environment"].get(name) != value for peer in self._peers):
+                environment[name] = self._renamed(value)
+            if self._own.published is None and (line := f"clientPort={member.client_port}") in value:
+                environment[name] = value.replace(line, f"clientPort={self._move_port(member.client_port)}")
         if variables.client_port and member.listening_port == member.client_port:
             client_port = self._move_port(member.client_port)
             environment[variables.client_port] = str(client_port)
@@ -161,25 +174,30 @@ class ServiceDraft:
             members = members.replace(str(address), str(replace(address, host=written.address.host)))
         return environment | {variables.members: members}
 
-    def _differing_variables(self) -> list[str]:
-        """Those that the new service has taken over, although another member has another value."""
+    def _differing_values(self) -> list[str]:
+        """The variables and keys that the new service has taken over, although another member has another value."""
         own = self._own.shown.get("environment", {})
         copied = {name: value for name, value in own.items() if self.definition["environment"][name] == value}
-        peers = [service.shown["environment"] for service in self._others if service.image == self._own.image]
-        return [name for name, value in copied.items() if any(peer.get(name, value) != value for peer in peers)]
+        peers = [service.shown["environment"] for service in self._peers]
+        variables = [name for name, value in copied.items() if any(peer.get(name, value) != value for peer in peers)]
+        keys = [key for key, value in self._own.shown.items() if self.definition[key] == value]
+        return variables + [
+            key for key in keys if any(peer.shown.get(key) != self.definition[key] for peer in self._peers)
+        ]
 
     def _published(self, port: str) -> str:
         """At the same address of the host as the model's port, so that a port on the loopback stays private."""
         parts = _PUBLISHED.fullmatch(port)
         if parts is None:
-            return port
-        moved = self._moved_ports.get(int(parts["inner"]))
+            # of a range, Docker chooses the ports on the host
+            return re.sub(r"\d+-\d+:", ":", port).lstrip(":")
+        moved = self._moved_ports.get(int(parts["inner"])) or self._moved_ports.get(int(parts["outer"]))
         outer = moved or self._free_port(int(parts["outer"]))
         return f"{parts['address']}{outer}:{moved or parts['inner']}{parts['protocol']}"
 
     def _network(self, own: dict[str, Any]) -> dict[str, Any]:
         network: dict[str, Any] = {}
-        for key in own.keys() & {"ipv4_address", "ipv6_address"}:
+        for key in filter(own.get, ("ipv4_address", "ipv6_address")):
             later = (str(ipaddress.ip_address(own[key]) + step) for step in itertools.count(1))
             network[key] = next(address for address in later if not self._project.service_at(address))
         if own.get("aliases"):
@@ -190,9 +208,9 @@ class ServiceDraft:
         return any(service.networks_of(alias) for service in self._others)
 
     def _mount(self, mount: str) -> str:
-        """What only the model mounts at that place gets a new source."""
+        """What no other member mounts at that place gets a new source."""
         source, colon, target = mount.partition(":")
-        if not colon or any(mount in service.shown.get("volumes", ()) for service in self._others):
+        if not colon or any(mount in service.shown.get("volumes", ()) for service in self._peers):
             return mount
         self._new_sources.append(self._renamed(source))
         return f"{self._new_sources[-1]}:{target}"

@@ -69,6 +69,8 @@ from zkprov.system.waiting import Deadline
 
 ROLE_CHANGE_TIMEOUT_S = 2.0
 """How long to wait for a server to change its role before the gates judge it."""
+DIGEST_ATTEMPTS = 6
+"""On slow hosts, one attempt of `cause_next_digest` ends before it has caused enough transactions."""
 NEW_VOTER_TIMEOUT_S = 30.0
 """How long `zkprov abort` waits for a new voter that does not serve yet."""
 
@@ -242,7 +244,7 @@ def _await_clearance_for_reconfig(run: ActiveRun, step: Step, wanted: Server) ->
     is_promotion = wanted.votes
     healthy_checks = run.plan.options.samples if is_promotion else 1
     deadline = time_limit(run).deadline
-    may_cause_digest = is_promotion
+    digest_attempts = DIGEST_ATTEMPTS if is_promotion else 0
     readiness = ReadinessGate(run, step)
 
     def own_gates(health: Health) -> GateResult | None:
@@ -259,8 +261,8 @@ def _await_clearance_for_reconfig(run: ActiveRun, step: Step, wanted: Server) ->
             return None
         if not live.same_list(step.before):
             raise members_changed(step, live)
-        if may_cause_digest and _lacks_first_digest(run, health):
-            may_cause_digest = False
+        if digest_attempts and _lacks_first_digest(run, health):
+            digest_attempts -= 1
             cause_next_digest(run.ensemble, health)
             continue
 

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@7176628456fe5b9817583f85d085ba652a3d2269'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@3e4af3d92aba4145ce7ff5c733755aaf1be48cd6'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

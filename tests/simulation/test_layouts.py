@@ -32,10 +32,14 @@ def test_a_missing_id_is_named_once() -> None:
 
 def test_an_adopted_member_gets_no_default_that_it_runs_without() -> None:
     scene = Scene("adopted 3")
-    machine = scene["zk1"]
-    lines = machine.files[machine.host.zoo_cfg].splitlines(keepends=True)
     defaults = ("autopurge.", "dataLogDir", "observer.")
-    machine.files[machine.host.zoo_cfg] = "".join(line for line in lines if not line.startswith(defaults))
+    for name in ("zk1", "zk2", "zk3"):
+        machine = scene[name]
+        lines = machine.files[machine.host.zoo_cfg].splitlines(keepends=True)
+        machine.files[machine.host.zoo_cfg] = "".join(line for line in lines if not line.startswith(defaults))
+    assert "in sync" in scene.play("sync").render()
+    assert scene.play("crash zk1", "wipe zk1", "wait 20s", "replace zk1 --same-host").exit_code == 0
+    assert "autopurge.purgeInterval" not in scene["zk1"].server.settings
     assert "in sync" in scene.play("sync").render()
     assert scene.play("edit all settings.autopurge.purgeInterval=1", "sync").exit_code == 0
     assert machine.server.settings["autopurge.purgeInterval"] == "1"
@@ -55,3 +59,9 @@ def test_a_setting_that_is_also_a_flag_is_named() -> None:
 
 def test_the_second_server_of_an_idle_ensemble_gets_its_digest() -> None:
     assert Scene("adopted 1", "idle", "spare zk2").play("add zk2 --season 40s --reason test").exit_code == 0
+
+
+def test_a_member_with_two_addresses_is_one_server() -> None:
+    scene = Scene("adopted 3", "crash zk1", "new address zk1", "wait 20s")
+    assert "no quorum" not in scene.play("zkprov plan sync").render()
+    assert scene.play("restart zk1").exit_code == 0

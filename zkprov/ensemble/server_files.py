@@ -92,7 +92,10 @@ def render_checked(  # noqa: PLR0913 - the arguments of `check_rendered_files`
 
     host = with_super_user(ensemble.inventory, host).able_to_read(wish)
     host = with_kept_settings(host, survey, live)
-    files = render_host(host, wish, templates=ensemble.templates, release=release, live=live, server_id=server_id)
+    peers = [facts.disk.value for facts in topology_of(survey).members if facts.disk.value and facts.disk.value.acting]
+    files = render_host(
+        host, wish, templates=ensemble.templates, release=release, live=live, server_id=server_id, peers=peers
+    )
     if passwords := jaas_of(ensemble.inventory, host):
         files[NAME] = passwords  # no template makes this file
     violations = check_rendered_files(

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 import traceback
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.config.java_properties import entry
+from zkprov.model.config.starting import PURGE
 from zkprov.model.config.zoo_cfg import OF_VOTERS, RULES, why_not_settable
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
@@ -62,12 +63,14 @@ def render_host(  # noqa: PLR0913 - optional inputs, by keyword
     release: Release,
     live: Disk | None = None,
     server_id: int | None = None,
+    peers: Sequence[Disk] = (),
 ) -> dict[str, str]:
     """File name → text for `host`.
 
     `members`: the configuration with which a new server starts. For a joiner, it is the current one with the joiner as an observer. `live`:
     the server's disk. A configuration on it stays (R10, R12): the new zoo.cfg gets its `dynamicConfigFile` line; or, if it is static, its
     server lines, `reconfigEnabled` and `standaloneEnabled`. `server_id`: used if the inventory has none.
+    `peers`: the disks of the members. If adopted members keep all old snapshots and logs, so does a new server.
 
     Raises `BadInput` for an invalid template, for values with line breaks, and for settings that a rule or another variable decides.
     """
@@ -75,6 +78,10 @@ def render_host(  # noqa: PLR0913 - optional inputs, by keyword
     _check_values(host)
     has_configuration = live is not None and live.acting is not None and bool(live.acting.members.servers)
     variables = _variables(host, members, release, server, live if has_configuration else None)
+    keeps_old_files = bool(peers) and all(_was_left_out(PURGE, host, disk) for disk in peers)
+    if keeps_old_files and not has_configuration:
+        for key in {PURGE, "autopurge.snapRetainCount"} - host.settings.keys():
+            del variables["settings"][key]
     environment = _environment(templates)
     left_out = {DYNAMIC: has_configuration, LOG4J: not release.has_log4j}
     names = [name for name in NAMES if not left_out.get(name)]

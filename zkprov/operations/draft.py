@@ -79,7 +79,7 @@ class Draft:
         self, kind: StepKind, server: int, host: str, after: Members, proofs: Iterable[tuple[str, Proof]] = ()
     ) -> Step:
         """A step from the present configuration to `after`. It is not appended yet."""
-        in_sync = self.in_sync | {server} if kind in (StepKind.FOUND, StepKind.PROMOTE) else self.in_sync
+        in_sync = self.in_sync | {server} if kind in (StepKind.FOUND, StepKind.PROMOTE, StepKind.MOVE) else self.in_sync
         return make_step(
             health=self.health,
             kind=kind,

@@ -85,7 +85,15 @@ class Surveyor:
         if slow_s := self._world.slow_answers_s:
             servers = tuple(replace(facts, srvr=replace(facts.srvr, at=slow_s)) for facts in servers)
             self._process.spend(max(0.0, began + slow_s - self._world.now))
-        return Survey(ensemble, began, round(self._world.now - began, 3), merge_aliases(servers, {}))
+        return Survey(
+            ensemble, began, round(self._world.now - began, 3), merge_aliases(servers, self._session_ids(servers))
+        )
+
+    def _session_ids(self, servers: Sequence[ServerFacts]) -> dict[str, int]:
+        """They are equal for two addresses of one machine."""
+        kept = {facts.name: self._sessions[facts.client][0] for facts in servers if facts.config.value}
+        machines = list(self._world.machines)
+        return {name: machines.index(server.name) << 56 for name, server in kept.items()}
 
     def opens_session(self, at: HostPort, *, keep: bool = False) -> bool:
         """Opening a session is a write, so it needs a leader that can commit."""

@@ -53,7 +53,9 @@ def with_identities(survey: Survey, hosts: Sequence[InventoryHost]) -> Survey:
         elif stands_for is None:
             servers.append(facts)
         elif stands_for not in matched.values():
-            rivals = [host.name for host, _ in unknown if stands_for in candidates[host.name] or host.id == facts.id]
+            rivals = [
+                host.name for host, _ in unknown if stands_for in candidates[host.name] or resembles(host, stands_for)
+            ]
             servers.append(_with_conflict(facts, stands_for, rivals))
     return replace(survey, servers=tuple(servers))
 
@@ -100,9 +102,7 @@ class _Matcher:
         return any(not (resolve(name) and resolve(host.address)) for name in _names_with_port(line, host))
 
     def _is_suggested(self, host: InventoryHost, facts: ServerFacts, line: Server) -> bool:
-        own_names = {_plain(host.name), _plain(host.access.host if host.access else host.name)}
-        names = {_plain(name) for name in _names_with_port(line, host)}
-        if own_names & (names | {name.partition(".")[0] for name in names}):
+        if _has_name_of(host, line) and host.id in (None, line.id):
             return True
         if member_at(self._live, facts) == line:
             return True
@@ -110,6 +110,20 @@ class _Matcher:
         on_disk = config_on_disk(facts)
         has_line = on_disk is not None and any(map(line.same_place, on_disk.servers))
         return host.id == line.id and (has_line or facts.disk.is_unanswered)
+
+
+def resembles(host: InventoryHost, line: Server) -> bool:
+    """Whether it has the id or the name of the line. That proves nothing about its disk."""
+    return host.id == line.id or _has_name_of(host, line)
+
+
+def _has_name_of(host: InventoryHost, line: Server) -> bool:
+    """A host whose address is in another domain may be the successor of the member, with the same short name."""
+    names = {_plain(name) for name in _names_with_port(line, host)}
+    has_own_domain = "." in host.address and not ip_in(host.address)
+    if not has_own_domain:
+        names |= {name.partition(".")[0] for name in names}
+    return _plain(host.name) in names or (host.access is not None and _plain(host.access.host) in names)
 
 
 def _names_with_port(line: Server, host: InventoryHost) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeVar
 
 from zkprov.checks.cluster.grouping import group_alike
+from zkprov.checks.cluster.identities import resembles
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Unanswered, Unknown, gate_result, unknown_from
 from zkprov.model.cluster.members import Members
@@ -57,15 +58,17 @@ def known_members(
     named = [(_with_addresses((host,), addresses), port) for host, port in connect_parts(connect).servers]
     known = set[int]()
     for server in members.servers:
-        names, ports = client_endpoints(server, _host_of(server, hosts))
+        names, ports = client_endpoints(server, host_with_ports(server, hosts))
         places = _with_addresses(names, addresses)
         if any(port in ports and places & named_places for named_places, port in named):
             known.add(server.id)
     return frozenset(known)
 
 
-def _host_of(server: Server, hosts: Sequence[InventoryHost]) -> InventoryHost | None:
-    return next((host for host in hosts if host.is_server(server)), None)
+def host_with_ports(server: Server, hosts: Sequence[InventoryHost]) -> InventoryHost | None:
+    """The host that has the member's client ports. Its line may have a name where the inventory has an address."""
+    at_address = [host for host in hosts if host.is_server(server)]
+    return next(iter(at_address or [host for host in hosts if resembles(host, server)]), None)
 
 
 class ClientEndpoints(NamedTuple):
@@ -240,7 +243,7 @@ def _too_few(
     if not known:
         return f"knows none of the members {members}"
     server = next(server for server in members.servers if server.id in known)
-    host = _host_of(server, hosts)
+    host = host_with_ports(server, hosts)
     name = host.name if host else f"server {server.id}"
     return f"knows only {name} of the members {members}"
 

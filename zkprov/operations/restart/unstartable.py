@@ -58,7 +58,7 @@ def _refuse_unstartable_member(topology: Topology, member: Restarted, command: s
 
     remove = f"zkprov remove-node {name}"
     if not why_not_new(facts, server):
-        suggestions = rebuild_static_members(topology) or (
+        suggestions = rebuild_static_members(topology, name) or (
             Suggestion(f"zkprov replace-node {name} --same-host", "starts it on its new, empty disk"),
             Suggestion(remove, "or removes it"),
         )

@@ -15,6 +15,7 @@ from zkprov.checks.dependents.kafka import (
     client_endpoints,
     disagreements,
     grouped,
+    host_with_ports,
     known_members,
     unknown_brokers,
     unknown_controllers,
@@ -193,7 +194,7 @@ def connect_string(plan: Plan, hosts: Sequence[InventoryHost]) -> str:
     """
     endpoints = []
     for server in plan.final.servers:
-        host = next((host for host in hosts if host.is_server(server)), None)
+        host = host_with_ports(server, hosts)
         names, ports = client_endpoints(server, host)
         if ports:
             endpoints.append(str(HostPort(names[0], ports[0])))

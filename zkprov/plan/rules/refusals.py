@@ -228,7 +228,7 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
 def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> Suggestions:
     """What to do about a stopped member whose disk forbids a plain start; empty if it can simply be started."""
     has_empty_disk = not why_not_new(facts, server)
-    if has_empty_disk and (manually := rebuild_static_members(health.topology)):
+    if has_empty_disk and (manually := rebuild_static_members(health.topology, facts.name)):
         return manually
     if has_empty_disk and (silent := ", ".join(sorted(unanswered_members(health)))):
         return (

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, ok_to_stop
 from zkprov.checks.cluster.broken_members import is_out_of_reach
+from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
@@ -43,11 +44,11 @@ def replace_members(health: Health) -> Suggestions:
     return _replace(health, names)
 
 
-def rebuild_static_members(topology: Topology) -> Suggestions:
-    """For the first lost member of a static ensemble. zkprov changes no such member, and `adopt` needs all of them."""
-    if topology.live is None or topology.live.version or not any(map(leads, topology.members)):
+def rebuild_static_members(topology: Topology, name: str = "") -> Suggestions:
+    """For this lost member of a static ensemble, or the first one. zkprov changes none, and `adopt` needs all of them."""
+    if topology.live is None or topology.live.version or not any(map(leads, topology.members)) or overwritten(topology):
         return ()
-    for facts in topology.members:
+    for facts in (member for member in topology.members if name in ("", member.name)):
         line = topology.live_server(topology.member_id(facts))
         has_lost_host = not facts.up and facts.disk.is_unanswered
         if line is None or facts.has_container or not (facts.has_empty_disk or has_lost_host):

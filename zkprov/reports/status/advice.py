@@ -17,7 +17,7 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.hosts import ABSENT, STATE
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
@@ -77,7 +77,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         # other advice would start servers with the wrong zoo.cfg
         for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
-        return [step.line() for step in for_reinstalled or (REPAIR_ZOO_CFG,)]
+        otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
+        return [step.line() for step in (*for_reinstalled, *otherwise, REPAIR_ZOO_CFG)]
     if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable)):
         of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
         return next_lines((*of_starts, *to_quorum))
@@ -85,7 +86,7 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
     steps = _without_repetitions(remedies)[:MOST_OF_A_KIND]
     if health.leaders and (health.spare >= 0 or unheard_servers(topology)):
         steps += next_lines(start_members(health))
-    steps += next_lines(replace_members(health))
+    steps += [line for line in next_lines(replace_members(health)) if line not in steps]
     steps += _about_warnings(health)
     if is_unsafe:
         is_latent = [gate.gate for gate in failing if gate.is_danger] == [Gate.ONE_QUORUM]

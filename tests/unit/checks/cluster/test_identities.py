@@ -47,6 +47,8 @@ def test_a_silent_member_keeps_its_name_and_its_one_row(in_line, fields, resolve
     ("in_line", "fields", "resolved"),
     [
         ("10.0.0.9", {"id": 1}, ()),
+        ("zk1.old.internal", {"address": "zk1.new.example"}, ()),
+        ("zk1.old.internal", {"id": 7}, ()),
         ("zk1", {"id": 1}, (("zk1", "10.0.0.9"),)),
         ("10.0.0.1", {"quorum_port": 2889}, ()),
     ],

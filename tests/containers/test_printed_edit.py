@@ -35,7 +35,7 @@ def with_profile(number: int) -> dict:
     return {"profiles": ["zookeeper"], "ports": [f"{2180 + number}:2181"], "environment": environment}
 
 
-def grow(made: Project, document: dict, ports: list[int], new: str) -> None:
+def grow(made: Project, document: dict, ports: list[int], new: str, entry: dict | None = None) -> None:
     file = made.machine.root / "srv/zk/compose.yml"
     file.write_text(yaml.safe_dump(document))
     servers = [InventoryHost(str(port), made.machine.address, client_port=port) for port in ports]
@@ -45,6 +45,8 @@ def grow(made: Project, document: dict, ports: list[int], new: str) -> None:
     lines = made.zkprov("add-node", new, *QUICK, "-o", "json").expect(2).json["refusal"]["evidence"]
     print(*lines, sep="\n")
     file.write_text(yaml.safe_dump(with_printed_edit(document, lines)))
+    if entry:
+        made.site.change_inventory(lambda group: group["hosts"].update({new: entry}))
     made.zkprov("check", "--timeout", "20").expect(4, f"zkprov add-node {new}")
     with Load(servers, per_s=5) as load:
         made.zkprov("add-node", new, *QUICK, **SLOW).expect(0, "has the members {1,2,3,4}")
@@ -58,3 +60,15 @@ def test_the_printed_edit_is_enough(project: Project, kind, service) -> None:
     ComposePlugin(project.machine, ()).load(image)
     services = {f"zoo{number}": {"image": image.name, **service(number)} for number in (1, 2, 3)}
     grow(project, {"services": services}, [2181, 2182, 2183], "zoo4")
+
+
+def test_a_listed_service_gets_the_folders_of_its_anonymous_volumes(project: Project) -> None:
+    services = {f"zoo{number}": {"image": project.image.name, **with_profile(number)} for number in (1, 2, 3)}
+    entry = {
+        "ansible_host": project.machine.address,
+        "zkprov_address": "zoo4",
+        "zkprov_container": "zk-zoo4-1",
+        "zkprov_compose_service": "zoo4",
+        "zkprov_client_port": 2184,
+    }
+    grow(project, {"services": services}, [2181, 2182, 2183], "zoo4", entry)

@@ -34,7 +34,6 @@ class Week:
             machine.power_on()
         known = ("3.8.6" if layout.packages else layout.release, "3.9.7", "3.10.0")
         self.old = Years(lambda *_, **__: self.machines, folder, layout, spares=1, known=known)
-        self.old.made.variables["zkprov_admin_port"] = 8080  # a short newcomer period needs its digests
         self.old.made.of(3)
         self.zkprov(*ADOPT).expect(0)
 
@@ -169,6 +168,9 @@ def restore_backup(week: Week) -> None:
 def test_the_manual_leads_through_a_bad_week(make_machines: MakeMachines, tmp_path: Path, layout: Layout) -> None:
     week = Week(make_machines, tmp_path, layout)
     week.zkprov("sync", "--dry-run", "--detailed-exitcode").expect(0, "in sync")
+    week.old.made.variables["zkprov_admin_port"] = 8080  # a short newcomer period needs its digests
+    week.old.made.of(3)
+    week.zkprov("sync", *QUICK).expect(0)
     # a client that reached the standalone server of a reinstalled package would write there
     with Load([week.host("zk1")], per_s=10) as load:
         for day in (crash_process, lose_disk, lose_machine, let_machine_return, reinstall_machine, upgrade):

@@ -52,7 +52,8 @@ def _ignored_in(folder: Path) -> list[Path]:
     for path in sorted(set(folder.iterdir()) - used):
         name = path.stem.lower().replace("_", "-")
         is_like_playbook = name in (*REPLACEABLE, *ONLY_MANUAL) and path.suffix.lower() in (".yml", ".yaml")
-        if path.is_file() and (name.startswith(HOOKS) or is_like_playbook):
+        is_like_hook = name.startswith(HOOKS) and (bool(path.suffix) or os.access(path, os.X_OK))
+        if path.is_file() and (is_like_hook or is_like_playbook):
             ignored.append(path)
     return ignored
 

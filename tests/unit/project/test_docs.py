@@ -207,6 +207,7 @@ def test_every_environment_variable_is_documented() -> None:
         "ZKPROV_LOG_PIPE",
         "ZKPROV_PLAY",
         "ZKPROV_PLAY_REPORT",
+        "ZKPROV_BASE_FOLDER",
         "ZKPROV_HOST",
         "ZKPROV_PHASE",
         "ZKPROV_RUN",

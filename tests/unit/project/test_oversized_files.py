@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.support import zookeeper_files as zk
-from zkprov.connect.ssh import auth
+from zkprov.connect.ssh.config import SshTarget
+from zkprov.connect.ssh.user_keys import UserKeys
 from zkprov.hosts.ssh import ssh_args
 from zkprov.lab import writers
 from zkprov.lab.lab import Lab
@@ -59,8 +60,9 @@ def test_a_huge_ansible_cfg_is_refused(tmp_path: Path, monkeypatch: pytest.Monke
 
 
 def test_an_ssh_key_is_not_used(tmp_path: Path) -> None:
-    found = auth._Keys([], [], [])
-    assert auth._load_key(str(beyond(tmp_path / "key", limits.KEY_FILE.most)), found) is None
+    file = str(beyond(tmp_path / "key", limits.KEY_FILE.most))
+    found = UserKeys(SshTarget("zk1", "zk1", 22, "ops", identity_files=(file,)), agent=())
+    assert not found.offers
     assert "more than 10 MB" in found.notes[0]
 
 

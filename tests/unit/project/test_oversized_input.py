@@ -207,7 +207,7 @@ def test_a_huge_file_of_certificates_is_refused(tmp_path: Path) -> None:
 def test_a_huge_known_hosts_file_is_not_read_in_part(tmp_path: Path) -> None:
     # its end may revoke a key
     with pytest.raises(TooLarge):
-        list(known_hosts._lines(str(huge(tmp_path / "known_hosts"))))
+        known_hosts.known_host("zk1", 22, [str(huge(tmp_path / "known_hosts"))])
 
 
 def test_a_step_does_not_edit_a_huge_file(tmp_path: Path) -> None:

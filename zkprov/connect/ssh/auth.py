@@ -73,9 +73,7 @@ def _no_key_accepted(target: SshTarget, keys: UserKeys, tried: Sequence[str]) ->
     if keys.for_agent:
         return _denied(target, notes, shell_command("ssh-add {}", keys.for_agent[0]))
     if any(kind_of(offer.blob).endswith(CERTIFICATE) for offer in keys.offers):
-        return _denied(
-            target, notes, f"renew the certificate; ssh-keygen -L shows whether it is valid for {target.user}"
-        )
+        return _denied(target, notes, "renew the certificate; ssh-keygen -L shows its users and its end")
     remedy = (
         f"add the public key to ~{target.user}/.ssh/authorized_keys there, or name another key or user in the inventory"
     )

@@ -49,6 +49,7 @@ def test_our_playbooks_are_valid() -> None:
         "reboot",
         "backup",
         "release",
+        "reach",
     }
     words = [
         Path(sys.executable).with_name("ansible-playbook"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import runpy
+import subprocess
 import zipfile
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.shell.words import UNKNOWN
 from zkprov.remote.software.unit_command import JavaStart
 from zkprov.remote.start.options import for_trial, log_places
-from zkprov.remote.start.trial import Trial, properties_text, sandbox_of
+from zkprov.remote.start.trial import BEGAN, Trial, properties_text, sandbox_of
 
 JMX = "-Dcom.sun.management.jmxremote"
 
@@ -92,3 +93,17 @@ def test_a_sandbox_has_no_setting_that_acts():
     }
     unit |= {"CapabilityBoundingSet": [], "ReadWritePaths": []}
     assert sandbox_of(unit) == ["ProtectSystem=strict", "CapabilityBoundingSet=", "ReadWritePaths=-/run/zk"]
+
+
+def test_a_setting_that_systemd_run_does_not_know_is_left_out(monkeypatch):
+    def run(_trial, command, _jar):
+        if "--property=ProtectClock=yes" in command:
+            return subprocess.CompletedProcess(command, 1, b"Unknown assignment: ProtectClock=yes")
+        assert "--property=PrivateTmp=yes" in command
+        return subprocess.CompletedProcess(command, 0, BEGAN.encode())
+
+    monkeypatch.setattr(Trial, "run", run)
+    monkeypatch.setattr(Trial, "words_of", lambda *_: "its result")
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    settings = {"User": ["nobody"], "ProtectClock": ["yes"], "PrivateTmp": ["yes"]}
+    assert Trial(JavaStart(), (1000, [1000]), {}, []).why_fails_in_sandbox(b"", settings) == "its result"

@@ -1,0 +1,20 @@
+"""Runs that wait for the lock take turns, and are no clients of the ensemble."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.real.conftest import MakeLab
+from tests.real.driver import QUICK, Zkprov
+
+pytestmark = pytest.mark.real
+
+
+def test_a_waiting_run_is_not_reported_as_a_lost_client(make_lab: MakeLab, tmp_path: Path) -> None:
+    lab = make_lab(3, spares=0)
+    options = (*QUICK, "--timeout", "10", "--lock-timeout", "3m")
+    runs = [Zkprov(lab, tmp_path / name).start("restart", name, *options) for name in ("zk1", "zk2", "zk3")]
+    for run in runs:
+        assert "did not appear on another member" not in run.wait(240).expect(0).said

@@ -2,7 +2,7 @@
 
 The operator repairs nothing, and has spare hosts. The operator pastes the suggested commands in their order, with a spare
 for `NEW`, and runs `zkprov status` when none is left.
-Of the manual steps, the operator can wait, remove a fence, and switch a broken host off.
+Of the manual steps, the operator can wait, remove a fence, correct an address in the inventory, and switch a broken host off.
 The operator rebuilds the ensemble only if the sound voters are no quorum, as after a break during a handover.
 Only if `status` finds nothing wrong does the operator choose a command: it replaces a broken host, or adds a missing voter.
 """
@@ -12,6 +12,8 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable
+
+from msgspec.structs import replace
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.operator import ONLY_LOOK, READING_S, RISKS, STATUS, Words, is_refused, progress_state
@@ -28,6 +30,7 @@ LOSE_WRITES = frozenset({"backup", "heal"})
 SEEN_BY_STATUS = frozenset({"host", "disk", "mntr", "hash", "admin-server", "next-start", "links"})
 _SWITCH_OFF = re.compile(r"switch (zk\d+(?:, zk\d+)*) off")
 _REMOVE_FENCE = re.compile(r"end it: on (zk\d+), rm ")
+_CORRECT_ADDRESS = re.compile(r"is on (zk\d+): give only its host zkprov_address: (\S+) and zkprov_quorum_port: (\d+)")
 _WAIT = re.compile(r"^wait |again, in |remain newcomers")
 
 
@@ -101,6 +104,10 @@ class WayOut:
         if fenced := _REMOVE_FENCE.search(suggestion.purpose):
             self._world.machines[fenced[1]].fence = None
             self._done.append(f"(remove the fence on {fenced[1]})")
+        if edit := _CORRECT_ADDRESS.search(suggestion.purpose):
+            machine = self._world.machines[edit[1]]
+            machine.host = replace(machine.host, address=edit[2], quorum_port=int(edit[3]))
+            self._done.append(f"(correct the address of {edit[1]})")
         named = _SWITCH_OFF.search(suggestion.purpose)
         for name in named[1].split(", ") if named else ():
             if name in self._broken and self._world.machines[name].server is not None:
@@ -177,4 +184,5 @@ class WayOut:
         return is_new
 
     def _state(self) -> object:
-        return progress_state(self._stage), len(self._stage.newcomers.machines)
+        addresses = tuple((machine.host.address, machine.host.quorum_port) for machine in self._world.machines.values())
+        return progress_state(self._stage), len(self._stage.newcomers.machines), addresses

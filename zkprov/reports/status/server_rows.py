@@ -170,10 +170,8 @@ def _note_of_container(recreation: Recreation | None) -> str:
 
 
 def _note_of_member(facts: ServerFacts, health: Health, member_id: int) -> str:
-    if facts.has_empty_disk:
-        return "down; its disk is empty"
     if not facts.serving:
-        return facts.srvr.detail or str(facts.srvr.outcome)
+        return "its disk is empty" if facts.has_empty_disk else facts.srvr.detail or str(facts.srvr.outcome)
     if facts.why_ending:
         return facts.why_ending
     if facts.contradiction:

@@ -24,9 +24,13 @@ def steps_after_reinstall(topology: Topology, facts: ServerFacts | None) -> Sugg
     if not has_files_of_package or has_own_data or is_in_quorum or not (has_leader and is_dynamic):
         return ()
 
-    # Debian has a placeholder for myid next to zoo.cfg; Kafka has a broker's files next to zookeeper.properties
-    files = disk.acting.source.removesuffix("/zoo.cfg")
+    files = files_to_move(disk.acting.source)
     first = f"if {facts.name} was reinstalled, stop ZooKeeper there, and move {files} aside"
     if disk.has_data:
         first += f"; what clients wrote to it remains only in {disk.settings.get('dataDir')}"
     return manual_step(first), Suggestion(f"zkprov replace-node {facts.name} --same-host", "then starts it as a member")
+
+
+def files_to_move(zoo_cfg: str) -> str:
+    """Debian has a placeholder for myid next to zoo.cfg. Another folder may also have software, data or a broker's files."""
+    return zoo_cfg.removesuffix("/zoo.cfg") if zoo_cfg.endswith("/zookeeper/conf/zoo.cfg") else zoo_cfg

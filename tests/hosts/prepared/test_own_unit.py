@@ -32,4 +32,4 @@ def test_a_new_heap_that_a_drop_in_overrides_is_not_called_done(prepared: Operat
     """)
     zkprov = prepared.of(3, zkprov_heap="160m")
     zkprov("restart", "zk2", "--config", *QUICK, timeout_s=300).expect(0)
-    zkprov("restart", "zk1", "--config", *QUICK, timeout_s=300).expect(4, "zk1 runs with a heap of", "drop-in")
+    zkprov("restart", "zk1", "--config", *QUICK, timeout_s=300).expect(7, "zk1 runs with a heap of", "drop-in")

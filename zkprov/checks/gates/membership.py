@@ -83,13 +83,14 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
     else:
         remedy = suggest_bringing_back(topology, excused)
     remedy_for_doubt = suggest_asking_all(topology) if unasked else REPEAT
+    knows_how_to_ask = any(facts.how_to_reach for facts in topology.unasked)
     return gate_result(
         Gate.MEMBERS_ANSWER,
         objections.failed,
         objections.unknown,
         passed=f"{len(members)} of {len(members)} members serve",
         sources=("srvr", "zabstate", "client session"),
-        if_failed=remedy,
+        if_failed=(remedy, remedy_for_doubt) if knows_how_to_ask else remedy,
         if_unknown=remedy_for_doubt if topology.live else (),
         if_unanswered=manual_step("try again; if the servers are only slow, give a longer --timeout"),
     )

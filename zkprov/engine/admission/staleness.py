@@ -142,7 +142,7 @@ def check_same_place(ensemble: Ensemble, document: RunDocument, traits: Traits) 
     step = plan.step_numbered(document.head)
     if not step.undo_touches_host:
         return
-    if traits.rolls and ensemble.inventory.has_digest(plan.inventory_digest):
+    if ensemble.inventory.has_digest(plan.inventory_digest):
         # zoo.cfg may have a member's name where the inventory has its address, and an unchanged inventory names the same hosts
         return
 
@@ -150,8 +150,8 @@ def check_same_place(ensemble: Ensemble, document: RunDocument, traits: Traits) 
     planned = plan.server(step.server)
     planned_port = planned.client.port if planned.client else None
     inventory_port = host.client_part.port if host.client_part else None
-    # a static configuration usually has no client ports, and a container may publish its own under another number
-    is_port_unknown = traits.rolls and (planned.client is None or host.container is not None)
+    # an adopted line usually has no client port, and a container may publish its own under another number
+    is_port_unknown = planned.client is None or (traits.rolls and host.container is not None)
     has_other_port = planned_port != inventory_port and not is_port_unknown
     if host.server_address not in planned.addresses or has_other_port:
         raise StaleError(

@@ -45,6 +45,7 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
     if not isinstance(planned, Recovery):
         return planned
     check_configurable(ensemble, (planned.host, *planned.others))
+    _check_fences_without_data(ensemble, planned)
     releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
     listed = ensemble.inventory_host(planned.host)
     planned = with_release(planned, releases, listed.release or "")
@@ -56,6 +57,15 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
         note = f"the Java flags of {planned.host} are unknown ({why_unread}); zkprov_jvm_flags must have those for its data"
         planned = msgspec.structs.replace(planned, notes=(*planned.notes, note))
     return with_data_settings(ensemble, survey, planned, former, listed)
+
+
+def _check_fences_without_data(ensemble: Ensemble, planned: Recovery) -> None:
+    """A fence outlasts the loss of the data disk. That of an aborted recovery is taken over."""
+    with_data = {survivor.host for survivor in planned.survivors}
+    for host in (ensemble.host(name) for name in planned.hosts if name not in with_data):
+        holder = host.fence.held_by()
+        if holder is not None and holder != planned.run:
+            raise fenced_error(host, holder, "zkprov recover")
 
 
 def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | str]:

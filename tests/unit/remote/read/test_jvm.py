@@ -8,7 +8,8 @@ import pytest
 
 from zkprov.remote.process.java import heap_of, memory_kb
 from zkprov.remote.process.java_command import expanded
-from zkprov.remote.read.jvm import describe_flags, flags_of_server, has_own_unit, suitable
+from zkprov.remote.process.operator_unit import keeps_operator_unit
+from zkprov.remote.read.jvm import describe_flags, flags_of_server, suitable
 
 SUITABLE = ["-Xmx2g", "-Xms512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djava.net.preferIPv4Stack=true"]
 OTHERS = [
@@ -52,5 +53,6 @@ def test_an_adopted_unit_does_not_decide_the_flags_of_a_new_server(
     (tmp_path / "zk.service.d").mkdir()
     (tmp_path / "zk.service.d" / drop_in).write_text("" if stays else "# Written by zkprov\n")
     monkeypatch.setattr("zkprov.remote.files.start_paths.UNIT_FOLDER", str(tmp_path))
-    monkeypatch.setattr("zkprov.remote.read.jvm.unit_state", lambda _: {"FragmentPath": str(unit)})
-    assert has_own_unit("zk") is stays
+    state = {"LoadState": "loaded", "FragmentPath": str(unit)}
+    monkeypatch.setattr("zkprov.remote.process.operator_unit.unit_state", lambda _: state)
+    assert keeps_operator_unit({"unit": "zk", "config_dir": str(tmp_path)}) is stays

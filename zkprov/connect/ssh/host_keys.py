@@ -15,6 +15,7 @@ from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.connect.ssh.host_certificate import HostCertificate
 from zkprov.connect.ssh.key_format import CERTIFICATE, key_in_line, kind_of, names_key
 from zkprov.connect.ssh.known_hosts import KnownHost, fingerprint, known_host
+from zkprov.debug_log import Exchange, exit_text
 from zkprov.limited_read import read_bytes
 from zkprov.model.limits import KNOWN_HOSTS, TooLarge
 from zkprov.model.survey.facts import FactOutcome
@@ -114,14 +115,16 @@ class HostKeys:
     ) -> subprocess.CompletedProcess[bytes]:
         """`answers`: the exit codes that are no failure."""
         try:
-            done = subprocess.run(
-                words,
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                timeout=max(0.01, self._deadline.left_s),
-                check=False,
-                env=for_others(os.environ),
-            )
+            with Exchange(self._target.name, f"run {words[0]} for {option}") as logged:
+                done = subprocess.run(
+                    words,
+                    stdin=subprocess.DEVNULL,
+                    capture_output=True,
+                    timeout=max(0.01, self._deadline.left_s),
+                    check=False,
+                    env=for_others(os.environ),
+                )
+                logged.answer(exit_text(done.returncode))
         except subprocess.TimeoutExpired:
             raise unreachable(self._target, FactOutcome.TIMEOUT, f"{option}: {words[0]} took too long") from None
         except OSError as error:

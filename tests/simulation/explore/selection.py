@@ -64,7 +64,7 @@ class Selection(NamedTuple):
     """
 
     kinds: Collection[str] = KINDS
-    points: int = 10
+    points: int = 7
     scenarios: int | None = None
     pairs: int = 150
     kills: int = 4

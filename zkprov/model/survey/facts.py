@@ -354,7 +354,8 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         """Whether the server is down, and its host has no data. That explains a missing `myid` too."""
         disk = self.disk.value
         if disk is None:
-            return self.is_port_closed and self.disk.outcome is FactOutcome.ABSENT
+            # the volume of a missing pod or container may still have its data
+            return self.is_port_closed and self.disk.outcome is FactOutcome.ABSENT and not self.has_container
         may_have_data = disk.has_data or disk.data_elsewhere or disk.server_elsewhere or disk.unexpected_problems
         return self.is_port_closed and not may_have_data
 

@@ -76,7 +76,8 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
             continue
 
         # the last command could not know of a fresh partition, nor that the ensemble would recover by itself
-        is_outdated = is_fresh_cut or (not stage.was_left_healthy and _is_all_well(stage))
+        is_leader_back = not stage.was_left_with_leader and bool(stage.world.leaders)
+        is_outdated = is_fresh_cut or is_leader_back or (not stage.was_left_healthy and _is_all_well(stage))
         is_first = not is_outdated and advice[:1] == [words] and words in map(_pasted, last.suggestions[:1])
         tried.add((words, state))
         stage.wait(_suggested_wait_s(last, words))

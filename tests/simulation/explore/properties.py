@@ -132,6 +132,7 @@ class CheckedStage(SimulatedStage):
         self.faults_seen = 0
         self.was_left_healthy = True
         """Whether the ensemble was healthy when the last command ended."""
+        self.was_left_with_leader = True
         self.is_restart_step = False
         self._before = self._now()
         self._violation: Violation | None = None
@@ -236,6 +237,7 @@ class CheckedStage(SimulatedStage):
             watcher.restored.note_started()
         self.outcomes.append(outcome)
         self.was_left_healthy = is_healthy(world)
+        self.was_left_with_leader = bool(world.leaders)
         # a run that succeeds has last judged the ensemble at its last gates, and Ctrl-C ends one without a judgement
         if (outcome.exit_code or not outcome.events) and not watcher.was_interrupted:
             self.faults_seen = len(self.faults)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BusyError, ZkprovError
-from zkprov.model.suggestion import Suggestion, parse_suggestion
+from zkprov.model.suggestion import Suggestion, manual_step, parse_suggestion
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -94,6 +94,7 @@ def check_no_unfinished_run(ensemble: Ensemble, survey: Survey, plan: Plan | Non
     from zkprov.ensemble.lock import busy_with
     from zkprov.ensemble.write.endpoints import endpoints_of
     from zkprov.operations.registry import HANDLERS
+    from zkprov.plan.rules.refusals import AFTER_THAT
 
     if open_run_of(ensemble, survey) is None:
         return
@@ -111,12 +112,26 @@ def check_no_unfinished_run(ensemble: Ensemble, survey: Survey, plan: Plan | Non
     elif ledger is None and endpoints_of(survey):
         # only the journal has it, perhaps from another ensemble of the same name
         say(f"note: {run}, according to this machine's journal", err=True)
+    elif plan is not None and plan.only_starts and not run.running and _needs_repair_first(survey):
+        # `resume` would wait in vain for the member that this plan starts
+        start = Suggestion(HANDLERS[plan.kind].traits.command(plan), AFTER_THAT)
+        manually = manual_step("to keep that run: start the server on its host, then zkprov resume")
+        raise BusyError(str(run), remedy=(Suggestion("zkprov abort", "ends that run"), start, manually))
     elif ledger is None or not run.running:
         raise open_run_error(run)
     elif needs_lock_now:
         raise busy_with(ledger.lock_holder, LOCK)
     else:
         say(f"note: {run}, and is running now", err=True)
+
+
+def _needs_repair_first(survey: Survey) -> bool:
+    from zkprov.checks.health import check_health
+    from zkprov.cli.running.runs_here import runs_here
+    from zkprov.reports.status.run_advice import repairs_before_resume
+
+    health = check_health(survey)
+    return bool(repairs_before_resume(health, runs_here(health)))
 
 
 def _has_fenced(ensemble: Ensemble, run: OpenRun, plan: Plan) -> bool:

@@ -33,7 +33,7 @@ class PausingCanary(Canary):
 
 @pytest.fixture
 def canary(monkeypatch: pytest.MonkeyPatch) -> PausingCanary:
-    canary = PausingCanary(lambda: None, [])
+    canary = PausingCanary(None, [])
     monkeypatch.setattr(SimulatedServers, "canary", lambda *_: canary)
     return canary
 

@@ -429,7 +429,7 @@ def test_a_signal_while_the_host_is_asked_does_not_make_it_unreachable(monkeypat
     scene = Scene("healthy 4", "crash zk1", "wait 5s", checked=False)
     interrupt = partial(monkeypatch.setattr, host_state, "fenced_by", interrupted)
     result = scene.play(REMOVE, at={"event step.done": interrupt}).result
-    assert result.headline == "Stopped at step 2 of 3: stopped."
+    assert result.headline == "Stopped at step 2 of 2: stopped."
 
 
 def test_one_quorum_is_proved_again_just_before_a_removal(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,6 +5,7 @@ The world has no client sessions and no canary, so the tests give them.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable
 from pathlib import Path
 
@@ -20,7 +21,6 @@ from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.ensemble.canary.pauses import Pause
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import ClientSession, Fact, FactOutcome
@@ -160,13 +160,15 @@ def test_the_session_of_a_run_leaves_a_server_before_its_restart(monkeypatch: py
 class Canary:
     """Reports the pauses that the test gives it."""
 
+    not_measuring = contextlib.nullcontext
+
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.account: Account | None = None
         self.is_writing = False
         self._pauses: list[Pause] = []
 
-        def make(_servers, ensemble, connect: Callable[[], SimulatedClient], client, acl, folder: Path) -> Canary:
-            self.ensemble, self.connect, self.client, self.acl, self.folder = ensemble, connect, client, acl, folder
+        def make(_servers, ensemble, client, acl, folder: Path) -> Canary:
+            self.ensemble, self.client, self.acl, self.folder = ensemble, client, acl, folder
             return self
 
         monkeypatch.setattr(SimulatedServers, "canary", make)
@@ -203,22 +205,11 @@ def test_the_canary_writes_to_the_members_with_the_rights_of_the_run(canary: Can
 
     def write() -> None:
         assert canary.is_writing and canary.ensemble.inventory.host("zk1")
-        for number, client in enumerate((canary.client, canary.connect())):
-            client.create_async(f"/zkprov/write-{number}", b"", acl=canary.acl).get()
+        canary.client.create_async("/zkprov/write", b"", acl=canary.acl).get()
         assert canary.acl == canary.client.get_acls_async("/zkprov/run").get()[0]
 
     assert scene.play(f"restart --only zk1 {QUICK}", at={"event step.begun": write}).exit_code == 0
     assert (canary.is_writing, canary.folder) == (False, PATH.with_name("canary"))
-
-
-def test_a_signal_ends_the_canarys_wait_for_a_connection(canary: Canary) -> None:
-    scene = Scene("healthy 3", checked=False)
-
-    def connect() -> None:
-        with pytest.raises(InterruptedRun):
-            canary.connect()
-
-    scene.play(f"restart {QUICK}", "at event step.begun: crash zk1, zk2; interrupt", at={"event step.begun": connect})
 
 
 def test_a_step_reports_its_longest_write_pause(canary: Canary) -> None:

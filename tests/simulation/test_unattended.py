@@ -127,7 +127,7 @@ def test_github_gets_annotations_and_a_summary(tmp_path: Path, monkeypatch: pyte
     summary, junit, plan, other = (tmp_path / name for name in ("summary.md", "junit.xml", "a.json", "b.json"))
     monkeypatch.setenv("GITHUB_ACTIONS", "true")
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(summary))
-    canary = PausingCanary(lambda: None, [])
+    canary = PausingCanary(None, [])
     monkeypatch.setattr(SimulatedServers, "canary", lambda *_: canary)
     scene = Scene("healthy 3", "spare zk5, zk6")
     expect(scene.play(f"zkprov plan add zk5 --settle 0 --out {plan} --junit {junit}"), 0)

@@ -176,7 +176,10 @@ def reconnect_to(client: KazooClient, servers: Sequence[HostPort], patience_s: f
     if client.handler.is_at(servers) or not client.handler.usable(servers):
         return
     client.handler.drop()
-    wait_until(lambda: client.handler.is_at(servers) and client.connected, Deadline(patience_s), every_s=0.005)
+    deadline = Deadline(patience_s)
+    if wait_until(lambda: client.handler.is_at(servers) and client.connected, deadline, every_s=0.005):
+        # kazoo reports the connection before it has repeated its credentials
+        client.exists_async("/").wait(deadline.left_s)
 
 
 def close(client: KazooClient, patience_s: float = CLOSE_S) -> None:

@@ -109,7 +109,6 @@ class Executor(ActiveRun):
         """Checks between the steps that what depends on the ensemble, such as its clients, is still there."""
         self.complete: Callable[[Result], Result] | None = None
         """Set if the attempt has begun without a quorum: adds to the result what only that part of it knows."""
-        self._endpoints = endpoints_of(access.survey)
         self.ensemble.on_play = self._on_play_event
 
     @property
@@ -121,9 +120,8 @@ class Executor(ActiveRun):
         """Runs the steps from number `first` on, while the canary writes. Problems end with a result."""
         self.first = first
         self.current_step = self.whole_plan.step_numbered(first)
-        connect = partial(self.ensemble.clients.connect, self._endpoints, self.stop)
         folder = self.journal.path.parent / "canary"
-        self.canary = self.ensemble.servers.canary(self.ensemble, connect, self.client, self.ledger.acl, folder)
+        self.canary = self.ensemble.servers.canary(self.ensemble, self.client, self.ledger.acl, folder)
         with writing(self.canary):
             return carry_out(self, self._take_all_steps, self._after_error)
 
@@ -169,6 +167,7 @@ class Executor(ActiveRun):
         return step
 
     def check_survey(self, health: Health) -> None:
+        self.leader_watch.see(health.topology, self.gates.age_s)
         self.handler.check_survey(self.plan, health)
 
     def act(self, step: Step) -> StepReport:
@@ -189,9 +188,10 @@ class Executor(ActiveRun):
             return
         self.ensemble.clients.use_endpoints(endpoints)
         restarts_staying_member = step.kind is StepKind.RESTART and step.server not in self.plan.leaving
-        if restarts_staying_member:
+        if restarts_staying_member or step.kind in LEAVING:
             # a leader that hands over leadership would keep requests in its queue (measured: up to 1.8 s)
-            self.ensemble.servers.reconnect(self.client, endpoints)
+            with self.canary.not_measuring() if self.canary else contextlib.nullcontext():
+                self.ensemble.servers.reconnect(self.client, endpoints)
 
     def _run_hook(self, when: Literal["before", "after"], step: Step) -> None:
         """Runs the operator's hook `before` or `after` a step."""
@@ -249,6 +249,13 @@ class Executor(ActiveRun):
         return self.handler.undo(self, step_to_undo, cause)
 
     def _after_error(self, error: RunError) -> Ending:
+        ending = self._stop_or_undo(error)
+        if self.early_install is not None:
+            self.early_install.wait()
+            self.not_undone.append(f"{self.early_install.host.name} keeps what was installed there; it has no server")
+        return ending
+
+    def _stop_or_undo(self, error: RunError) -> Ending:
         """An interruption, or an error outside a step, stops the run. Only the failure of a step is undone."""
         if self.phase is not Phase.IN_STEP and not isinstance(error, InterruptedRun):
             self.move_to(self._next_step())
@@ -449,6 +456,8 @@ class Executor(ActiveRun):
         may_keep = set(hosts) if state is State.ABORTED else {leaver.host for leaver in self.whole_plan.leavers}
 
         def keeps_fence(name: str) -> bool:
+            if self.whole_plan.may_be_silent(name) and self.ensemble.hosts.was_tried_in_vain(name):
+                return True
             try:
                 self.ensemble.host(name).fence.release(self.holder)
             except InterruptedRun:

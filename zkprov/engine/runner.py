@@ -202,19 +202,22 @@ class Runner:
     def _apply_with_lock(self, plan: Plan, access: WriteAccess) -> Result:
         if self._waits_for_lock:
             self.check_hosts_unfenced(plan)  # `apply` has left this out
-        survey = self.ensemble.survey(clients=False)
-        surveyed_at = self.clock.monotonic()
+        with self.ensemble.tasks.pool(1) as pool:
+            reading_run = pool.submit(access.ledger.read_run)
+            pause_check = pool.submit(check_not_paused, access.ledger)
+            survey = self.ensemble.survey(clients=False)
+            surveyed_at = self.clock.monotonic()
 
-        last_run = access.ledger.read_run()
+        last_run = reading_run.result()
         if last_run is not None and last_run.state in OPEN_STATES:
-            check_not_paused(access.ledger)  # the operator learns of a pause first
+            pause_check.result()  # the operator learns of a pause first
             raise unfinished_run_error(last_run)
         if nothing_to_do := already_applied(self.ensemble, plan, survey, last_run):
             return nothing_to_do
         # the ledger does not know a `leave` or a repair, whose fences may be on other hosts than those of the plan
         check_no_other_fence(self, plan, fenced_members(survey))
         check_unchanged(self.ensemble, plan, self.traits_of(plan), survey, waited=self._waits_for_lock)
-        check_not_paused(access.ledger)
+        pause_check.result()
         check_time(self, plan, 1)
 
         attempt = self._next_attempt(plan, last_run)

@@ -168,6 +168,7 @@ class Ensemble:
 
     def close(self) -> None:
         """Close all sessions and connections. A second call does nothing."""
+        self.clients.close()
         self.servers.close()
         self.machines.close()
 

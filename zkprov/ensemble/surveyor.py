@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
 
 from msgspec.structs import replace
 
@@ -57,19 +57,24 @@ class Surveys:
             taken.append(self.take_once(clients=clients))
         return taken[-1]
 
-    def take_once(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Survey:
+    def take_once(
+        self, names: Sequence[str] | None = None, *, clients: bool = True, dead: Set[str] = frozenset()
+    ) -> Survey:
         """A single survey, for a loop that repeats it anyway.
 
         `clients`: whether to ask for each server's clients, which no gate needs.
+        `dead`: hosts that are asked, but hardly waited for.
         A full survey raises `BadInput` if it finds ClickHouse Keeper, and no ZooKeeper.
         """
-        survey = self.targets.identify(self._ask(self.questions(names, clients=clients)))
+        questions = self.questions(names, clients=clients)
+        targets = [replace(target, is_dead=True) if target.name in dead else target for target in questions.targets]
+        survey = self.targets.identify(self._ask(questions._replace(targets=targets)))
         if names is not None:
             return survey
 
         _refuse_keeper(survey)
         if not self.accept(survey):
-            return self.take_once(clients=clients)
+            return self.take_once(clients=clients, dead=dead)
         return survey
 
     def repeat_answered(self, last: Survey) -> Survey:

@@ -57,6 +57,10 @@ class NewServer(Protocol):
         """Raises `NotHealthyError` if its server would not start with the files of `configure`. Changes nothing."""
         return
 
+    def can_install_early(self) -> bool:
+        """Whether `install` is slow, and may run beside other steps. An operator's own tasks may rely on their order."""
+        return False
+
     def install(self) -> None:
         """Install the software, or raise `NotHealthyError` that names what is missing."""
 

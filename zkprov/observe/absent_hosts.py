@@ -1,4 +1,4 @@
-"""Decides when a survey stops waiting for hosts with `zkprov_state: absent`.
+"""Decides when a survey stops waiting for dead hosts, and for those with `zkprov_state: absent`.
 
 The machine of a removed server is often switched off, and each survey would wait its whole time for it. It is still
 asked, because a server may run there again (R7). Any sign of life gives it the whole time.
@@ -25,9 +25,12 @@ def patience_s(answers: Answers, waited_for: Collection[int]) -> float | None:
     If the other servers were slow, the wait is as long as their answers took.
     """
     targets = [answers.targets[number] for number in waited_for]
-    if not all(MARKED_ABSENT in target.known_as for target in targets):
+    not_dead = [target for target in targets if not target.is_dead]
+    if not all(MARKED_ABSENT in target.known_as for target in not_dead):
         return None
-    if not all(_is_silent(answers.facts[number]) for number in waited_for) or not _have_all_members_answered(answers):
+    if not all(_is_silent(answers.facts[number]) for number in waited_for):
+        return None
+    if not_dead and not _have_all_members_answered(answers):
         return None
     usual_s = THROUGH_TUNNEL_S if any(target.tunnel_host for target in targets) else PATIENCE_S
     answered_at: list[float] = [fact.at for facts in answers.facts for fact in facts.values() if fact.value is not None]
@@ -35,7 +38,7 @@ def patience_s(answers: Answers, waited_for: Collection[int]) -> float | None:
 
 
 def _is_silent(facts: Mapping[str, Any]) -> bool:
-    return all(fact.outcome in SILENCE for fact in facts.values())
+    return all(fact.outcome in SILENCE or fact.has_no_route for fact in facts.values())
 
 
 def _have_all_members_answered(answers: Answers) -> bool:

@@ -29,6 +29,8 @@ S = TypeVar("S", bound=Session)
 
 MAX_KEPT = 64
 """How many connections to AdminServers are kept between two surveys."""
+CLOSED_AT_ONCE = 2
+"""The stop of a server cuts two sessions: that of the surveys, and that of the canary."""
 MAX_UNCLOSED = 200
 """How many sessions are remembered for `close_cut`. A watch never calls it, and may run for months."""
 
@@ -245,7 +247,8 @@ class Sessions:
 
         Otherwise these sessions would expire, and ZooKeeper would count them like those of lost clients.
         """
-        for cut in [s for s in self._unclosed if not s.alive and not s.was_closed]:
+
+        async def close(cut: Session) -> None:
             moved = cut.moved_to(at, self._keyring_for(at))
             try:
                 await moved.open(dialer)
@@ -255,6 +258,11 @@ class Sessions:
                 self.own_expired += 1
             await moved.close()
             cut.was_closed = True
+
+        cuts = [session for session in self._unclosed if not session.alive and not session.was_closed]
+        at_once = 1 if at in self.crowded else CLOSED_AT_ONCE
+        for first in range(0, len(cuts), at_once):
+            await asyncio.gather(*map(close, cuts[first : first + at_once]))
 
     async def open_separate(self, kind: type[S], at: HostPort, keyring: Keyring, timeout_s: float) -> S:
         """A session that is not kept here, on the loop of the caller, which closes it. It does not count as a client either.

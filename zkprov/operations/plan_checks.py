@@ -27,6 +27,7 @@ from zkprov.ensemble.surveys.observation import Observation
 from zkprov.ensemble.surveys.readiness import why_not_during_run
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.server_settings import allows_few_connections
 from zkprov.operations.add_node.differences import differences_from_members
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.configure.diff import ZOO_CFG, settings_in
@@ -78,10 +79,13 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
 def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
     """The trial starts take longest, so the other measurements are made meanwhile."""
     topology = observation.topology
-    with ensemble.tasks.pool(1) as pool:
+    with ensemble.tasks.pool(2) as pool:
         starts = pool.submit(judge_planned_starts, ensemble, observation, plan)
-        readiness = _measure_readiness(ensemble, topology, plan)
+        measuring = pool.submit(_measure_readiness, ensemble, topology, plan)
+        if any(map(allows_few_connections, observation.survey.servers)):
+            measuring.result()  # such a server gets one question at a time
         clients = _read_clients(ensemble, topology, plan)
+        readiness = measuring.result()
     return _in_turn(
         plan,
         partial(with_start_checks, verdicts=starts.result()),

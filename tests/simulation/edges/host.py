@@ -142,6 +142,9 @@ class SimulatedNewServer(_SimulatedPart, NewServer):
         super().__init__(transport)
         self._service = service
 
+    def can_install_early(self) -> bool:
+        return True
+
     def install(self) -> None:
         self._act("install", host_releases.install, self._host, takes_s=PLAYBOOK_S)
 

@@ -57,6 +57,9 @@ class SimulatedMachines:
     def connections(self) -> NoReturn:
         raise NotImplementedError("tunnels are not simulated")
 
+    def was_tried_in_vain(self, host: InventoryHost) -> bool:
+        return answering_machine(self._world, host.name) is None
+
     def expect_changes(self) -> None:
         """There are no workers."""
 

@@ -76,6 +76,9 @@ class SimulatedServers:
         self._process.spend(timeout_s)
         return False
 
+    def commit_nothing(self, at: HostPort, timeout_s: float) -> None:
+        self.opens_session(at, timeout_s)
+
     def accepted_logins(self, at: HostPort, timeout_s: float) -> Fact[AcceptedLogins]:
         """The simulated servers have no SASL."""
         tree = self._tree_at(at, timeout_s)
@@ -162,9 +165,7 @@ class SimulatedServers:
     ) -> Any:
         return lock.take(self._process, client, path, who, wait_s, stop, meanwhile)
 
-    def canary(
-        self, ensemble: EnsembleView, connect: Callable[[], Any], client: Any, acl: list[Any], folder: Path
-    ) -> _IdleCanary:
+    def canary(self, ensemble: EnsembleView, client: Any, acl: list[Any], folder: Path) -> _IdleCanary:
         return _IdleCanary()
 
     def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
@@ -197,6 +198,8 @@ def _listed(endpoints: Sequence[HostPort], keyring: Keyring) -> tuple[HostPort, 
 
 class _IdleCanary:
     """It writes nothing, so it reports nothing. The world's oracle knows whether a write was lost."""
+
+    not_measuring = contextlib.nullcontext
 
     def start(self) -> None:
         pass

@@ -77,7 +77,7 @@ class Surveyor:
             self._facts(target, disks.get(target.name), words, want_sessions, target.client in in_session)
             for target in asked
         )
-        took_s = _duration_s(servers, timeout_s)
+        took_s = _duration_s(servers, timeout_s, {target.name for target in asked if target.is_dead})
         if self._world.answers.withheld:
             took_s = max(took_s, _time_for_withheld_s(servers, timeout_s))
             servers = tuple(_until(facts, timeout_s) for facts in servers)
@@ -182,11 +182,13 @@ class Surveyor:
         return next(iter(ids)) if len(ids) == 1 else None
 
 
-def _duration_s(servers: Sequence[ServerFacts], timeout_s: float) -> float:
-    """As in `observe/absent_hosts.py`, a silent absent host gets less time if all members have answered."""
+def _duration_s(servers: Sequence[ServerFacts], timeout_s: float, dead: Collection[str]) -> float:
+    """As in `observe/absent_hosts.py`, a dead host gets less time, and so does a silent absent one if all members have answered."""
     late = [s for s in servers if FactOutcome.TIMEOUT in (s.srvr.outcome, s.config.outcome, s.disk.outcome)]
     if not late:
         return ANSWER_S
+    if all(s.name in dead and s.shows_no_life for s in late):
+        return ANSWER_S + PATIENCE_S
     members = {member for s in servers if s.config.value for member in s.config.value.ids}
     have_members_answered = bool(members) and members <= {s.id for s in servers if s.serving}
     are_silent = all(s.is_marked_absent and s.disk.outcome is FactOutcome.TIMEOUT for s in late)

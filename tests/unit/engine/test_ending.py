@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import queue
 from collections.abc import Callable
 
 import msgspec
@@ -40,13 +39,14 @@ class Time:
         monkeypatch.setattr(canary_module.time, "monotonic", lambda: self.now)
 
 
-def sang(monkeypatch: pytest.MonkeyPatch, *took_s: float | None) -> tuple[Canary, Time]:
+def sang(monkeypatch: pytest.MonkeyPatch, *took_s: float | None, round_trip_s: float = 0.0) -> tuple[Canary, Time]:
     """A canary whose writes took so long, begun a second apart; None: it failed, after a second."""
     time = Time(monkeypatch)
     left = list(took_s)
-    canary = Canary(lambda: None, [])  # type: ignore[arg-type, return-value]
+    canary = Canary(None, [])
+    monkeypatch.setattr(canary, "_time_of_read_s", lambda: round_trip_s)
 
-    def write(_: object) -> None:
+    def write() -> None:
         took = left.pop(0)
         time.now += 1.0 if took is None else took
         if not left:
@@ -60,21 +60,26 @@ def sang(monkeypatch: pytest.MonkeyPatch, *took_s: float | None) -> tuple[Canary
 
     monkeypatch.setattr(canary, "_write", write)
     monkeypatch.setattr(canary._stop, "wait", wait)
-    canary._write_on(None)  # type: ignore[arg-type]
+    canary._write_until_stopped()
     return canary, time
 
 
-def test_a_borrowed_client_is_used_and_stays_open(monkeypatch: pytest.MonkeyPatch) -> None:
-    client = object()
-    used: queue.Queue[object] = queue.Queue()
-    closed: list[object] = []
-    monkeypatch.setattr(canary_module, "close", closed.append)
-    canary = Canary(object, [], borrowed=client)  # type: ignore[arg-type]
-    monkeypatch.setattr(canary, "_write", used.put)
-    canary.start()
-    first = used.get()
-    canary.finish(0)
-    assert first is client and not closed
+def test_the_distance_to_the_server_is_no_pause(monkeypatch: pytest.MonkeyPatch) -> None:
+    canary, _ = sang(monkeypatch, 0.21, 0.7, 0.22, round_trip_s=0.2)
+    assert [pause.lasted_s for pause in canary.take_pauses()] == [pytest.approx(0.5)]
+
+
+def test_a_slow_first_read_hides_no_pause(monkeypatch: pytest.MonkeyPatch) -> None:
+    canary, _ = sang(monkeypatch, 0.01, 0.7, round_trip_s=0.9)
+    assert [pause.lasted_s for pause in canary.take_pauses()] == [pytest.approx(0.69)]
+
+
+def test_only_the_time_of_its_own_reconnection_is_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    canary, time = sang(monkeypatch, 0.01, None)
+    with canary.not_measuring():
+        time.now += 30
+    time.now += 5
+    assert [pause.lasted_s for pause in canary.take_pauses()] == [pytest.approx(2), pytest.approx(5)]
 
 
 def test_pauses_are_reported_with_their_times_and_the_longest_always(monkeypatch: pytest.MonkeyPatch) -> None:

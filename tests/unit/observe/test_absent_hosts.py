@@ -65,3 +65,16 @@ def test_an_absent_host_whose_disk_answers_gets_the_whole_time(stubs: Stubs) -> 
 
     target = Target("zk2", stubs.listen(deaf), known_as=ABSENT, disk=read_disk)
     assert survey_with(stubs, target, WHOLE_S).took >= WHOLE_S
+
+
+def test_a_dead_member_gets_little_time(stubs: Stubs) -> None:
+    survey = survey_with(stubs, Target("zk2", stubs.listen(deaf), is_dead=True), AMPLE_S, members=2)
+    assert survey.took < AMPLE_S
+    assert survey.servers[1].shows_no_life
+
+
+def test_a_dead_host_whose_disk_answers_again_gets_the_whole_time(stubs: Stubs) -> None:
+    target = Target("zk2", stubs.listen(deaf), is_dead=True, disk=lambda: Fact("disk", FactOutcome.ABSENT))
+    survey = survey_with(stubs, target, WHOLE_S)
+    assert survey.took >= WHOLE_S
+    assert not survey.servers[1].shows_no_life

@@ -34,8 +34,18 @@ def may_answer_next_time(topology: Topology) -> bool:
 
 
 def silent_servers(survey: Survey) -> list[ServerFacts]:
-    not_up = [facts for facts in survey.servers if not facts.up]
-    return [facts for facts in not_up if facts.srvr.is_lost or facts.srvr.has_no_route]
+    return [facts for facts in survey.servers if facts.is_silent]
+
+
+def dead_hosts(topology: Topology) -> frozenset[str]:
+    """The hosts that show no life, neither to zkprov nor to the leader, and about which a long wait tells no more."""
+    dead = [facts for facts in topology.survey.servers if facts.shows_no_life]
+    if not dead or unheard_servers(topology):
+        return frozenset()
+    # without the leader's count, only the network's late refusal shows that a member is down
+    has_count = any(leads(facts) and facts.mntr.value for facts in topology.members)
+    awaited = [facts for facts in topology.members if facts.srvr.has_no_route and not has_count]
+    return frozenset(facts.name for facts in dead if facts not in awaited)
 
 
 def _sign_of_another_server(topology: Topology) -> str:

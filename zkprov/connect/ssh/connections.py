@@ -278,6 +278,13 @@ class Connections:
                 channel.close()
             self._release(connection)
 
+    def was_tried_in_vain(self, host: InventoryHost) -> bool:
+        """Whether a connection to the host was asked for, and none has ever been opened."""
+        with self._lock:
+            target = self._targets.get(host.access) if host.access else None
+            slot = self._slots.get(target) if target else None
+            return slot is not None and slot.connection is None
+
     def has_refused_password(self, host: InventoryHost) -> bool:
         """Whether sudo on the host has refused the password that it asked for."""
         return self._sudo.has_refused(host)

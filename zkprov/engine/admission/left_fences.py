@@ -57,6 +57,8 @@ def check_no_other_fence(runner: _Runner, plan: Plan, hosts: Sequence[str]) -> N
 
 def _read_fence_holder(runner: _Runner, plan: Plan, name: str) -> str | None:
     """The id of the run that has the fence of this host; None if there is none."""
+    if plan.may_be_silent(name) and runner.ensemble.hosts.was_tried_in_vain(name):
+        return None
     try:
         return runner.ensemble.host(name).fence.held_by()
     except ZkprovError as error:

@@ -30,6 +30,7 @@ from zkprov.engine.journal.events import Event, Events, longest_write_pause_s
 from zkprov.engine.journal.progress import Meters, ProgressMeter
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.early_install import EarlyInstall
 from zkprov.engine.run.gates import GateWaiter
 from zkprov.engine.run.leader_watch import LeaderWatch
 from zkprov.engine.run.signals import signal_error
@@ -381,6 +382,8 @@ class ActiveRun(PlanRun):
         self.gates = GateWaiter(self)
         ledger.call_while_waiting(self.leader_watch.check_during_request)
         self.canary: RunCanary | None = None
+        self.early_install: EarlyInstall | None = None
+        """Set until the step of that joiner begins."""
         self.promoted_at: dict[int, float] = {}
         """The servers that this run made voters, and when by the monotonic clock."""
         self.server_state = ""

@@ -8,6 +8,7 @@ from typing import NamedTuple, Protocol, TypedDict
 
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.time_limits import QUICK_S, allowed_age_s, patience_s
+from zkprov.checks.cluster.unheard import dead_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.needs import Needs
@@ -129,6 +130,8 @@ class GateWaiter:
         """When `_last_survey` began, or the confirming survey after it. A wait for slow hosts before its last round does not count."""
         self._host_wait_s = 0.0
         """How long the last survey has waited for slow hosts before its last round."""
+        self._dead_hosts: frozenset[str] = frozenset()
+        """Those without whose answers the last survey has passed the gates."""
         self._two_leaders_since: float | None = None
         self._passed_summaries: dict[str, str] = {}
         """Gate → its last summary, for each gate that has ever passed in this run."""
@@ -138,7 +141,7 @@ class GateWaiter:
     def take_survey(self, names: Sequence[str] | None = None) -> Survey:
         """Takes a survey of these servers, or of all, and does not judge it."""
         began = self._clock.monotonic()
-        survey = self._ensemble.surveys.take_once(names, clients=False)
+        survey = self._ensemble.surveys.take_once(names, clients=False, dead=self._dead_hosts)
         self._host_wait_s = max(0.0, self._clock.monotonic() - began - survey.took)
         return survey
 
@@ -280,7 +283,9 @@ class GateWaiter:
             self._run.check_survey(health)
             began_at = self._survey_began_at
 
-            if failure := self._first_failure(health, expect, also):
+            failure = self._first_failure(health, expect, also)
+            self._dead_hosts = frozenset() if failure else dead_hosts(health.topology)
+            if failure:
                 healthy_checks = 0
                 self.failure = failure
                 failures.record(failure, health, began_at)

@@ -122,6 +122,15 @@ class LeaderWatch:
         finally:
             self._watched = watched
 
+    def see(self, topology: Topology, age_s: float) -> None:
+        """A survey of the gates saves the next question, if it shows the same."""
+        watched = self._watched
+        if watched is None or watched.stall or watched.rescues:
+            return
+        if any(facts.serving and facts.name in watched.others for facts in topology.members):
+            watched.served_at = max(watched.served_at, self._run.clock.monotonic() - age_s)
+            watched.next_look_at = watched.served_at + PROBE_EVERY_S
+
     def check(self) -> None:
         """Looks at the ensemble if it is time to, and carries out a rescue that is due.
 

@@ -61,9 +61,17 @@ class DependentChecks:
     def after(self, step: Step) -> None:
         """Called after each step."""
         if self._has_begun and step.kind in STOPPING:
-            self.clients.note_stop(step.host)
+            if not self._was_down_throughout(step):
+                self.clients.note_stop(step.host)
             if step.kind is StepKind.RETIRE:
                 self._may_have_strays = True
+
+    def _was_down_throughout(self, step: Step) -> bool:
+        """Whether the step has retired a server that had no clients to lose."""
+        if step.kind is not StepKind.RETIRE or self._run.plan.leaver(step.server).up:
+            return False
+        facts = self._run.judged_survey.by_name(step.host)
+        return facts is None or not facts.up
 
     def before(self, step: Step) -> None:
         """Called before each step. Raises `InterruptedRun` if a system has lost a member, or if its command fails."""

@@ -416,7 +416,7 @@ class NumberedWrites:
         self._unread = [member.name + ": " + (member.why or "no session") for member in unread]
         complete = bool(members) and not self._unread
         names = self._numbers.judge(due, listings, complete=complete)
-        if names:
+        if names and not self._ending.is_set():  # at the end, the whole folder is deleted
             await self._delete_verified(names)
         return complete
 

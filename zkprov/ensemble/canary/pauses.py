@@ -1,4 +1,4 @@
-"""A client that writes below `/zkprov` during a run, to measure for how long other clients could not write.
+"""Writes below `/zkprov` during a run, to measure for how long other clients could not write.
 
 Other sessions write numbers at the same time, to show that no write was lost (`numbered_writes.py`).
 """
@@ -9,13 +9,11 @@ import contextlib
 import heapq
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from zkprov.connect.kazoo_client import close
 from zkprov.ensemble.canary.numbered_writes import NumberedWrites
 from zkprov.ensemble.canary.numbers import Account
-from zkprov.model.errors import ZkprovError
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -24,6 +22,9 @@ EVERY_S = 0.1
 PATH = "/zkprov/canary"
 PAUSE_S = 0.1
 """Shorter pauses are not reported, except the longest one of a step."""
+SHORTEST_S = 0.001
+"""A pause of 0 would mean that nothing was measured."""
+LONGEST_ROUND_TRIP_S = 1.0
 MOST = 20
 """Only the longest pauses of a step are reported, because each one is an event on disk."""
 
@@ -36,27 +37,17 @@ class Pause(NamedTuple):
 
 
 class Canary:
-    """Writes every 0.1 s in a thread of its own.
+    """Writes through `client` every 0.1 s, in a thread of its own. A pause does not include the way to the server and back."""
 
-    `connect` opens its session in that thread. If that raises `ZkprovError`, nothing is measured.
-    `borrowed`: a client to use instead, which stays open
-    """
-
-    def __init__(
-        self,
-        connect: Callable[[], KazooClient],
-        acl: list[Any],
-        numbers: NumberedWrites | None = None,
-        borrowed: KazooClient | None = None,
-    ) -> None:
-        self._connect = connect
-        self._borrowed = borrowed
+    def __init__(self, client: KazooClient, acl: list[Any], numbers: NumberedWrites | None = None) -> None:
+        self._client = client
         self._acl = acl
         self._numbers = numbers
-        self._client: KazooClient | None = None
         self._stop = threading.Event()
         self._guard = threading.Lock()
         self._since: float | None = None
+        self._is_measuring = True
+        self._round_trip_s = 0.0
         self._pauses: list[tuple[float, float]] = []  # a heap of (lasted, began)
         self._thread = threading.Thread(target=self._write_until_stopped, daemon=True, name="zkprov-canary")
 
@@ -67,49 +58,59 @@ class Canary:
 
     def finish(self, patience_s: float) -> Account | None:
         """End all writes, and verify the numbers. A second call does nothing but return the same account again."""
-        self._end()
+        self._stop.set()  # a write that hangs ends when its client is closed
         return self._numbers.finish(patience_s) if self._numbers is not None else None
 
-    def _end(self) -> None:
-        self._stop.set()
-        # a write that hangs ends when its client is closed
-        if self._thread.ident is not None:
-            self._thread.join(0.3)
-        client = self._client
-        self._client = None
-        if client is not None:
-            close(client)
+    @contextlib.contextmanager
+    def not_measuring(self) -> Iterator[None]:
+        """For a block in which zkprov itself cuts the client's connection."""
+        with self._guard:
+            self._note_present_pause()
+            self._is_measuring = False
+        try:
+            yield
+        finally:
+            with self._guard:
+                self._is_measuring = True
+                self._since = self._since and time.monotonic()
 
     def _write_until_stopped(self) -> None:
-        if self._borrowed is not None:
-            self._write_on(self._borrowed)
-            return
-        with contextlib.suppress(ZkprovError):
-            self._client = self._connect()
-            self._write_on(self._client)
-
-    def _write_on(self, client: KazooClient) -> None:
+        self._round_trip_s = self._time_of_read_s()
         while not self._stop.is_set():
             began = time.monotonic()
             with self._guard:
                 self._since = self._since or began
             with contextlib.suppress(Exception):
-                self._write(client)
+                self._write()
                 with self._guard:
-                    since = self._since or began
-                    took = time.monotonic() - since
+                    self._round_trip_s = min(self._round_trip_s, time.monotonic() - began)
+                    self._note_present_pause()
                     self._since = None
-                    self._note(took, since)
             self._stop.wait(EVERY_S)
 
-    def _write(self, client: KazooClient) -> None:
+    def _time_of_read_s(self) -> float:
+        """A read needs neither the quorum nor a disk. 0 if it fails."""
+        began = time.monotonic()
+        with contextlib.suppress(Exception):
+            self._client.exists_async(PATH).get(timeout=LONGEST_ROUND_TRIP_S)
+            return time.monotonic() - began
+        return 0.0
+
+    def _note_present_pause(self) -> None:
+        if self._since is not None and self._is_measuring:
+            waited_s = time.monotonic() - self._since
+            self._note(max(SHORTEST_S, waited_s - self._round_trip_s), self._since)
+
+    def _write(self) -> None:
         from kazoo.exceptions import NodeExistsError, NoNodeError
 
         try:
-            client.set_async(PATH, b"").get(timeout=5)
+            self._client.set_async(PATH, b"").get(timeout=5)
         except NoNodeError:
+            if self._stop.is_set():
+                return  # the numbered writes have deleted the znode at their end
             with contextlib.suppress(NodeExistsError):
-                client.create_async(PATH, b"", self._acl).get(timeout=5)
+                self._client.create_async(PATH, b"", self._acl).get(timeout=5)
 
     def _note(self, took: float, since: float) -> None:
         heapq.heappush(self._pauses, (took, since))
@@ -119,8 +120,7 @@ class Canary:
     def take_pauses(self) -> tuple[Pause, ...]:
         """The pauses to report since the last call, in order. One that has not ended yet is returned again by the next call."""
         with self._guard:
-            if self._since is not None:
-                self._note(time.monotonic() - self._since, self._since)
+            self._note_present_pause()
             pauses = self._pauses
             self._pauses = []
         longest = max(pauses, default=None)

@@ -65,6 +65,11 @@ class EnsembleHosts:
             )
         return self._machines.host(host, self._play_settings())
 
+    def was_tried_in_vain(self, name: str) -> bool:
+        """Whether each login of this command has failed, so that another question would only wait for its time limit."""
+        host = self.inventory.host(name)
+        return host is not None and self._machines.was_tried_in_vain(host)
+
     def read_disk(self, name: str) -> Disk | None:
         """The files and the process of a host, without a question to its server; None if they cannot be read."""
         read = self._machines.disk_reader()

@@ -66,6 +66,9 @@ class Machines(Protocol):
     def last_opened(self) -> tuple[float, float]:
         """When the last SSH connection was opened, as `Connections` tells it; zeros if there is none."""
 
+    def was_tried_in_vain(self, host: InventoryHost) -> bool:
+        """Whether this command has tried to log in to the host, and has never succeeded. Each survey tries again."""
+
     def expect_changes(self) -> None:
         """Tell that this command changes hosts, so that it may keep a worker on each (`Connections.uses_workers`)."""
 

@@ -72,6 +72,9 @@ class RealMachines:
             self._connections.uses_workers = self._expects_changes
             return self._connections
 
+    def was_tried_in_vain(self, host: InventoryHost) -> bool:
+        return self._connections is not None and self._connections.was_tried_in_vain(host)
+
     def expect_changes(self) -> None:
         self._expects_changes = True
 

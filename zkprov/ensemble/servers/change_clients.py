@@ -26,10 +26,28 @@ class ChangeClients:
         self._credentials = credentials
         self._clients: WeakSet[KazooClient] = WeakSet()
         self._session_ids: set[str] = set()
+        self._kept: dict[frozenset[HostPort], KazooClient] = {}
+        """At most one client, by its endpoints."""
 
     def connect(self, endpoints: Sequence[HostPort], stop: threading.Event | None = None) -> KazooClient:
         """A client that is connected to any of `endpoints`. Raises like `connect.kazoo_client.connect`."""
+        kept = self._kept.get(frozenset(endpoints))
+        if kept is not None and kept.connected:
+            self._kept.clear()
+            return kept
+        self.close()
         return self._connect(endpoints, self._credentials.for_changes(), stop)
+
+    def keep(self, client: KazooClient, endpoints: Sequence[HostPort]) -> None:
+        """Leave the client open for the next `connect` to the same endpoints. It must not own an ephemeral znode."""
+        self.close()
+        self._kept[frozenset(endpoints)] = client
+
+    def close(self) -> None:
+        """Close the client that was kept."""
+        while self._kept:
+            _, client = self._kept.popitem()
+            self._servers.disconnect(client)
 
     def connect_as(self, identity: Identity, endpoints: Sequence[HostPort]) -> KazooClient:
         """Like `connect`, but authenticated only as `identity`, and by zkprov's certificate if it has one."""

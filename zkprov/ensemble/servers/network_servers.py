@@ -59,6 +59,13 @@ class NetworkServers:
     def opens_session(self, at: HostPort, timeout_s: float) -> bool | None:
         return opens_session(self.sessions, at, timeout_s)
 
+    def commit_nothing(self, at: HostPort, timeout_s: float) -> None:
+        async def commit(session: Session) -> bool:
+            await session.commit_nothing()
+            return True
+
+        self._ask(at, "transaction", commit, timeout_s)
+
     def accepted_logins(self, at: HostPort, timeout_s: float) -> Fact[AcceptedLogins]:
         from zkprov.observe.logins import accepted_logins
 
@@ -123,19 +130,11 @@ class NetworkServers:
 
         return lock.take(client, path, who, wait_s, stop, while_waiting)
 
-    def canary(
-        self,
-        ensemble: EnsembleView,
-        connect: Callable[[], KazooClient],
-        client: KazooClient,
-        acl: list[Any],
-        folder: Path,
-    ) -> RunCanary:
+    def canary(self, ensemble: EnsembleView, client: KazooClient, acl: list[Any], folder: Path) -> RunCanary:
         from zkprov.ensemble.canary.numbered_writes import NumberedWrites
         from zkprov.ensemble.canary.pauses import Canary
 
-        borrowed = client if self.sessions.crowded else None
-        return Canary(connect, acl, NumberedWrites(ensemble, acl, folder), borrowed)
+        return Canary(client, acl, NumberedWrites(ensemble, acl, folder))
 
     def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
         return self._ask(at, "dependents", find_dependents, timeout_s)

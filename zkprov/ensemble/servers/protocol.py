@@ -68,6 +68,9 @@ class RunCanary(Protocol):
     def finish(self, patience_s: float) -> Account | None:
         """End all writes and verify them; None if it wrote no numbers. A second call returns the same account."""
 
+    def not_measuring(self) -> AbstractContextManager[None]:
+        """For a block in which zkprov itself cuts the client's connection."""
+
     def take_pauses(self) -> tuple[Pause, ...]:
         """The write pauses to report since the last call, in order. The longest one is always among them."""
 
@@ -83,6 +86,9 @@ class Reading(Protocol):
 
     def opens_session(self, at: HostPort, timeout_s: float) -> bool | None:
         """Whether the server opens a session in time; None if anything else goes wrong."""
+
+    def commit_nothing(self, at: HostPort, timeout_s: float) -> None:
+        """Causes a transaction that changes no znode, if the server accepts one."""
 
     def accepted_logins(self, at: HostPort, timeout_s: float) -> Fact[AcceptedLogins]:
         """Which SASL mechanism the server offers, and whether a new login of zkprov succeeds there."""
@@ -123,18 +129,8 @@ class Writing(Protocol):
     ) -> Lock:
         """See `lock.take`."""
 
-    def canary(
-        self,
-        ensemble: EnsembleView,
-        connect: Callable[[], KazooClient],
-        client: KazooClient,
-        acl: list[Any],
-        folder: Path,
-    ) -> RunCanary:
-        """A canary that has not started. `acl`: of its znodes. `folder`: where its dead letter file is.
-
-        `client`: that of the run, which the canary uses instead of `connect` if a server allows few connections
-        """
+    def canary(self, ensemble: EnsembleView, client: KazooClient, acl: list[Any], folder: Path) -> RunCanary:
+        """A canary that has not started. `client`: that of the run. `acl`: of its znodes. `folder`: for its dead letter file."""
 
 
 class Watching(Protocol):

@@ -42,8 +42,12 @@ def ask_host(survey: Survey, name: str, ask: Callable[[], T]) -> T:
 def ask_hosts(
     survey: Survey, hosts: Sequence[InventoryHost], ask: Callable[[Sequence[InventoryHost]], dict[str, Fact[T]]]
 ) -> dict[str, Fact[T]]:
-    """Host → its answer. The hosts whose first answer is missed are asked again."""
-    answers = ask(hosts)
+    """Host → its answer. The hosts whose first answer is missed are asked again, and dead ones are not asked."""
+    dead = {facts.name: facts.disk for facts in survey.servers if facts.shows_no_life and facts.disk.is_unanswered}
+    answers = ask([host for host in hosts if host.name not in dead])
+    for host in hosts:
+        if disk := dead.get(host.name):
+            answers[host.name] = Fact(disk.source, disk.outcome, detail=disk.detail)
     again = [host for host in hosts if is_missed(survey, host.name, answers[host.name])]
     return answers | ask(again) if again else answers
 

@@ -133,7 +133,7 @@ def measure_pace(ensemble: Ensemble, topology: Topology) -> Pace:
     for pause_s in PACE_PAUSES_S:
         if not suspects or ensemble.stop.is_set():
             break
-        ensemble.probes.opens_session(at)
+        ensemble.servers.commit_nothing(at, ensemble.timeout_s)
         sleep(ensemble.clock, pause_s)
         before = last
         # a reading that is lost leaves the one before it

@@ -19,6 +19,8 @@ def endpoints_of(survey: Survey, without: Set[int] = frozenset()) -> tuple[HostP
         return ()
 
     left_out = {*without, *_observers_without_lock(topology, topology.live), *_on_other_side(topology, topology.live)}
+    # a client tries its endpoints in a random order, and would wait for seconds at a silent one
+    left_out |= {topology.member_id(facts) for facts in topology.members if facts.is_silent}
     members = [facts for facts in topology.members if topology.member_id(facts) not in left_out]
     serving = [facts.client for facts in members if facts.client is not None and facts.serving]
     if not serving:

@@ -15,6 +15,7 @@ from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.server_settings import allows_few_connections
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -29,9 +30,12 @@ def _unread_error(survey: Survey, place: str) -> NotHealthyError:
 
 @contextlib.contextmanager
 def acting_session(
-    ensemble: Ensemble, survey: Survey | None = None, stop: threading.Event | None = None
+    ensemble: Ensemble, survey: Survey | None = None, stop: threading.Event | None = None, *, for_plan: bool = False
 ) -> Iterator[KazooClient]:
-    """A client connected to the members that serve in `survey`, or now. Raises `NotHealthyError` if there are none."""
+    """A client connected to the members that serve in `survey`, or now. Raises `NotHealthyError` if there are none.
+
+    `for_plan`: it stays open afterwards, so that the run of that plan need not connect again
+    """
     survey = survey or ensemble.survey(clients=False)
     endpoints = endpoints_of(survey)
     if not endpoints:
@@ -40,7 +44,10 @@ def acting_session(
     try:
         yield client
     finally:
-        ensemble.servers.disconnect(client)
+        if for_plan and not any(map(allows_few_connections, survey.servers)):
+            ensemble.clients.keep(client, endpoints)
+        else:
+            ensemble.servers.disconnect(client)
 
 
 @contextlib.contextmanager

@@ -42,6 +42,9 @@ class ContainerNewServer(NewServer):
         self._transport.check_movable(folders_of(self._host))
         self._transport.perform(CheckReplaceable())
 
+    def can_install_early(self) -> bool:
+        return not self._plays.has_hooks_around("install")
+
     def install(self) -> None:
         """Pulls the image if it is missing."""
         self._plays.run_hooks("before", "install")

@@ -24,6 +24,9 @@ class HostPlays:
     def has_hook(self, name: str) -> bool:
         return has_hook(self._plays.playbooks, name)
 
+    def has_hooks_around(self, phase: str) -> bool:
+        return self.has_hook(f"before-{phase}") or self.has_hook(f"after-{phase}")
+
     def has_hook_playbook(self, name: str) -> bool:
         folder = self._plays.playbooks
         return folder is not None and find_hooks(folder, name).playbook is not None

@@ -122,7 +122,7 @@ class SshService(Service):
 
     def _has_own(self, phase: str) -> bool:
         """Whether the operator adds anything to `start` or `stop`."""
-        return self._plays.has_hook(f"before-{phase}") or self._plays.has_hook(f"after-{phase}")
+        return self._plays.has_hooks_around(phase)
 
 
 class SystemdService(SshService):
@@ -188,6 +188,10 @@ class SystemdNewServer(NewServer):
         self._plays = transport.plays
         self._host = transport.host
         self._service = service
+
+    def can_install_early(self) -> bool:
+        has_own_tasks = self._plays.has_hooks_around("install") or self._plays.is_changed("install")
+        return not has_own_tasks and not self._host.start_command
 
     def install(self) -> None:
         if not self._host.start_command:

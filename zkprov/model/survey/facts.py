@@ -488,6 +488,17 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         return self.is_port_closed and not self.srvr.has_no_route
 
     @property
+    def is_silent(self) -> bool:
+        """Whether no server has answered, and no host has refused the connection."""
+        return not self.up and (self.srvr.is_lost or self.srvr.has_no_route)
+
+    @property
+    def shows_no_life(self) -> bool:
+        """Whether neither the server nor its host has answered, as if the machine were switched off."""
+        unreached = (FactOutcome.TIMEOUT, FactOutcome.REFUSED, FactOutcome.NOT_ASKED)
+        return self.is_silent and self.disk.outcome in unreached
+
+    @property
     def is_disk_unanswered(self) -> bool:
         """Whether zkprov has tried in vain to read a host that is alive."""
         # a host that is shutting down or booting refuses SSH too

@@ -8,7 +8,7 @@ from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 UPGRADING = "localSessionsUpgradingEnabled"
 OBSERVER_DELAYS = ("observer.reconnectDelayMs", "observer.election.DelayMs")
 AMPLE_CONNECTIONS = 10
-"""From one address: the four sessions of a run, the four words of a survey, a probing session, and a pod's own probe."""
+"""From one address: the three sessions of a run, the four words of a survey, two passing sessions, and a pod's own probe."""
 _ADMIN_ANSWERED = frozenset({FactOutcome.OK, FactOutcome.NOT_SERVING})
 
 

@@ -96,7 +96,10 @@ class _Checker:
         files, notes_on_files = self._render_files(part, step, server)
         if refusal := self._check_container(name, server):
             return refusal
-        if failed := self._first_failure(self._gates_of_new_server(step, server, files)):
+        with ensemble.tasks.pool(1) as pool:
+            trial = pool.submit(self._refuse_start, name, files)
+            gates = self._gates_of_new_server(step, server, files)
+        if failed := self._first_failure(gates):
             return Refusal(
                 rule=Rule.ASK_EVERY_SERVER,
                 headline=f"{name} and the members are not ready for each other.",
@@ -104,16 +107,20 @@ class _Checker:
                 next=(*failed.next, Suggestion(self._command, AGAIN)),
                 exit_code=ExitCode.NOT_HEALTHY,
             )
-
-        # any other host gets its Java, its release and its unit in the run
-        if ensemble.inventory_host(name).is_local and not switches_release(self._plan):
-            start, verdict = try_new_server(ensemble, name, files)
-            if isinstance(checked := with_start_checks(self._plan, {start: verdict}), Refusal):
-                return checked
+        if refusal := trial.result():
+            return refusal
 
         self.notes += line_notes(name, server, self._topology)
         self.notes += notes_on_files
         return None
+
+    def _refuse_start(self, name: str, files: Mapping[str, str]) -> Refusal | None:
+        """A host over SSH gets its Java, its release and its unit only in the run, so its trial must wait for that."""
+        if not self._ensemble.inventory_host(name).is_local or switches_release(self._plan):
+            return None
+        start, verdict = try_new_server(self._ensemble, name, files)
+        checked = with_start_checks(self._plan, {start: verdict})
+        return checked if isinstance(checked, Refusal) else None
 
     def _gates_of_new_server(self, step: Step, server: Server, files: Mapping[str, str]) -> tuple[GateResult, ...]:
         """Each of them asks the hosts, so they are read at the same time."""

@@ -19,6 +19,7 @@ from zkprov.checks.verdict import GateResult, Verdict, failed_gate, first_stop, 
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting, PreflightPassed, Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.early_install import EarlyInstall
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
@@ -41,7 +42,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.survey.facts import Mode
@@ -78,6 +79,7 @@ NEW_VOTER_TIMEOUT_S = 30.0
 def start_joiner(run: ActiveRun, step: Step) -> str:
     """Installs, configures and starts the joiner. Returns when it follows the leader, and serves the members' clients."""
     server = run.plan.joiner(step.server).server
+    installed_for = _finish_early_install(run)
     health = run.gates.wait_until_passed()
     member = planned_server_in_config(run.plan, live_of(health), step.server)
     if member is not None:
@@ -98,7 +100,7 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     check_one_quorum(health.topology, before, after, server)
     preflight(run, step, health, server, excused=run.whole_plan.only_removed)
     files = _render_files(run, step, health)
-    install(run, host, step, files)
+    install(run, host, step, files, is_installed=host.host == installed_for)
     # from here on, the host's fence stops this attempt if another has taken the run over
     started_at = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
     follows, survey = await_follower(run, host, step, started_at)
@@ -114,6 +116,33 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     return follows
 
 
+def begin_early_install(run: ActiveRun, start: Step) -> None:
+    """Begins the installation of the later step `start` in the background, if its host allows that."""
+    if not run.ensemble.host(start.host).new_server.can_install_early():
+        return
+    health = run.gates.wait_until_passed()
+    run.gates.keep_last()
+    _check_still_empty(run, start, health)
+    host = _host_with_member_settings(run, start, health)
+    run.raise_if_interrupted()
+    take_fence(run, host, run.current_step)
+    run.events.emit(Acting(what=f"{start.host}: install, beside the next steps"))
+    run.early_install = EarlyInstall(run, host)
+
+
+def _finish_early_install(run: ActiveRun) -> InventoryHost | None:
+    """Returns the host with the settings for which it was installed, if it was. Raises the error of that installation."""
+    early = run.early_install
+    if early is None:
+        return None
+    early.wait()
+    run.early_install = None
+    run.raise_if_interrupted()
+    if early.error is not None:
+        raise early.error
+    return early.host.host
+
+
 def _host_with_member_settings(run: ActiveRun, step: Step, health: Health) -> Host:
     """Writes the members' settings into the joiner's entry in the loaded inventory. Returns the host of that new entry."""
     render = partial(_render_files, run, step, health)
@@ -125,12 +154,13 @@ def _host_with_member_settings(run: ActiveRun, step: Step, health: Health) -> Ho
     return run.ensemble.host(step.host)
 
 
-def install(run: ActiveRun, host: Host, step: Step, files: Mapping[str, str]) -> None:
+def install(run: ActiveRun, host: Host, step: Step, files: Mapping[str, str], *, is_installed: bool = False) -> None:
     """Installs ZooKeeper, tries its start, and then checks that the run still has the lock. `files`: what the caller will write next."""
     names = ", ".join(sorted(files))
     run.events.emit(Acting(what=f"{step.host}: install, configure ({names}), start"))
     run.meters.start("installing", step.host)
-    host.new_server.install()
+    if not is_installed:
+        host.new_server.install()
     pass_start(run, *try_new_server(run.ensemble, step.host, files))
     run.confirm_ownership(step)
 

@@ -41,11 +41,21 @@ def watch_writes(
 
     `folder`: where the canary records its writes. `report` gets the state every second. Raises `NotHealthyError` if no member serves.
     """
-    survey = ensemble.survey(clients=False)
-    with acting_session(ensemble, survey) as client:
+    with acting_session(ensemble) as client:
         acl = Ledger.of(ensemble, client).acl
-    numbers = NumberedWrites(ensemble, acl, folder)
-    canary = Canary(lambda: ensemble.clients.connect(endpoints_of(survey)), acl, numbers)
+        numbers = NumberedWrites(ensemble, acl, folder)
+        return _watch(ensemble, Canary(client, acl, numbers), numbers, for_s, report, timeout_s=timeout_s)
+
+
+def _watch(  # noqa: PLR0913 - the arguments of `watch_writes`, and both kinds of writes
+    ensemble: Ensemble,
+    canary: Canary,
+    numbers: NumberedWrites,
+    for_s: float | None,
+    report: Callable[[Watched], None],
+    *,
+    timeout_s: float,
+) -> Watched:
     began = time.monotonic()
     end = Deadline(math.inf if for_s is None else for_s)
     next_survey = Deadline(SURVEY_S)

@@ -274,7 +274,9 @@ def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
         _append_reconfig(draft, StepKind.HAND_OVER, leaver, observer, draft.members.with_server(observer))
     _append_reconfig(draft, StepKind.REMOVE, leaver, server, without_it)
     _append_retirement(draft, leaver)
-    draft.settle()
+    # the removal of a member that is down moves no client, and leaves the same voters in sync
+    if leaver.up:
+        draft.settle()
 
 
 def _plan_election(draft: Draft, leader: Leaver, *, is_removed: bool) -> bool:

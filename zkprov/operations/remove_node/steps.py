@@ -229,7 +229,7 @@ def retire(run: ActiveRun, step: Step) -> str:
     entry = earlier_entry or _new_entry(run, leaver, _config_on(disk))
     run.ledger.retire(entry)
 
-    host = _host_of(run, leaver)
+    host = _host_of(run, leaver, topology.survey.by_name(leaver.host))
     if host is None:
         return _leave_unreachable(leaver)
     try:
@@ -375,9 +375,13 @@ def _config_on(disk: Disk | None) -> Members | None:
     return disk.acting.members if disk and disk.acting and disk.next is None else None
 
 
-def _host_of(run: ActiveRun, leaver: Leaver) -> Host | None:
+def _host_of(run: ActiveRun, leaver: Leaver, facts: ServerFacts | None) -> Host | None:
     """The host; None if it is not in the inventory, or cannot be reached. A running server needs the plan's word for that."""
     if run.ensemble.inventory.host(leaver.host) is None:
+        return None
+    is_still_down = not leaver.up and facts is not None and facts.shows_no_life
+    if is_still_down and run.ensemble.hosts.was_tried_in_vain(leaver.host):
+        run.events.emit(Acting(what=f"{leaver.host} remains as it is: its host cannot be reached"))
         return None
     try:
         host = run.ensemble.host(leaver.host)

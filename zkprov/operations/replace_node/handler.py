@@ -3,18 +3,32 @@
 from __future__ import annotations
 
 from zkprov.engine.composed_handler import ComposedHandler
+from zkprov.engine.run.active_run import ActiveRun
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestion, Suggestions
-from zkprov.operations.add_node.steps import AddHandler
+from zkprov.operations.add_node.steps import AddHandler, begin_early_install
 from zkprov.operations.remove_node.steps import RemoveHandler, names_still_to_remove
 from zkprov.plan.plan import Plan
+from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
 
 
 class ReplaceHandler(ComposedHandler):
     """For plans that add one server and remove another, in either order."""
 
     part_types = (RemoveHandler, AddHandler)
+
+    def prepare(self, run: ActiveRun, step: Step) -> Step:
+        """If the old server is down, the ensemble lacks a voter. So the new host is installed beside the first steps."""
+        starts = [later for later in run.plan.steps_after(step.number) if later.kind is StepKind.START]
+        is_old_down = not any(leaver.up for leaver in run.plan.leavers)
+        if starts and is_old_down and step.number == 1 and not run.is_retry:
+            begin_early_install(run, starts[0])
+        if step.kind is StepKind.REMOVE and run.early_install and run.early_install.error:
+            # without a successor, the old server stays a member, because it may still come back
+            raise run.early_install.error
+        return super().prepare(run, step)
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         old = names_still_to_remove(plan, live)

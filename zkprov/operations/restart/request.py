@@ -266,7 +266,7 @@ def with_missing_rights(
     if not (reconfigures or has_protected_ledger):
         return request
 
-    with acting_session(ensemble, topology.survey) as client:
+    with acting_session(ensemble, topology.survey, for_plan=True) as client:
         acl_blocker = find_acl_blocker(client) if has_protected_ledger else None
         reconfigurer = Reconfigurer(client, clock=ensemble.clock)
         reconfig_blocker = reconfigurer.find_blocker(live.servers[0]) if reconfigures else None

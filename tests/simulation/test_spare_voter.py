@@ -1,0 +1,116 @@
+"""The replacement of a dead host waits for nothing that protects nothing, and still notices all that matters."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.edges import host_releases
+from tests.simulation.edges.host import SimulatedNewServer
+from tests.simulation.edges.servers import SimulatedServers
+from tests.simulation.scene import Scene
+from zkprov.remote.problem import Problem
+
+REPLACE = "replace zk2 zk4"
+
+
+@pytest.fixture
+def scene():
+    return Scene("healthy 3", "spare zk4", "power off zk2", "wait 20s")
+
+
+@pytest.fixture
+def not_awaited(monkeypatch):
+    """For each full survey, the hosts that it does not wait for."""
+    seen = []
+    survey = SimulatedServers.survey
+
+    def noting(servers, questions, timeout_s):
+        if questions.discover:
+            assert "zk2" in [target.name for target in questions.targets]
+            seen.append([target.name for target in questions.targets if target.is_dead])
+        return survey(servers, questions, timeout_s)
+
+    monkeypatch.setattr(SimulatedServers, "survey", noting)
+    return seen
+
+
+def installs_and_reconfigs(scene):
+    acts = [point.split()[1] for point in scene.stage.points if point.startswith("after ")]
+    return [act for act in acts if act in ("install", "reconfig")]
+
+
+def test_no_wait_follows_the_removal_of_a_dead_member(scene):
+    kinds = [step.kind for step in scene.play(f"zkprov plan {REPLACE}").plan.steps]
+    assert kinds == ["backup", "remove", "retire", "start", "admit", "promote", "settle"]
+
+
+def test_the_new_host_is_installed_once_and_before_the_removal_ends(scene):
+    assert scene.play(REPLACE).exit_code == 0
+    assert installs_and_reconfigs(scene) == ["install", "reconfig", "reconfig", "reconfig"]
+
+
+def test_an_installation_with_own_tasks_keeps_its_place(scene, monkeypatch):
+    monkeypatch.setattr(SimulatedNewServer, "can_install_early", lambda _: False)
+    assert scene.play(REPLACE).exit_code == 0
+    assert installs_and_reconfigs(scene) == ["reconfig", "install", "reconfig", "reconfig"]
+
+
+@pytest.mark.parametrize("options", ["", " --no-backup"])
+def test_a_failed_installation_leaves_the_old_member(scene, monkeypatch, options):
+    def fail(*_):
+        raise Problem("unhealthy", "no Java")
+
+    monkeypatch.setattr(host_releases, "install", fail)
+    result = scene.play(REPLACE + options).result
+    assert "zk4: no Java" in result.headline
+    assert scene.summary.endswith("members {1,2,3}")
+    assert any(line.startswith("zk4 keeps what was installed") for line in result.evidence)
+    assert not scene.fenced and not scene.has_unfinished_run
+
+
+def test_resume_checks_an_installed_host_as_if_it_were_untouched(scene):
+    scene.play(REPLACE, "before step 3: kill", "wait 15s")
+    assert not scene.fenced
+    foreign = f"{scene['zk4'].host.data_log_dir}/initialize"
+    scene["zk4"].files[foreign] = ""
+    assert "(R5)" in scene.play("resume").result.headline
+    assert foreign in scene["zk4"].files
+
+
+def test_surveys_do_not_wait_for_a_dead_host_once_the_gates_have_passed(scene, not_awaited):
+    scene.play(REPLACE, at={"before install zk4": not_awaited.clear})
+    assert not_awaited[:5] == [["zk2"]] * 5
+
+
+def test_surveys_wait_for_a_host_whose_answer_a_gate_needs(not_awaited):
+    Scene("healthy 5").play("restart --only zk1", "before step 1: power off zk2")
+    assert len(not_awaited) > 5 and not any(not_awaited)
+
+
+def test_a_dead_host_that_returns_is_stopped(scene):
+    assert scene.play(REPLACE, "before step 3: repair; wait 40s").exit_code == 0
+    assert "stop zk2" in scene.acts
+
+
+@pytest.fixture
+def connections(monkeypatch):
+    """The endpoints of each client that zkprov opens."""
+    seen = []
+    connect = SimulatedServers.connect
+
+    def noting(servers, endpoints, *others):
+        seen.append({at.host for at in endpoints})
+        return connect(servers, endpoints, *others)
+
+    monkeypatch.setattr(SimulatedServers, "connect", noting)
+    return seen
+
+
+def test_no_client_tries_a_dead_member(scene, connections):
+    scene.play(REPLACE)
+    assert connections == [{scene[name].host.address for name in ("zk1", "zk3")}]
+
+
+def test_the_plan_and_the_run_of_a_restart_share_one_client(connections):
+    assert Scene("healthy 3").play("restart").exit_code == 0
+    assert len(connections) == 1

@@ -1,0 +1,52 @@
+"""Installs the software on a joiner's host while the steps before its start run."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from typing import TYPE_CHECKING
+
+from zkprov.model.errors import ZkprovError
+
+if TYPE_CHECKING:
+    from zkprov.engine.run.active_run import PlanRun
+    from zkprov.hosts.host import Host
+
+POLL_S = 0.1
+PLAY_ENDS_S = 3.0
+"""How long a playbook may take to end after a signal."""
+
+
+class EarlyInstall:
+    """Begins at once. The caller has the host's fence.
+
+    The installation writes no configuration and starts no server, and the fence is released after it. So the joiner's
+    step, also that of a later attempt, checks the host as if it were untouched.
+    """
+
+    def __init__(self, run: PlanRun, host: Host) -> None:
+        self.host = host
+        self.error: Exception | None = None
+        self._run = run
+        self._has_ended = threading.Event()
+        run.ensemble.tasks.start(self._install, "zkprov-install")
+
+    def _install(self) -> None:
+        try:
+            self.host.new_server.install()
+            self.host.fence.release(self._run.holder)
+        except Exception as error:  # the run raises it in its own thread
+            self.error = error
+        finally:
+            self._has_ended.set()
+
+    def wait(self) -> None:
+        """Returns when the installation has ended, or soon after a signal, which ends a playbook."""
+        if self._has_ended.is_set():
+            return
+        with contextlib.suppress(ZkprovError):  # the run may be ending because its journal has failed
+            self._run.meters.start("installing", self.host.name)
+        while not self._has_ended.wait(POLL_S):
+            if self._run.stop.is_set():
+                self._has_ended.wait(PLAY_ENDS_S)
+                return

@@ -77,9 +77,19 @@ def zkprov(operator: Operator, *arguments: str) -> None:
         raise SystemExit(f"zkprov {' '.join(arguments)} ended with {done.returncode}:\n{done.stdout}{done.stderr}")
 
 
+def ssh_to(machines: Machines, machine: Machine) -> list[str]:
+    return [
+        "ssh",
+        "-i",
+        str(machines.key),
+        "-o",
+        f"UserKnownHostsFile={machines.known_hosts}",
+        f"ops@{machine.address}",
+    ]
+
+
 def restart_by_ssh(machines: Machines, machine: Machine) -> None:
-    login = ["-i", str(machines.key), "-o", f"UserKnownHostsFile={machines.known_hosts}", f"ops@{machine.address}"]
-    subprocess.run(["ssh", *login, "sudo", "systemctl", "restart", "zookeeper"], check=True)
+    subprocess.run([*ssh_to(machines, machine), "sudo", "systemctl", "restart", "zookeeper"], check=True)
     while not mode_of(machine.address):
         time.sleep(0.05)
 

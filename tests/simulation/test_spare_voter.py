@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from tests.simulation.edges import host_releases
 from tests.simulation.edges.host import SimulatedNewServer
 from tests.simulation.edges.servers import SimulatedServers
+from tests.simulation.edges.tasks import SequentialTasks
 from tests.simulation.scene import Scene
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.remote.problem import Problem
 
 REPLACE = "replace zk2 zk4"
@@ -55,22 +58,34 @@ def test_an_installation_with_own_tasks_keeps_its_place(scene, monkeypatch):
     assert installs_and_reconfigs(scene) == ["reconfig", "install", "reconfig", "reconfig"]
 
 
-@pytest.mark.parametrize("options", ["", " --no-backup"])
-def test_a_failed_installation_leaves_the_old_member(scene, monkeypatch, options):
+@pytest.fixture
+def no_java(monkeypatch):
     def fail(*_):
         raise Problem("unhealthy", "no Java")
 
     monkeypatch.setattr(host_releases, "install", fail)
-    result = scene.play(REPLACE + options).result
-    assert "zk4: no Java" in result.headline
-    assert scene.summary.endswith("members {1,2,3}")
-    assert any(line.startswith("zk4 keeps what was installed") for line in result.evidence)
+
+
+def test_an_installation_that_fails_during_the_removal_fails_the_start(scene, monkeypatch, no_java):
+    begun = []
+    monkeypatch.setattr(SequentialTasks, "start", lambda _, work, *__, **___: begun.append(work))
+    outcome = scene.play(REPLACE, at={"before reconfig": lambda: begun[-1]()})  # noqa: PLW0108
+    assert "step 4 of 7: zk4: no Java" in outcome.result.headline
+    assert "zkprov add-node zk4" in [suggestion.command for suggestion in outcome.suggestions]
     assert not scene.fenced and not scene.has_unfinished_run
 
 
-def test_resume_checks_an_installed_host_as_if_it_were_untouched(scene):
-    scene.play(REPLACE, "before step 3: kill", "wait 15s")
-    assert not scene.fenced
+def test_an_installation_that_fails_during_the_backup_leaves_the_old_member(scene, no_java):
+    result = scene.play(REPLACE).result
+    assert "zk4: no Java" in result.headline
+    assert scene.summary.endswith("members {1,2,3}")
+    assert any(line.startswith("zk4 may keep software") for line in result.evidence)
+    assert not scene.fenced and not scene.has_unfinished_run
+
+
+@pytest.mark.parametrize("point", ["at before install zk4", "before step 3"])
+def test_resume_checks_an_installed_host_as_if_it_were_untouched(scene, point):
+    scene.play(REPLACE, f"{point}: kill", "wait 15s")
     foreign = f"{scene['zk4'].host.data_log_dir}/initialize"
     scene["zk4"].files[foreign] = ""
     assert "(R5)" in scene.play("resume").result.headline
@@ -85,6 +100,26 @@ def test_surveys_do_not_wait_for_a_dead_host_once_the_gates_have_passed(scene, n
 def test_surveys_wait_for_a_host_whose_answer_a_gate_needs(not_awaited):
     Scene("healthy 5").play("restart --only zk1", "before step 1: power off zk2")
     assert len(not_awaited) > 5 and not any(not_awaited)
+
+
+@pytest.mark.parametrize(("lost", "count"), [("zk2", "zk_synced_followers"), ("zk4", "zk_synced_observers")])
+def test_surveys_wait_for_the_networks_refusal_if_only_that_shows_that_a_member_is_down(monkeypatch, lost, count):
+    survey = SimulatedServers.survey
+
+    def changed(facts, is_awaited):
+        if facts.srvr.is_lost and is_awaited:
+            return replace(facts, srvr=replace(facts.srvr, outcome=FactOutcome.REFUSED, has_no_route=True))
+        values = facts.mntr.value and {key: value for key, value in facts.mntr.value.items() if key != count}
+        return replace(facts, mntr=replace(facts.mntr, value=values))
+
+    def without_route(servers, questions, timeout_s):
+        taken = survey(servers, questions, timeout_s)
+        is_awaited = not any(target.is_dead for target in questions.targets)
+        return replace(taken, servers=tuple(changed(facts, is_awaited) for facts in taken.servers))
+
+    monkeypatch.setattr(SimulatedServers, "survey", without_route)
+    scene = Scene("healthy 3 observers 1", f"power off {lost}", "wait 20s")
+    assert scene.play(f"remove {lost}").exit_code == 0
 
 
 def test_a_dead_host_that_returns_is_stopped(scene):

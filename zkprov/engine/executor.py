@@ -252,7 +252,7 @@ class Executor(ActiveRun):
         ending = self._stop_or_undo(error)
         if self.early_install is not None:
             self.early_install.wait()
-            self.not_undone.append(f"{self.early_install.host.name} keeps what was installed there; it has no server")
+            self.not_undone.append(f"{self.early_install.host.name} may keep software that this run has installed")
         return ending
 
     def _stop_or_undo(self, error: RunError) -> Ending:

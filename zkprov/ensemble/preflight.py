@@ -1,4 +1,4 @@
-"""Checks the hosts of a change before it begins: for the plan, and again before any file is written."""
+"""Checks the hosts of a change before it begins: for the plan, and again before a server gets its files."""
 
 from __future__ import annotations
 

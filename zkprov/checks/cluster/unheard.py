@@ -43,7 +43,8 @@ def dead_hosts(topology: Topology) -> frozenset[str]:
     if not dead or unheard_servers(topology):
         return frozenset()
     # without the leader's count, only the network's late refusal shows that a member is down
-    has_count = any(leads(facts) and facts.mntr.value for facts in topology.members)
+    of_leader = next((facts.mntr.value for facts in topology.members if leads(facts)), None) or {}
+    has_count = all(number_in(of_leader, key) is not None for key in COUNTS_OF_LEARNERS)
     awaited = [facts for facts in topology.members if facts.srvr.has_no_route and not has_count]
     return frozenset(facts.name for facts in dead if facts not in awaited)
 

@@ -6,7 +6,7 @@ import contextlib
 import threading
 from typing import TYPE_CHECKING
 
-from zkprov.model.errors import ZkprovError
+from zkprov.model.errors import NotHealthyError, ZkprovError
 
 if TYPE_CHECKING:
     from zkprov.engine.run.active_run import PlanRun
@@ -36,6 +36,8 @@ class EarlyInstall:
             self.host.new_server.install()
             self.host.fence.release(self._run.holder)
         except Exception as error:  # the run raises it in its own thread
+            if isinstance(error, NotHealthyError):
+                error.also("its installation has failed")
             self.error = error
         finally:
             self._has_ended.set()

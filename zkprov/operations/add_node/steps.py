@@ -198,7 +198,7 @@ def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:
 
 
 def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excused: Set[int] = frozenset()) -> None:
-    """Checks names, connections, clocks, certificates and logins before the host is changed. `excused`: members' hosts to leave out."""
+    """Checks names, connections, clocks, certificates and logins before the start. `excused`: members' hosts to leave out."""
     live = live_of(health)
     topology = health.topology
     with run.ensemble.tasks.pool(1) as pool:

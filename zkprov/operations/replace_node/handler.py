@@ -28,6 +28,8 @@ class ReplaceHandler(ComposedHandler):
         if step.kind is StepKind.REMOVE and run.early_install and run.early_install.error:
             # without a successor, the old server stays a member, because it may still come back
             raise run.early_install.error
+        if step.kind is StepKind.START and run.is_retry and not run.is_resumed_at(step):
+            _release_after_install(run, step)
         return super().prepare(run, step)
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
@@ -36,3 +38,10 @@ class ReplaceHandler(ComposedHandler):
         if old and new:
             return (Suggestion(f"zkprov replace-node {old[0]} {new[0]}"),)
         return super().left_to_do(plan, live, inventory)
+
+
+def _release_after_install(run: ActiveRun, start: Step) -> None:
+    """An interrupted installation has left the fence, with which `start` would take all files there for its own."""
+    fence = run.ensemble.host(start.host).fence
+    if fence.held_by() == run.plan.id:
+        fence.release(run.holder)

@@ -69,8 +69,8 @@ def no_java(monkeypatch):
 def test_an_installation_that_fails_during_the_removal_fails_the_start(scene, monkeypatch, no_java):
     begun = []
     monkeypatch.setattr(SequentialTasks, "start", lambda _, work, *__, **___: begun.append(work))
-    outcome = scene.play(REPLACE, at={"before reconfig": lambda: begun[-1]()})  # noqa: PLW0108
-    assert "step 4 of 7: zk4: no Java" in outcome.result.headline
+    outcome = scene.play(f"{REPLACE} --no-backup", at={"before reconfig": lambda: begun[-1]()})  # noqa: PLW0108
+    assert "step 3 of 6: zk4: no Java" in outcome.result.headline
     assert "zkprov add-node zk4" in [suggestion.command for suggestion in outcome.suggestions]
     assert not scene.fenced and not scene.has_unfinished_run
 

@@ -13,7 +13,7 @@ from bench._figures import on_this_machine
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
-from zkprov.proof.prove import Proof, prove
+from zkprov.proof.prove import ProofResult, prove
 
 Case = Callable[[random.Random], list[ServerUnderProof]]
 
@@ -143,7 +143,7 @@ def main() -> int:
     for name, (case, rounds, usual_limit) in CASES.items():
         limit = on_this_machine(usual_limit)
         times = []
-        proofs = list[Proof]()
+        proofs = list[ProofResult]()
         for seed in range(rounds):
             servers = case(random.Random(seed))
             began = time.process_time()  # CPU time, so that other processes do not count

@@ -30,7 +30,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.starting import StartProblem
 from zkprov.model.host.certificates import KeyForm, KeyStore, Stores, TrustStore, tls_settings
-from zkprov.model.host.disk_facts import ConfigOnDisk, DiskSpace, FailedWrite, History, Recreation
+from zkprov.model.host.disk_facts import ConfigOnDisk, DiskSpace, FullDiskWrite, History, Recreation
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import Conf, Digests, Fact, FactOutcome, Mode, Srvr, ZabState
@@ -130,7 +130,9 @@ def _disk(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     if what in ("denied", "unread", "gone"):
         outcome = {"denied": FactOutcome.DENIED, "gone": FactOutcome.ABSENT}.get(what, FactOutcome.NOT_ASKED)
         return made.having(server_id, disk=outcome)
-    empty = msgspec.structs.replace(disk_of(server_id, NOTHING, has_data=False, active=False, disk_id=""), acting=None)
+    empty = msgspec.structs.replace(
+        disk_of(server_id, NOTHING, has_data=False, active=False, disk_id=""), start_config=None
+    )
     old = members((*made.live.ids, server_id), version=0)
     disk = {
         "data": msgspec.structs.replace(empty, has_data=True),
@@ -139,7 +141,7 @@ def _disk(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
         "lost": msgspec.structs.replace(disk_of(server_id, made.live, has_data=False, active=False), my_id=None),
         "list": disk_of(server_id, old, has_data=False, active=False),
         "problem": msgspec.structs.replace(
-            empty, acting=None, problems=("/etc/zookeeper/zoo.cfg: cannot be read (Permission denied)",)
+            empty, start_config=None, problems=("/etc/zookeeper/zoo.cfg: cannot be read (Permission denied)",)
         ),
         "alone": disk_of(server_id, NOTHING, active=False),
         "next": disk_of(server_id, made.live, made.live.without(1).at_version(made.live.version + 1)),
@@ -321,10 +323,10 @@ def _room(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
         if figures
         else DiskSpace("/var/lib/zookeeper", 69 * 10**9, 250 * 10**9)
     )
-    said = FailedWrite("java.io.IOException: No space left on device", "/var/log/zookeeper/zookeeper.log", 4.0)
+    said = FullDiskWrite("java.io.IOException: No space left on device", "/var/log/zookeeper/zookeeper.log", 4.0)
     if "said" in given:
         disk = msgspec.structs.replace(disk, unwritten=msgspec.structs.replace(said, ago_s=float(given["said"])))
-    disk = msgspec.structs.replace(disk, rooms=(room,), unit="zookeeper.service" if "unit" in rest else "")
+    disk = msgspec.structs.replace(disk, spaces=(room,), unit="zookeeper.service" if "unit" in rest else "")
     return made.having(int(rest[0]), disk=msgspec.structs.replace(disk, active="stopped" not in rest))
 
 
@@ -374,7 +376,7 @@ def _containers(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
         settings = {**disk.settings, "tickTime": given.get("tickTime", "2000")}
         if "partial" in rest:
             del settings["tickTime"]
-        has_other_members = bool(config and disk.acting and config.members.ids != disk.acting.members.ids)
+        has_other_members = bool(config and disk.start_config and config.members.ids != disk.start_config.members.ids)
         recreation = Recreation(
             source="zk.yml",
             config=config,

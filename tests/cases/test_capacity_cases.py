@@ -79,7 +79,7 @@ def _start(seen: FakeSurvey, name: str, words: list[str], running: tuple[str, ..
     listed = InventoryHost(name, name, connection="ssh", heap=given.get("heap", ""), jvm_flags=flags)
     capacity = HostCapacity(
         running=None if empty else running,
-        own_unit="own" in words,
+        has_operator_unit="own" in words,
         default_heap="4096m",
         memory_kb=int(given.get("memory", 16_000)) * 1024,
         free=int(given.get("free", 100_000)) * 10**6,

@@ -11,7 +11,7 @@ from tests.hosts.operator import QUICK, Operator
 from tests.real.busy import FORCE_SNAPSHOTS, SnapshotSyncs, assert_nothing_lost, leader_among, synced_under_writes
 from tests.real.driver import mode
 from zkprov.lab.busy.background import BackgroundLoad
-from zkprov.lab.busy.client import Access
+from zkprov.lab.busy.client import LoadAccess
 from zkprov.lab.busy.fill import fill
 from zkprov.lab.busy.sizes import Data, Load
 from zkprov.model.inventory.hosts import InventoryHost
@@ -34,7 +34,7 @@ def test_add_restart_and_remove(operator: Callable[[int], Operator], request: py
     zkprov = made.of(4)
     hosts = made.hosts()
     endpoints = {number: (host.client.host, host.client.port) for number, host in enumerate(hosts, 1)}
-    access = Access(endpoints, members=(1, 2, 3))
+    access = LoadAccess(endpoints, members=(1, 2, 3))
     load = BackgroundLoad(made.folder / "load")
 
     def process_of(host: InventoryHost) -> str:

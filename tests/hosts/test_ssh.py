@@ -87,9 +87,9 @@ def test_hosts_of_an_operators_inventory_are_read(
     assert [disk.my_id for disk in disks] == [1, 2, 3]
     for disk in disks:
         assert (disk.has_data, disk.active, disk.problems) == (True, False, ())
-        assert disk.acting is not None
-        assert disk.acting.members.ids == {1, 2, 3}
-        assert disk.acting.source == "/etc/zookeeper/zoo.cfg.dynamic.1a"
+        assert disk.start_config is not None
+        assert disk.start_config.members.ids == {1, 2, 3}
+        assert disk.start_config.source == "/etc/zookeeper/zoo.cfg.dynamic.1a"
     assert {ssh_reader(connections, h).disk().outcome for h in inventory.hosts} == {FactOutcome.ABSENT}
 
 

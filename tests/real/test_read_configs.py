@@ -98,9 +98,9 @@ def ours(disk: Disk, release: str) -> Reading:
     """What zkprov makes of the files of a host."""
     problems = [str(x) for x in disk.start_problems if x.stops(Release.parse(release))]
     problems += [x for x in disk.problems if "does not start" in x]
-    if disk.acting is None or problems:
+    if disk.start_config is None or problems:
         return Reading(False, why="; ".join(problems or disk.problems))
-    return Reading(True, -1 if disk.my_id is None else disk.my_id, config_text(disk.acting.members))
+    return Reading(True, -1 if disk.my_id is None else disk.my_id, config_text(disk.start_config.members))
 
 
 def compare(zookeeper: Read, folder: Path, files: Mapping[str, Mapping[str, str]]) -> None:

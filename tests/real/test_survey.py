@@ -99,9 +99,9 @@ def test_every_fact_of_three_servers_is_read_and_they_agree(lab: Lab, client) ->
     assert {s.config.value for s in survey.servers} == {first.config.value}
     assert first.config.value is not None and first.config.value.voters == {1, 2, 3}
     assert {s.conf.value and s.conf.value.members for s in survey.servers} == {first.config.value}
-    assert {s.disk.value and s.disk.value.acting and s.disk.value.acting.members for s in survey.servers} == {
-        first.config.value
-    }
+    assert {
+        s.disk.value and s.disk.value.start_config and s.disk.value.start_config.members for s in survey.servers
+    } == {first.config.value}
     assert len({s.identity.value for s in survey.servers}) == 1
     leaders = [s for s in survey.servers if s.srvr.value and s.srvr.value.mode is Mode.LEADER]
     assert len(leaders) == 1

@@ -104,12 +104,12 @@ def test_a_reconfig_is_applied_only_from_the_present_version(world: World) -> No
     operator = Operator(world, "zk1")
     before = operator.ledger.live()
     assert reconfig.Reconfigurer(operator.client, clock=operator.process.clock).find_blocker(before.servers[0]) is None
-    assert operator.add_observer().answer is reconfig.Answer.APPLIED
+    assert operator.add_observer().answer is reconfig.ReconfigAnswer.APPLIED
     assert operator.process.points[-2:] == ["before reconfig", "after reconfig"]
     assert operator.ledger.live().observers == {4}
     assert (
         reconfig.Reconfigurer(operator.client, clock=operator.process.clock).leave(2, before).answer
-        is reconfig.Answer.REFUSED
+        is reconfig.ReconfigAnswer.REFUSED
     )
 
 
@@ -117,7 +117,7 @@ def test_a_reconfig_is_applied_only_from_the_present_version(world: World) -> No
 def test_a_lost_connection_leaves_the_outcome_unknown(world: World, fault, observers: set[int]) -> None:
     operator = Operator(world, "zk1")
     fault(world)
-    assert operator.add_observer().answer is reconfig.Answer.UNKNOWN
+    assert operator.add_observer().answer is reconfig.ReconfigAnswer.UNKNOWN
     assert operator.ledger.live().observers == observers
 
 

@@ -125,7 +125,7 @@ def _result_of(act: Callable[[Host], Any], host: Host) -> tuple[Any, Any]:
 
 def _essence(fact: Any) -> tuple[Any, ...]:
     """What does not depend on a process, a file system or the content of the data."""
-    fields = ("my_id", "settings", "acting", "next", "has_data", "initialize", "disk_id", "data_marked", "wiped")
+    fields = ("my_id", "settings", "start_config", "next", "has_data", "initialize", "disk_id", "data_marked", "wiped")
     return fact.outcome, *(getattr(fact.value, name, None) for name in (*fields, "problems", "start_problems"))
 
 

@@ -22,7 +22,7 @@ from zkprov.model.survey.facts import ClientSession, Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.remove_node import steps
 from zkprov.plan.run_state import State
-from zkprov.proof.prove import Proof, Verdict
+from zkprov.proof.prove import ProofResult, Verdict
 
 REMOVE = "remove zk1 --no-backup --step-timeout 5s"
 REMOVE_LEADER = "remove zk4 --no-backup --step-timeout 5s"
@@ -437,7 +437,7 @@ def test_one_quorum_is_proved_again_just_before_a_removal(monkeypatch: pytest.Mo
 
     def unsafe(_topology, before, after, server):
         proved.append((str(before), str(after), server))
-        return [("after", Proof(Verdict.UNSAFE))]
+        return [("after", ProofResult(Verdict.UNSAFE))]
 
     scene = Scene("healthy 4", checked=False)
     leader = live_config(scene.world).get(4)

@@ -19,7 +19,7 @@ from tests.simulation.step_views import events, steps_in_records
 from tests.support.clients import look, state, system
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.canary.numbers import Account
-from zkprov.ensemble.canary.pauses import Pause
+from zkprov.ensemble.canary.pauses import WritePause
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.survey.client_look import ClientSurvey
@@ -165,7 +165,7 @@ class Canary:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.account: Account | None = None
         self.is_writing = False
-        self._pauses: list[Pause] = []
+        self._pauses: list[WritePause] = []
 
         def make(_servers, ensemble, client, acl, folder: Path) -> Canary:
             self.ensemble, self.client, self.acl, self.folder = ensemble, client, acl, folder
@@ -174,7 +174,7 @@ class Canary:
         monkeypatch.setattr(SimulatedServers, "canary", make)
 
     def pause_of(self, seconds: float) -> Callable[[], None]:
-        return lambda: self._pauses.append(Pause(0.0, seconds))
+        return lambda: self._pauses.append(WritePause(0.0, seconds))
 
     def start(self) -> None:
         self.is_writing = True
@@ -183,7 +183,7 @@ class Canary:
         self.is_writing = False
         return self.account
 
-    def take_pauses(self) -> tuple[Pause, ...]:
+    def take_pauses(self) -> tuple[WritePause, ...]:
         taken, self._pauses = tuple(self._pauses), []
         return taken
 

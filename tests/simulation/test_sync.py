@@ -82,7 +82,7 @@ def _as_containers(monkeypatch: pytest.MonkeyPatch, outdated: set[str]) -> None:
         fact = read_disk(world, host)
         recreation = Recreation(
             source="compose.yml",
-            config=fact.value.acting,
+            config=fact.value.start_config,
             my_id=host.id,
             image="zookeeper:3.8.6" if host.name in outdated else "zookeeper:3.9.5",
             running_image="zookeeper:3.9.5",

@@ -24,7 +24,7 @@ from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
 
 class Disk(msgspec.Struct):
-    acting: Members
+    start_config: Members
     next: Members | None = None
 
 
@@ -55,7 +55,7 @@ class History:
             ServerUnderProof(
                 f"zk{i}",
                 i,
-                (ObservedConfig.of(d.acting, f"zk{i}/zoo.cfg", d.next),),
+                (ObservedConfig.of(d.start_config, f"zk{i}/zoo.cfg", d.next),),
                 reconfig_enabled=rng.random() < 0.9,
             )
             for i, d in self.disks.items()
@@ -77,7 +77,7 @@ class History:
     def _elect(self) -> bool:
         """Whether the running servers elect a leader, by the newest configuration on their disks."""
         seen = [self.disks[i] for i in sorted(self.up)]
-        newest = max((d.acting for d in seen), key=lambda m: m.version, default=None)
+        newest = max((d.start_config for d in seen), key=lambda m: m.version, default=None)
         if (
             newest is None
             or newest.version < self.live.version
@@ -102,7 +102,7 @@ class History:
             return
         self.zxid = max(self.zxid, self.live.version) + self.rng.choice([1, 5, 1 << 32])
         after = after.at_version(self.zxid)
-        reached = [i for i in sorted(self.up & (self.live.ids | after.ids)) if self.disks[i].acting == self.live]
+        reached = [i for i in sorted(self.up & (self.live.ids | after.ids)) if self.disks[i].start_config == self.live]
         acked = {i for i in reached if self.rng.random() < (0.4 if self.careless else 0.85)}
         for i in acked:
             self.disks[i] = msgspec.structs.replace(self.disks[i], next=after)

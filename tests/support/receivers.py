@@ -22,9 +22,9 @@ import trustme
 
 from tests.pace import patient
 from zkprov.system.notify.authorities import VARIABLES
-from zkprov.system.notify.message import Message, Summary
+from zkprov.system.notify.message import Message, NotificationText
 
-MESSAGE = Message(b'{"n":1}\n', Summary("a title", ("a line",), opens="problem"))
+MESSAGE = Message(b'{"n":1}\n', NotificationText("a title", ("a line",), opens="problem"))
 
 
 def wait_for(fact: Callable[[], object]) -> None:

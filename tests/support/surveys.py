@@ -25,7 +25,7 @@ from zkprov.model.survey.facts import (
     Digests,
     Fact,
     FactOutcome,
-    Identity,
+    HistoryIdentity,
     LeaderView,
     Mode,
     ServerFacts,
@@ -37,8 +37,8 @@ from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember, Reti
 
 VERSION = 0x700000012
 ZXID = 0x7000004A1
-OURS = Identity("/zkprov/ensemble", 0x100000002, 1_772_323_200_000)
-OTHERS = Identity("/zkprov/ensemble", 0x100000002, 1_790_000_000_000)
+OURS = HistoryIdentity("/zkprov/ensemble", 0x100000002, 1_772_323_200_000)
+OTHERS = HistoryIdentity("/zkprov/ensemble", 0x100000002, 1_790_000_000_000)
 NOW_MS = 1_800_000_000_000
 SETTINGS = {
     "reconfigEnabled": "true",
@@ -83,19 +83,23 @@ def facts(name: str, client: HostPort | None, **values: Any) -> ServerFacts:
     return ServerFacts(name, client, **made)
 
 
-def disk_of(server_id: int, acting: Members, following: Members | None = None, **more: Any) -> Disk:
-    place = f"/etc/zookeeper/zoo.cfg.dynamic.{acting.version_hex}" if acting.version else "/etc/zookeeper/zoo.cfg:9"
+def disk_of(server_id: int, start_config: Members, following: Members | None = None, **more: Any) -> Disk:
+    place = (
+        f"/etc/zookeeper/zoo.cfg.dynamic.{start_config.version_hex}"
+        if start_config.version
+        else "/etc/zookeeper/zoo.cfg:9"
+    )
     return Disk(
         server_id,
         more.pop("settings", SETTINGS),
-        ConfigOnDisk(acting, place),
+        ConfigOnDisk(start_config, place),
         ConfigOnDisk(following, "/etc/zookeeper/zoo.cfg.dynamic.next") if following else None,
         has_data=more.pop("has_data", True),
         active=more.pop("active", True),
         disk_id=more.pop("disk_id", f"disk-{server_id}"),
         data_marked=more.pop("data_marked", True),
         flags=more.pop("flags", Flags()),
-        rooms=more.pop("rooms", (DiskSpace("/var/lib/zookeeper", 200_000_000_000, 250_000_000_000),)),
+        spaces=more.pop("spaces", (DiskSpace("/var/lib/zookeeper", 200_000_000_000, 250_000_000_000),)),
         **more,
     )
 
@@ -106,7 +110,7 @@ def serving(
     leader: int,
     *,
     zxid: int = ZXID,
-    identity: Identity | FactOutcome = OURS,
+    identity: HistoryIdentity | FactOutcome = OURS,
     name: str = "",
     host: str = "",
     known_as: tuple[str, ...] = ("inventory",),
@@ -320,7 +324,7 @@ def ensemble(live: Members, leader: int, **more: Any) -> FakeSurvey:
     return FakeSurvey(tuple(serving(s.id, live, leader, **more) for s in live.servers), live)
 
 
-def outage(identity: Identity | FactOutcome = FactOutcome.ABSENT) -> FakeSurvey:
+def outage(identity: HistoryIdentity | FactOutcome = FactOutcome.ABSENT) -> FakeSurvey:
     """The outage: 1–3 with a static list of three, led by 3; 4–7, that nobody's config names, with one of seven, led by 7. Epoch 1."""
     three = members((1, 2, 3), version=0)
     seven = members(range(1, 8), version=0)

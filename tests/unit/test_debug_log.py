@@ -38,7 +38,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.system.notify.attempt import deliver
-from zkprov.system.notify.message import Message, Summary
+from zkprov.system.notify.message import Message, NotificationText
 from zkprov.system.notify.receiver import Receiver
 from zkprov.system.subprocesses import run
 from zkprov.system.this_zkprov import this_zkprov
@@ -191,7 +191,7 @@ def test_a_program_on_a_host_is_logged_without_its_arguments(
 
 def test_a_notification_shows_no_part_of_its_webhook(log: Log, hook: Webhook) -> None:
     to = Receiver(webhook=f"http://user:{SECRET}@127.0.0.1:{hook.server_port}/{SECRET}?token={SECRET}")
-    assert deliver(to, Message(SECRET.encode(), Summary("")), threading.Event()) is None
+    assert deliver(to, Message(SECRET.encode(), NotificationText("")), threading.Event()) is None
     assert "the webhook  send a notification -> accepted" in log()
     assert "127.0.0.1" not in log()
     assert SECRET not in log()

@@ -52,7 +52,7 @@ MORE_S = 10.0
 JUST_BEFORE_S = 0.005
 
 
-class Unanswered(Exception):
+class QuestionFailed(Exception):
     """A question with any outcome except OK. `has_no_route`: see `Fact`."""
 
     def __init__(self, outcome: FactOutcome, detail: str, *, has_no_route: bool = False) -> None:
@@ -192,7 +192,7 @@ class Dialer:
         self._prolonging = self._loop.call_at(later - JUST_BEFORE_S, self._prolong)
 
     async def resolve(self, at: HostPort) -> tuple[Address, ...]:
-        """The addresses of `at`, in the resolver's order, looked up once. Raises `Unanswered` if there are none."""
+        """The addresses of `at`, in the resolver's order, looked up once. Raises `QuestionFailed` if there are none."""
         if is_ip_address(at.host) or at in self._tunnels:  # a tunnelled name is resolved at the far end
             return ((at.host, at.port),)
         if at not in self._resolved:
@@ -204,7 +204,7 @@ class Dialer:
         try:
             async with self.in_time():
                 return (await self.resolve(at))[0]
-        except (Unanswered, TimeoutError):
+        except (QuestionFailed, TimeoutError):
             return None
 
     def resolved(self) -> tuple[tuple[str, str], ...]:
@@ -226,17 +226,17 @@ class Dialer:
                     logged.answer(", ".join(sorted(host for host, _ in addresses)))
                 return addresses
         except TimeoutError:
-            raise Unanswered(FactOutcome.TIMEOUT, f"the name {at.host} was not resolved in time") from None
+            raise QuestionFailed(FactOutcome.TIMEOUT, f"the name {at.host} was not resolved in time") from None
         except (OSError, UnicodeError) as error:
             reason = error.strerror if isinstance(error, OSError) else "not a name"
             # it may still serve clients that know the name, such as containers
-            raise Unanswered(FactOutcome.NOT_ASKED, f"the name {at.host} does not resolve ({reason})") from None
+            raise QuestionFailed(FactOutcome.NOT_ASKED, f"the name {at.host} does not resolve ({reason})") from None
 
     @asynccontextmanager
     async def connect(
         self, at: HostPort, context: ssl.SSLContext | None = None, turn: int = 0
     ) -> AsyncIterator[Streams]:
-        """A connection to `at`, which is aborted at the end. Raises `Unanswered`, and TimeoutError at the deadline.
+        """A connection to `at`, which is aborted at the end. Raises `QuestionFailed`, and TimeoutError at the deadline.
 
         `context`: for TLS to an endpoint that is not a client port
         `turn`: which address of the name to try first; after the last one, the count begins again
@@ -271,7 +271,7 @@ class Dialer:
         try:
             sock = await in_thread(partial(self._tunnels.open_connection, at, left_s), self.limits.threads)
         except UnreachableError as problem:
-            raise Unanswered(FactOutcome(problem.outcome), self._tunnels.describe(problem)) from None
+            raise QuestionFailed(FactOutcome(problem.outcome), self._tunnels.describe(problem)) from None
         try:
             return await asyncio.open_connection(sock=sock, ssl=context, server_hostname=at.host if context else None)
         except ssl.SSLError as refused:
@@ -279,7 +279,7 @@ class Dialer:
         except ConnectionError:
             if context is None:
                 raise
-            raise Unanswered(FactOutcome.JUNK, NO_TLS) from None
+            raise QuestionFailed(FactOutcome.JUNK, NO_TLS) from None
         except BaseException:
             sock.close()
             raise
@@ -305,17 +305,17 @@ class Dialer:
                 was_cut = isinstance(raised, ConnectionError) and not isinstance(raised, ConnectionRefusedError)
                 if was_cut and context:
                     # it accepts connections, but closes them at the start of TLS
-                    raise Unanswered(FactOutcome.JUNK, NO_TLS) from None
+                    raise QuestionFailed(FactOutcome.JUNK, NO_TLS) from None
                 if was_cut:
-                    raise Unanswered(FactOutcome.TRUNCATED, CUT) from None
+                    raise QuestionFailed(FactOutcome.TRUNCATED, CUT) from None
                 error = raised
 
         code = error.errno if error is not None else None
         if code in (errno.EMFILE, errno.ENFILE):
             # a problem of this machine, so nothing is known about the server
-            raise Unanswered(FactOutcome.NOT_ASKED, "too many open files on this machine")
+            raise QuestionFailed(FactOutcome.NOT_ASKED, "too many open files on this machine")
         reason = os.strerror(code).lower() if code else "cannot be reached"
-        raise Unanswered(FactOutcome.REFUSED, reason, has_no_route=code != errno.ECONNREFUSED)
+        raise QuestionFailed(FactOutcome.REFUSED, reason, has_no_route=code != errno.ECONNREFUSED)
 
     async def fact(self, source: str, question: Callable[[], Awaitable[T]]) -> Fact[T]:
         """The result of `question()` as a fact, whatever happens in it, and never after the deadline.
@@ -334,7 +334,7 @@ class Dialer:
         try:
             async with self.in_time():
                 value = await question()
-        except Unanswered as reason:
+        except QuestionFailed as reason:
             return Fact(
                 source,
                 reason.outcome,
@@ -351,31 +351,31 @@ class Dialer:
         return Fact(source, FactOutcome.OK, value, at=self.since(), asked=asked)
 
 
-def _explain(error: Exception) -> Unanswered:
+def _explain(error: Exception) -> QuestionFailed:
     """The outcome that an exception during a question stands for."""
     if isinstance(error, TunnelBroken):
-        return Unanswered(error.outcome, error.detail)
+        return QuestionFailed(error.outcome, error.detail)
     if isinstance(error, ConnectionError | asyncio.IncompleteReadError):
-        return Unanswered(FactOutcome.TRUNCATED, "the connection was cut")
+        return QuestionFailed(FactOutcome.TRUNCATED, "the connection was cut")
     if isinstance(error, ssl.SSLError):
         return unanswered(error)
     if isinstance(error, PermissionError):
-        return Unanswered(FactOutcome.DENIED, "permission denied")
+        return QuestionFailed(FactOutcome.DENIED, "permission denied")
     if isinstance(error, OSError):
-        return Unanswered(FactOutcome.REFUSED, error.strerror or "cannot be reached")
-    return Unanswered(FactOutcome.JUNK, f"unexpected: {type(error).__name__}: {str(error)[:200]}")
+        return QuestionFailed(FactOutcome.REFUSED, error.strerror or "cannot be reached")
+    return QuestionFailed(FactOutcome.JUNK, f"unexpected: {type(error).__name__}: {str(error)[:200]}")
 
 
-def unanswered(error: ssl.SSLError) -> Unanswered:
+def unanswered(error: ssl.SSLError) -> QuestionFailed:
     """The outcome that a failed TLS handshake stands for."""
     why = untrusted(error)
-    return Unanswered(FactOutcome.DENIED, why) if why else Unanswered(FactOutcome.JUNK, NO_TLS)
+    return QuestionFailed(FactOutcome.DENIED, why) if why else QuestionFailed(FactOutcome.JUNK, NO_TLS)
 
 
 async def read_all(
     reader: asyncio.StreamReader, cap: int = answer_size.MAX_ANSWER, last_lines: re.Pattern[bytes] | None = None
 ) -> bytes:
-    """Everything up to the end of the stream. Raises `Unanswered` (TOO_LARGE) beyond `cap` bytes.
+    """Everything up to the end of the stream. Raises `QuestionFailed` (TOO_LARGE) beyond `cap` bytes.
 
     `last_lines`: matches the end of a complete answer, after which the end of the stream is not waited for
     """
@@ -384,7 +384,7 @@ async def read_all(
     while part := await reader.read(65536):
         size += len(part)
         if size > cap:
-            raise Unanswered(FactOutcome.TOO_LARGE, f"more than {cap} bytes")
+            raise QuestionFailed(FactOutcome.TOO_LARGE, f"more than {cap} bytes")
         parts.append(part)
         if last_lines is not None and last_lines.search(part):
             break

@@ -7,7 +7,17 @@ from typing import Any
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.kafka import BrokerFacts
-from zkprov.model.survey.facts import IN_WORDS, Conf, Digests, Fact, FactOutcome, Identity, LeaderView, Srvr, ZabState
+from zkprov.model.survey.facts import (
+    IN_WORDS,
+    Conf,
+    Digests,
+    Fact,
+    FactOutcome,
+    HistoryIdentity,
+    LeaderView,
+    Srvr,
+    ZabState,
+)
 from zkprov.model.survey.ledger_entries import LedgerEntries
 
 _QUESTIONS = {
@@ -69,7 +79,7 @@ def _state_of(value: object) -> str:
             state = f"id {value.server_id}, {configuration}"
         case Members():
             state = value.config_text
-        case Identity():
+        case HistoryIdentity():
             state = f"{value.path}, czxid {value.czxid:#x}"
         case LedgerEntries():
             lock = f"locked by {value.lock_holder}" if value.lock_holder else "not locked"

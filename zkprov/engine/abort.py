@@ -10,7 +10,7 @@ from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import check_health
-from zkprov.engine.journal.result import Outcome
+from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.ending import aborted, fences_left
 from zkprov.model.cluster.members import Members
@@ -48,7 +48,7 @@ class ServerState(NamedTuple):
     """Other commands."""
 
 
-def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> Outcome:
+def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> RunOutcome:
     """The outcome of `abort`. `state`: that of the server which the run was changing, with its name."""
     fenced = _may_have_fence(run, abort.live, abort.unreached)
     known = [name for name in fenced if run.ensemble.inventory.host(name) is not None]
@@ -84,7 +84,7 @@ def _accepted_commands(run: ActiveRun, needs: Suggestions) -> Suggestions:
     return needs
 
 
-def with_missing_members(run: ActiveRun, outcome: Outcome, *, start_options: str = "") -> Outcome:
+def with_missing_members(run: ActiveRun, outcome: RunOutcome, *, start_options: str = "") -> RunOutcome:
     """The outcome, whose commands begin with those for the members that are down. Most other commands need all members.
 
     An outcome with an exit code has the commands for its member already. `start_options`: for `zkprov restart`.

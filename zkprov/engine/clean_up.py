@@ -11,7 +11,7 @@ from zkprov.checks.cluster.topology import ServerStanding, topology_of
 from zkprov.engine.admission.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
 from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.handler import Handler
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.active_run import RunContext
 from zkprov.engine.run.suggestions import suggestions_then
@@ -65,7 +65,7 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
 
     hosts = ", ".join(fence.host for fence in fences)
     state = "no run is unfinished, and no member was changed"
-    outcome = Outcome(ExitCode.DONE, f"Cleaned up on {hosts}.", tuple(done), stands=state, next=(STATUS,))
+    outcome = RunOutcome(ExitCode.DONE, f"Cleaned up on {hosts}.", tuple(done), stands=state, next=(STATUS,))
     return outcome.result_of(fences[0].run, State.ABORTED)
 
 

@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from zkprov.engine.abort import Abort
 from zkprov.engine.handler import Handler, StepHandler, Summary, UndoCause
-from zkprov.engine.journal.result import Outcome
+from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
@@ -58,5 +58,5 @@ class ComposedHandler(Handler):
     def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         return self.part_for(run.plan, step).record_abort(run, step, undone)
 
-    def aborted(self, run: ActiveRun, abort: Abort) -> Outcome:
+    def aborted(self, run: ActiveRun, abort: Abort) -> RunOutcome:
         return self.part_for(run.plan, abort.step).aborted(run, abort)

@@ -31,11 +31,11 @@ from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
 from zkprov.engine.journal.event_kinds import HookDone, LedgerMissed, PlayTaskEnded, RunAborting, RunStopped
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.run.active_run import ActiveRun, Phase, RunContext, StepReport
 from zkprov.engine.run.canary import emit_write_pauses, with_canary_stats, writing
-from zkprov.engine.run.ending import End, Ending, Stop, carry_out, report_failure, state_in_step
+from zkprov.engine.run.ending import End, Ending, RunStop, carry_out, report_failure, state_in_step
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.signals import signal_error
@@ -67,7 +67,7 @@ class _Failure(NamedTuple):
 
     step: Step
     error: RunError
-    outcome: Outcome
+    outcome: RunOutcome
     undone: str | None = None
     """What `Handler.undo` has returned; None while the effect of the step remains."""
 
@@ -139,14 +139,14 @@ class Executor(ActiveRun):
         self.dependents.after_last_step()
         return End(State.DONE, self._done, instead=self._not_done)
 
-    def _done(self, unreached: Sequence[str]) -> Outcome:
+    def _done(self, unreached: Sequence[str]) -> RunOutcome:
         summary = self._whole_handler.summary(self)
         headline = f"Done: {self.plan.ensemble} has the members {self.plan.final}"
         if summary.text:
             headline += f"; {summary.text}"
-        return Outcome(ExitCode.DONE, f"{headline}.", next=summary.next)
+        return RunOutcome(ExitCode.DONE, f"{headline}.", next=summary.next)
 
-    def _not_done(self, error: RunError) -> Stop:
+    def _not_done(self, error: RunError) -> RunStop:
         return self._interrupted(InterruptedRun(str(error), remedy=suggestions_then(error, RESUME)))
 
     # One step: `PlanRun.take_steps` calls `before_next_step`, `prepare` and `act`, in this order
@@ -228,13 +228,13 @@ class Executor(ActiveRun):
         undone = self.undo(step, UndoCause.ABORT)
         live = self.handler.record_abort(self, step, undone)
 
-        def describe(unreached: Sequence[str]) -> Outcome:
+        def describe(unreached: Sequence[str]) -> RunOutcome:
             abort = Abort(step=step, live=live, undone=undone, unreached=unreached)
             return with_missing_members(self, self.handler.aborted(self, abort))
 
         return End(State.ABORTED, describe, instead=self._not_aborted)
 
-    def _not_aborted(self, error: RunError) -> Stop:
+    def _not_aborted(self, error: RunError) -> RunStop:
         remedy = suggestions_then(error, ABORT, Suggestion("zkprov resume", "continues it instead"))
         return self._interrupted(InterruptedRun(f"not aborted: {error}", remedy=remedy))
 
@@ -285,7 +285,7 @@ class Executor(ActiveRun):
             number += 1
         return self.whole_plan.step_numbered(number)
 
-    def _interrupted(self, interruption: InterruptedRun, at: Step | None = None, undone: str = "") -> Stop:
+    def _interrupted(self, interruption: InterruptedRun, at: Step | None = None, undone: str = "") -> RunStop:
         """Stops at the step `at`, or at the current one. `undone`: what was undone, in words."""
         emit_write_pauses(self)
         self.events.try_emit(RunStopped(why=str(interruption)))
@@ -297,14 +297,14 @@ class Executor(ActiveRun):
         state = self.server_state
         if self.stop.is_set() and not state:
             state = state_in_step(self.whole_plan, step)
-        outcome = Outcome(
+        outcome = RunOutcome(
             exit_code=interruption.exit_code,
             headline=f"Stopped {where}: {interruption}.",
             undone=undone,
             stands="" if undone else state,
             next=suggestions_for(interruption) or (RESUME,),
         )
-        return Stop(outcome, step)
+        return RunStop(outcome, step)
 
     def _report_failure(self, error: RunError) -> _Failure:
         emit_write_pauses(self)
@@ -341,26 +341,26 @@ class Executor(ActiveRun):
             self.leader_watch.cancel()
         return undone
 
-    def _undone(self, failure: _Failure) -> Outcome:
+    def _undone(self, failure: _Failure) -> RunOutcome:
         """For a run that has left the ensemble as it was before the failed step."""
         remainder = self._read_remainder()
         suggestions = each_once(*failure.advice, *remainder.commands, *self._without_lost_hosts())
         outcome = self._describe(failure, remainder.members, suggestions)
         return outcome._replace(exit_code=failure.exit_code)
 
-    def _stop_without_leader(self, failure: _Failure) -> Stop:
+    def _stop_without_leader(self, failure: _Failure) -> RunStop:
         """Stops the run at once. An undo would only wait for its time limits."""
         state = "no member serves, so clients can neither read nor write"
         outcome = self._describe(failure, state, each_once(*failure.advice, RESUME))
-        return Stop(outcome, owning_step(self.plan, failure.step), has_leader=False)
+        return RunStop(outcome, owning_step(self.plan, failure.step), has_leader=False)
 
-    def _stop_halfway(self, failure: _Failure) -> Stop:
+    def _stop_halfway(self, failure: _Failure) -> RunStop:
         """Stops a run whose effects remain: those of the failed step, or of earlier restarts."""
         suggestions = self._suggestions_halfway(failure)
         if failure.undone is not None:
             self.forget_server_state()  # otherwise `state_after_failure` would describe the server as it was before the undo
         state = self.handler.state_after_failure(self, failure.step)
-        return Stop(self._describe(failure, state, suggestions), owning_step(self.plan, failure.step))
+        return RunStop(self._describe(failure, state, suggestions), owning_step(self.plan, failure.step))
 
     def _suggestions_halfway(self, failure: _Failure) -> Suggestions:
         """What to fix, then `resume`, then the alternatives to `resume`."""
@@ -384,13 +384,13 @@ class Executor(ActiveRun):
             return replace_lost_hosts(check_health(self.gates.take_survey()))
         return ()
 
-    def _stop_after_failed_undo(self, failure: _Failure, error: RunError) -> Stop:
+    def _stop_after_failed_undo(self, failure: _Failure, error: RunError) -> RunStop:
         """Stops the run after a second error, during the undo or after it."""
         step = self._first_step_to_repeat(failure.step)
         if isinstance(error, InterruptedRun):
             outcome = self._interrupted(error, step, failure.undone or "").outcome
             suggestions = self._with_longer_limit(outcome.next, failure.error)
-            return Stop(outcome._replace(evidence=failure.outcome.evidence, next=suggestions), step)
+            return RunStop(outcome._replace(evidence=failure.outcome.evidence, next=suggestions), step)
 
         problem = (
             "the step could not be undone" if failure.undone is None else "the end of the run could not be recorded"
@@ -400,9 +400,9 @@ class Executor(ActiveRun):
             state = ""  # the text of an undo says the state already
         advice = suggestions_for(error) or failure.advice
         outcome = self._describe(failure, state, each_once(*advice, RESUME, ABORT, *self._without_lost_hosts()))
-        return Stop(outcome.with_evidence(f"{problem}: {error}"), step)
+        return RunStop(outcome.with_evidence(f"{problem}: {error}"), step)
 
-    def _describe(self, failure: _Failure, state: str, suggestions: Suggestions) -> Outcome:
+    def _describe(self, failure: _Failure, state: str, suggestions: Suggestions) -> RunOutcome:
         """The outcome of a failed step, with the exit code of an unfinished run."""
         return failure.outcome._replace(
             exit_code=failure.exit_code_if_unfinished,
@@ -477,7 +477,7 @@ class Executor(ActiveRun):
         self.ledger.advance(self.document(state, self.current_step.number))
         self.journal.finish(self.plan.id, state, self.clock.now())
 
-    def record_stop(self, stop: Stop) -> None:
+    def record_stop(self, stop: RunStop) -> None:
         self.leader_watch.cancel()
         head = (stop.at or self.current_step).number
         patience = contextlib.nullcontext() if stop.has_leader else self.ledger.patient_for(NO_LEADER_S)

@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple, Protocol
 
 from zkprov.checks.health import Health
 from zkprov.engine.abort import Abort, ServerState, aborted_outcome
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import server_name
@@ -194,7 +194,7 @@ class Handler:
         """The state of the server of a step that was not undone. The text follows the server's name."""
         return ServerState("remains a member")
 
-    def aborted(self, run: ActiveRun, abort: Abort) -> Outcome:
+    def aborted(self, run: ActiveRun, abort: Abort) -> RunOutcome:
         """The outcome of an aborted run."""
         is_undone = abort.undone is not None
         if is_undone:

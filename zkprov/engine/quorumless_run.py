@@ -14,7 +14,7 @@ from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import PlanRun
-from zkprov.engine.run.ending import Ending, Stop, carry_out
+from zkprov.engine.run.ending import Ending, RunStop, carry_out
 from zkprov.engine.run.signals import early_signal_error
 from zkprov.engine.run.step_admission import check_time
 from zkprov.engine.run.suggestions import RunError
@@ -136,7 +136,7 @@ class QuorumlessRun(PlanRun):
     def record_end(self, state: State) -> None:
         self.journal.finish(self.plan.id, state, self.clock.now())
 
-    def record_stop(self, stop: Stop) -> None:
+    def record_stop(self, stop: RunStop) -> None:
         """The journal has the step already."""
         with contextlib.suppress(ZkprovError):
             self.record_end(State.STOPPED)

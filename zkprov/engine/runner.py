@@ -30,7 +30,7 @@ from zkprov.engine.executor import Executor
 from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, traits_in
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.events import Event
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
 from zkprov.engine.resume.reconcile import reconcile_with_ledger
@@ -385,7 +385,7 @@ class Runner:
             raise unfinished_run_error(ledger_run)
         ledger.claim(msgspec.structs.replace(ledger_run, state=State.ABORTED))
         headline = f"Ended run {ledger_run.run} in the record of the ensemble only. No host was touched: {reason}."
-        outcome = Outcome(ExitCode.DONE, headline, stands="the ensemble is unchanged", next=(STATUS,))
+        outcome = RunOutcome(ExitCode.DONE, headline, stands="the ensemble is unchanged", next=(STATUS,))
         return outcome.result_of(ledger_run.run, State.ABORTED)
 
     # Quorumless runs

@@ -92,7 +92,9 @@ def render_checked(  # noqa: PLR0913 - the arguments of `check_rendered_files`
 
     host = with_super_user(ensemble.inventory, host).able_to_read(wish)
     host = with_kept_settings(host, survey, live)
-    peers = [facts.disk.value for facts in topology_of(survey).members if facts.disk.value and facts.disk.value.acting]
+    peers = [
+        facts.disk.value for facts in topology_of(survey).members if facts.disk.value and facts.disk.value.start_config
+    ]
     files = render_host(
         host, wish, templates=ensemble.templates, release=release, live=live, server_id=server_id, peers=peers
     )

@@ -17,7 +17,7 @@ from zkprov.model.config.dynamic_config import parse_members, version_from_file_
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.repair.backup import Backup, BackupContent, Manifest, check_format
-from zkprov.model.survey.facts import Identity
+from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.remote.backup import actions as program
 from zkprov.remote.backup.files import COMPRESSED
 from zkprov.remote.backup.folder import NAME, RECEIVED
@@ -77,7 +77,7 @@ class BackupCopy:
             return BackupContent(about, folder, (reached.damaged,))
         compressed = any(path.startswith(DATA) and path.endswith(COMPRESSED) for path in paths)
         history = None if compressed else self._perform(acts.ReadHistory(data, data))
-        identity = Identity(history.path, history.czxid, history.ctime_ms) if history and history.path else None
+        identity = HistoryIdentity(history.path, history.czxid, history.ctime_ms) if history and history.path else None
         properties = self._perform(acts.ReadTtlProperties(data, data)).over(
             of_backup(self._read_manifest(), self._text)
         )

@@ -76,7 +76,7 @@ def render_host(  # noqa: PLR0913 - optional inputs, by keyword
     """
     server = _own_server(host, members, server_id)
     _check_values(host)
-    has_configuration = live is not None and live.acting is not None and bool(live.acting.members.servers)
+    has_configuration = live is not None and live.start_config is not None and bool(live.start_config.members.servers)
     variables = _variables(host, members, release, server, live if has_configuration else None)
     keeps_old_files = bool(peers) and all(_was_left_out(PURGE, host, disk) for disk in peers)
     if keeps_old_files and not has_configuration:
@@ -130,10 +130,10 @@ def _variables(
     rules = {key: value for key, value in RULES.items() if key != "db.autocreate"}
     static_lines: list[str] = []
     dynamic_file: str | None = f"{host.config_dir}/{DYNAMIC}"
-    if live is not None and live.acting is not None:
+    if live is not None and live.start_config is not None:
         dynamic_file = live.settings.get("dynamicConfigFile")
         if dynamic_file is None:
-            static_lines = sorted(live.acting.as_written.canonical.lines)
+            static_lines = sorted(live.start_config.as_written.canonical.lines)
             rules = {key: live.settings[key] for key in rules if key in live.settings}
     if release.has_autocreate:
         rules["db.autocreate"] = RULES["db.autocreate"]
@@ -156,8 +156,8 @@ def _variables(
 
 def _client_settings(host: InventoryHost, server: Server, live: Disk | None) -> dict[str, str]:
     """The client port in zoo.cfg; empty if the server's line in the configuration has it, or if there is none."""
-    if live is not None and live.acting is not None:
-        server = live.acting.members.get(server.id) or server
+    if live is not None and live.start_config is not None:
+        server = live.start_config.members.get(server.id) or server
         port = live.settings.get("clientPort")
     else:
         port = None if host.posture is TlsMode.TLS_ONLY else str(host.listening_port)

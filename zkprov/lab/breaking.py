@@ -17,7 +17,7 @@ from zkprov.lab.incident import FILE, Incident, incident_of, keep
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import newest_available
 from zkprov.lab.shapes.scene import Scene
-from zkprov.lab.shapes.shape import Needs, Scenario
+from zkprov.lab.shapes.shape import LabNeeds, Scenario
 from zkprov.lab.spec import LabSpec
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
@@ -106,7 +106,7 @@ def misfits(lab: Lab, shape: Scenario) -> Iterator[str]:
         yield "servers were added to it"
 
 
-def _setting_misfits(host: InventoryHost, needs: Needs) -> Iterator[str]:
+def _setting_misfits(host: InventoryHost, needs: LabNeeds) -> Iterator[str]:
     for key, needed in needs.settings.items():
         actual = host.settings.get(key)
         if actual != needed:

@@ -8,7 +8,7 @@ from pathlib import Path
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import certificates, sasl
 from zkprov.lab.busy.background import BackgroundLoad, LoadReport
-from zkprov.lab.busy.client import Access
+from zkprov.lab.busy.client import LoadAccess
 from zkprov.lab.busy.fill import Filled, fill, filled
 from zkprov.lab.busy.sizes import Data, Load, check_data, check_load, check_memory
 from zkprov.lab.lab import Lab
@@ -18,14 +18,14 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.suggestion import Suggestion
 
 
-def access_to(lab: Lab) -> Access:
+def access_to(lab: Lab) -> LoadAccess:
     """Raises `NotHealthyError` if no server of the lab runs."""
     hosts = {host.id: host for host in lab.hosts if host.id is not None}
     running = tuple(server for server, host in hosts.items() if LocalHost(host).service.is_active())
     if not running:
         raise NotHealthyError(f"no server of the lab {lab.name!r} runs", remedy=f"zkprov lab up --name {lab.name}")
     first = hosts[running[0]]
-    return Access(
+    return LoadAccess(
         endpoints={server: (host.client.host, host.client.port) for server, host in hosts.items()},
         members=running,
         tls=certificates.client_files(Path(first.trust_store).parent) if first.posture.clients else None,

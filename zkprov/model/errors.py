@@ -90,7 +90,7 @@ class NotHealthyError(ZkprovError):
     exit_code = ExitCode.NOT_HEALTHY
 
 
-class Obstacle(Enum):
+class SshObstacle(Enum):
     """What kept zkprov from a host, as far as a caller treats it differently."""
 
     SUDO = auto()
@@ -107,7 +107,13 @@ class UnreachableError(NotHealthyError):
     """
 
     def __init__(
-        self, problem: str, *, outcome: str, place: str = "", remedy: Remedy = "", obstacle: Obstacle = Obstacle.OTHER
+        self,
+        problem: str,
+        *,
+        outcome: str,
+        place: str = "",
+        remedy: Remedy = "",
+        obstacle: SshObstacle = SshObstacle.OTHER,
     ) -> None:
         super().__init__(problem, place=place, remedy=remedy)
         self.outcome = outcome

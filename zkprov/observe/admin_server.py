@@ -15,14 +15,14 @@ from typing import Annotated, TypeVar
 
 import msgspec
 
-from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import unsigned
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import ClientSession, Digests, Fact, FactOutcome, LeaderView, Mode, Srvr, ZabState
 from zkprov.observe.four_letter_words import NOT_SERVING, excerpt, release_in
-from zkprov.observe.http_response import Headers, Response, read_response
+from zkprov.observe.http_response import Headers, HttpResponse, read_response
 
 T = TypeVar("T")
 
@@ -33,14 +33,14 @@ PHASES = frozenset({"ELECTION", "DISCOVERY", "SYNCHRONIZATION", "BROADCAST"})
 Long = Annotated[int, msgspec.Meta(ge=-(1 << 63), le=(1 << 63) - 1)]
 
 
-class Answer(msgspec.Struct):
+class AdminAnswer(msgspec.Struct):
     """The fields of every answer."""
 
     command: str
     error: str | None = None
 
 
-class ZabStateAnswer(Answer):
+class ZabStateAnswer(AdminAnswer):
     zabstate: str = ""
     voting: bool = False
     myid: Long | None = None
@@ -49,13 +49,13 @@ class ZabStateAnswer(Answer):
     client_address: object = None
 
 
-class LeaderAnswer(Answer):
+class LeaderAnswer(AdminAnswer):
     is_leader: bool | None = None
     leader_id: Long | None = None
     leader_ip: str | None = None
 
 
-class VotingViewAnswer(Answer):
+class VotingViewAnswer(AdminAnswer):
     current_config: dict[int, msgspec.Raw] | None = None
 
 
@@ -64,11 +64,11 @@ class Digest(msgspec.Struct):
     digest: Long
 
 
-class HashAnswer(Answer):
+class HashAnswer(AdminAnswer):
     digests: list[Digest] | None = None
 
 
-class MonitorAnswer(Answer):
+class MonitorAnswer(AdminAnswer):
     version: str = ""
     server_state: str = ""
     num_alive_connections: int = 0
@@ -81,12 +81,12 @@ class ConnectionInfo(msgspec.Struct):
     session_timeout: int = 0
 
 
-class ConnectionsAnswer(Answer):
+class ConnectionsAnswer(AdminAnswer):
     connections: list[ConnectionInfo] | None = None
     secure_connections: list[ConnectionInfo] = []
 
 
-COMMANDS: dict[type[Answer], str] = {
+COMMANDS: dict[type[AdminAnswer], str] = {
     ConnectionsAnswer: "connections",
     MonitorAnswer: "monitor",
     ZabStateAnswer: "zabstate",
@@ -97,13 +97,13 @@ COMMANDS: dict[type[Answer], str] = {
 
 
 def parse_zabstate(body: bytes) -> ZabState:
-    """Raises `Unanswered`. A standalone server has no such state, and counts as NOT_SERVING."""
+    """Raises `QuestionFailed`. A standalone server has no such state, and counts as NOT_SERVING."""
     answer = decode(body, ZabStateAnswer)
     if answer.myid is None and not answer.zabstate:
-        raise Unanswered(FactOutcome.NOT_SERVING, "the server is standalone, or has no quorum")
+        raise QuestionFailed(FactOutcome.NOT_SERVING, "the server is standalone, or has no quorum")
     phase = answer.zabstate.upper()
     if phase in PHASES and (answer.myid, answer.zab_epoch, answer.last_zxid) == (None, None, None):
-        raise Unanswered(FactOutcome.CLOSED, "this release reports neither its id nor its epoch")  # as 3.5.10
+        raise QuestionFailed(FactOutcome.CLOSED, "this release reports neither its id nor its epoch")  # as 3.5.10
     if answer.myid is None or answer.zab_epoch is None or answer.last_zxid is None or phase not in PHASES:
         raise _not_an_answer("zabstate", body)
     return ZabState(
@@ -121,13 +121,13 @@ def _port_in(address: object) -> int | None:
     return int(match[1]) if match else None
 
 
-def _not_an_answer(command: str, body: bytes) -> Unanswered:
+def _not_an_answer(command: str, body: bytes) -> QuestionFailed:
     text = body.decode("utf-8", "replace")
-    return Unanswered(FactOutcome.JUNK, f"not an answer to {command}: {excerpt(text)}")
+    return QuestionFailed(FactOutcome.JUNK, f"not an answer to {command}: {excerpt(text)}")
 
 
 def parse_leader(body: bytes) -> LeaderView:
-    """Raises `Unanswered`, with ABSENT for a standalone server."""
+    """Raises `QuestionFailed`, with ABSENT for a standalone server."""
     answer = decode(body, LeaderAnswer)
     if answer.is_leader is None or answer.leader_id is None or answer.leader_ip is None:
         raise _not_an_answer("leader", body)
@@ -135,7 +135,7 @@ def parse_leader(body: bytes) -> LeaderView:
 
 
 def parse_voting_view(body: bytes) -> tuple[int, ...]:
-    """The ids of the voters, sorted; empty for a standalone server. Raises `Unanswered`."""
+    """The ids of the voters, sorted; empty for a standalone server. Raises `QuestionFailed`."""
     answer = decode(body, VotingViewAnswer)
     if answer.current_config is None:
         raise _not_an_answer("voting_view", body)
@@ -143,7 +143,7 @@ def parse_voting_view(body: bytes) -> tuple[int, ...]:
 
 
 def parse_hash(body: bytes) -> Digests:
-    """Digests by zxid; a zxid with two different digests is kept apart. Raises `Unanswered`."""
+    """Digests by zxid; a zxid with two different digests is kept apart. Raises `QuestionFailed`."""
     answer = decode(body, HashAnswer)
     if answer.digests is None:
         raise _not_an_answer("hash", body)
@@ -155,7 +155,7 @@ def parse_hash(body: bytes) -> Digests:
 
 
 def parse_monitor(body: bytes) -> Srvr:
-    """The same values as `srvr`, except the zxid, which is 0. Raises `Unanswered`."""
+    """The same values as `srvr`, except the zxid, which is 0. Raises `QuestionFailed`."""
     answer = decode(body, MonitorAnswer)
     if answer.server_state not in set(Mode) or not answer.version:
         raise _not_an_answer("monitor", body)
@@ -169,7 +169,7 @@ def parse_monitor(body: bytes) -> Srvr:
 
 
 def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
-    """The connections that have a session, on the plain and the secure port. Raises `Unanswered`."""
+    """The connections that have a session, on the plain and the secure port. Raises `QuestionFailed`."""
     answer = decode(body, ConnectionsAnswer)
     if answer.connections is None:
         raise _not_an_answer("connections", body)
@@ -182,34 +182,34 @@ def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
         try:
             at = HostPort(host.strip("[]").partition("%")[0], int(port))
         except ValueError:
-            raise Unanswered(FactOutcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
+            raise QuestionFailed(FactOutcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
         sessions.append(ClientSession(at, f"{unsigned(connection.session_id):#x}", connection.session_timeout))
     return tuple(sessions)
 
 
-A = TypeVar("A", bound=Answer)
+A = TypeVar("A", bound=AdminAnswer)
 
 
 def decode(body: bytes, kind: type[A]) -> A:
-    """Decode an answer. Raises `Unanswered` if it reports an error or does not answer this command."""
+    """Decode an answer. Raises `QuestionFailed` if it reports an error or does not answer this command."""
     try:
         answer = msgspec.json.decode(body, type=kind)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        raise Unanswered(FactOutcome.JUNK, f"not the JSON of an AdminServer: {str(error)[:200]}") from None
+        raise QuestionFailed(FactOutcome.JUNK, f"not the JSON of an AdminServer: {str(error)[:200]}") from None
     if answer.error is not None:
         raise _reported_error(answer.error)
     if answer.command != COMMANDS[kind]:
-        raise Unanswered(FactOutcome.JUNK, f"it answered another command: {excerpt(answer.command)}")
+        raise QuestionFailed(FactOutcome.JUNK, f"it answered another command: {excerpt(answer.command)}")
     return answer
 
 
-def _reported_error(error: str) -> Unanswered:
+def _reported_error(error: str) -> QuestionFailed:
     """What the `error` field of an answer stands for."""
     if NOT_SERVING in error:
-        return Unanswered(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
+        return QuestionFailed(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
     if error == "server is not initialized":  # `leader` on a standalone server
-        return Unanswered(FactOutcome.ABSENT, "the server is standalone")
-    return Unanswered(FactOutcome.CLOSED, error[:200])
+        return QuestionFailed(FactOutcome.ABSENT, "the server is standalone")
+    return QuestionFailed(FactOutcome.CLOSED, error[:200])
 
 
 PARSERS: dict[str, Callable[[bytes], object]] = {
@@ -221,20 +221,20 @@ PARSERS: dict[str, Callable[[bytes], object]] = {
 
 
 def check_status(status: int, headers: Headers, body: bytes) -> None:
-    """Raises `Unanswered` for every status except 200."""
+    """Raises `QuestionFailed` for every status except 200."""
     if status == 200:
         return
     if status in (401, 403):
-        raise Unanswered(FactOutcome.DENIED, f"HTTP {status}")
+        raise QuestionFailed(FactOutcome.DENIED, f"HTTP {status}")
     if status == 404:
-        raise Unanswered(FactOutcome.CLOSED, "HTTP 404: no such command, or another admin.commandURL")
+        raise QuestionFailed(FactOutcome.CLOSED, "HTTP 404: no such command, or another admin.commandURL")
     if 300 <= status < 400:
         target = ascii(headers.get("location", ""))[:100]
-        raise Unanswered(FactOutcome.JUNK, f"HTTP {status}: it redirects to {target}, which zkprov ignores")
+        raise QuestionFailed(FactOutcome.JUNK, f"HTTP {status}: it redirects to {target}, which zkprov ignores")
     if status >= 500 and b"AdminServer" in body:
         # Jetty's error page names the AdminServer; seen on 3.9.4 without a quorum
-        raise Unanswered(FactOutcome.NOT_SERVING, f"HTTP {status}")
-    raise Unanswered(FactOutcome.JUNK, f"HTTP {status}")
+        raise QuestionFailed(FactOutcome.NOT_SERVING, f"HTTP {status}")
+    raise QuestionFailed(FactOutcome.JUNK, f"HTTP {status}")
 
 
 class AdminConnection:
@@ -277,29 +277,29 @@ class AdminConnection:
         return True
 
     def _context(self) -> ssl.SSLContext | None:
-        """The context for HTTPS; None for HTTP. Raises `Unanswered` if the inventory lacks what HTTPS needs."""
+        """The context for HTTPS; None for HTTP. Raises `QuestionFailed` if the inventory lacks what HTTPS needs."""
         if not self._access.https:
             return None
         try:
             context = self._tls()
         except BadInput as error:
-            raise Unanswered(FactOutcome.DENIED, error.problem) from None
+            raise QuestionFailed(FactOutcome.DENIED, error.problem) from None
         if context is None:
-            raise Unanswered(FactOutcome.DENIED, "it accepts only HTTPS (admin.forceHttps): set zkprov_ca_file")
+            raise QuestionFailed(FactOutcome.DENIED, "it accepts only HTTPS (admin.forceHttps): set zkprov_ca_file")
         return context
 
-    async def _get_or_reconnect(self, dialer: Dialer, command: str) -> Response:
+    async def _get_or_reconnect(self, dialer: Dialer, command: str) -> HttpResponse:
         """If a kept connection fails, ask again over a new one: the server may have closed it in the meantime."""
         was_kept = self._streams is not None
         try:
             return await self._get(dialer, command)
-        except (Unanswered, OSError):
+        except (QuestionFailed, OSError):
             await self.end()
             if not was_kept:
                 raise
             return await self._get(dialer, command)
 
-    async def _get(self, dialer: Dialer, command: str) -> Response:
+    async def _get(self, dialer: Dialer, command: str) -> HttpResponse:
         if self._streams is None:
             self._streams = await self._exit_stack.enter_async_context(dialer.connect(self._at, self._context()))
         reader, writer = self._streams

@@ -212,8 +212,8 @@ def _is_named(named: ServerFacts, other: ServerFacts) -> bool:
         return False
     own = own_configuration(other)
     disk = other.disk.value
-    if own is None and disk is not None and disk.my_id == other.id and disk.acting is not None:
-        own = disk.acting.members
+    if own is None and disk is not None and disk.my_id == other.id and disk.start_config is not None:
+        own = disk.start_config.members
     line = own.get(other.id) if own else None
     if line is None:
         return False

@@ -160,6 +160,6 @@ def _by_admin_server(facts: dict[str, Any], at: HostPort | None) -> dict[str, An
     }
     changed["srvr"] = msgspec.structs.replace(srvr, value=msgspec.structs.replace(srvr.value, zxid=zabstate.zxid))
     files = disk.value if disk else None
-    if disk and files and files.acting and (files.acting.members.version or files.written_since is False):
-        changed["config"] = Fact(files.acting.source, FactOutcome.OK, files.acting.members, disk.at)
+    if disk and files and files.start_config and (files.start_config.members.version or files.written_since is False):
+        changed["config"] = Fact(files.start_config.source, FactOutcome.OK, files.start_config.members, disk.at)
     return changed

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
 from zkprov.observe.session import Session
-from zkprov.observe.znode_patterns import Most, Search
+from zkprov.observe.znode_patterns import Most, ZnodeSearch
 
 MOST_IN_SURVEY = Most(folders=200, members=1_000)
 """A survey reads the znodes on every server, within seconds."""
@@ -30,8 +30,8 @@ class Found(NamedTuple):
 
 
 async def find_dependents(session: Session) -> Found:
-    """Raises `Unanswered` if the session ends."""
-    search = Search(session, MOST_IN_SURVEY)
+    """Raises `QuestionFailed` if the session ends."""
+    search = ZnodeSearch(session, MOST_IN_SURVEY)
     top = [name for name in await search.children("") if name not in OWN]
     # if not all can be searched, `/kafka-prod` comes before `/app-1`
     top.sort(key=lambda name: not any(preset in name.lower() for preset in PRESETS))
@@ -47,16 +47,16 @@ async def find_dependents(session: Session) -> Found:
 
 async def _exists(session: Session, dependent: Dependent) -> bool:
     """Whether its znode `found` exists. Only a znode that exists can be closed to zkprov."""
-    search = Search(session, MOST_IN_SURVEY)
+    search = ZnodeSearch(session, MOST_IN_SURVEY)
     paths = await search.matching(dependent.chroot + dependent.paths.found)
     stats = await asyncio.gather(*map(search.stat, paths))
     return any(stats) or bool(search.unread)
 
 
 async def read_state(session: Session, dependent: Dependent, most: Most = MOST_IN_SURVEY) -> DependentState:
-    """The state of a system as the session's server has it. Raises `Unanswered` if the session ends."""
+    """The state of a system as the session's server has it. Raises `QuestionFailed` if the session ends."""
     paths = dependent.paths
-    search = Search(session, most)
+    search = ZnodeSearch(session, most)
 
     def inside(path: str) -> str:
         return path.removeprefix(dependent.chroot) or "/"

@@ -96,7 +96,7 @@ class Discovery:
         """Ask hosts that are connected to the server's quorum or election port, but are neither a
         target nor in a known configuration.
         """
-        listed = [file.members for file in (disk.acting, disk.next) if file is not None]
+        listed = [file.members for file in (disk.start_config, disk.next) if file is not None]
         known = await self._hosts_known(listed)
         self._ask_guesses(candidates(disk.peers, known, self._ports(), self._targets[number].name), WITHIN_S)
 

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable
 from typing import TypeVar
 
-from zkprov.connect.dial import Dialer, Unanswered, read_all
+from zkprov.connect.dial import Dialer, QuestionFailed, read_all
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.dynamic_config import parse_members
@@ -208,24 +208,24 @@ def excerpt(text: str) -> str:
 
 
 def parse_or_raise(word: str, text: str, parse: Callable[[str], T]) -> T:
-    """The parsed answer to `word`. Raises `Unanswered` with the outcome that fits."""
+    """The parsed answer to `word`. Raises `QuestionFailed` with the outcome that fits."""
     if not text:
-        raise Unanswered(FactOutcome.TRUNCATED, "closed the connection without an answer")
+        raise QuestionFailed(FactOutcome.TRUNCATED, "closed the connection without an answer")
     if text.strip() == NOT_SERVING:
-        raise Unanswered(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
+        raise QuestionFailed(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
     if OF_KEEPER.match(text):
-        raise Unanswered(FactOutcome.JUNK, KEEPER)
+        raise QuestionFailed(FactOutcome.JUNK, KEEPER)
     if NOT_LISTED.match(text):
         # CLOSED is about the question, which the server does not allow, and not about the connection
-        raise Unanswered(FactOutcome.CLOSED, f"{word} is not in 4lw.commands.whitelist")
+        raise QuestionFailed(FactOutcome.CLOSED, f"{word} is not in 4lw.commands.whitelist")
     try:
         return parse(text)
     except Incomplete as error:
-        raise Unanswered(FactOutcome.TRUNCATED, f"incomplete answer: {error}") from None
+        raise QuestionFailed(FactOutcome.TRUNCATED, f"incomplete answer: {error}") from None
     except ReadOnly as error:
-        raise Unanswered(FactOutcome.NOT_SERVING, str(error)) from None
+        raise QuestionFailed(FactOutcome.NOT_SERVING, str(error)) from None
     except ValueError as error:
-        raise Unanswered(FactOutcome.JUNK, str(error)[:300]) from None
+        raise QuestionFailed(FactOutcome.JUNK, str(error)[:300]) from None
 
 
 async def ask(dialer: Dialer, at: HostPort, word: str, parse: Callable[[str], T]) -> Fact[T]:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import h11
 
-from zkprov.connect.dial import Unanswered
+from zkprov.connect.dial import QuestionFailed
 from zkprov.model.limits import MAX_ANSWER
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.four_letter_words import excerpt
@@ -26,7 +26,7 @@ _STATUS_LINE = re.compile(rb"HTTP/1\.[01] \d{3}( [^\r\n]*)?\r?\n")
 _CONTENT_LENGTH = re.compile(r"^content-length:(.*)$", re.IGNORECASE | re.MULTILINE)
 
 
-class Response(NamedTuple):
+class HttpResponse(NamedTuple):
     """`headers` has the names in lower case. Of equal names, the first counts."""
 
     status: int
@@ -39,8 +39,8 @@ class Response(NamedTuple):
         return "content-length" in self.headers and self.headers.get("connection", "").lower() == "keep-alive"
 
 
-async def read_response(reader: StreamReader) -> Response:
-    """The response to a GET request. Raises `Unanswered`."""
+async def read_response(reader: StreamReader) -> HttpResponse:
+    """The response to a GET request. Raises `QuestionFailed`."""
     head = await _read_status_line(reader)
     head += await _read_header_lines(reader)
 
@@ -52,13 +52,13 @@ async def read_response(reader: StreamReader) -> Response:
     except h11.RemoteProtocolError as error:
         raise _invalid_head(head, error) from None
     if not isinstance(event, h11.Response | h11.InformationalResponse):
-        raise Unanswered(FactOutcome.TRUNCATED, "incomplete answer")
+        raise QuestionFailed(FactOutcome.TRUNCATED, "incomplete answer")
 
     headers = _headers_of(event)
     if isinstance(event, h11.InformationalResponse):
-        return Response(event.status_code, headers, b"")
+        return HttpResponse(event.status_code, headers, b"")
     body = await _read_body(reader, parser, headers.get("content-length"))
-    return Response(event.status_code, headers, body)
+    return HttpResponse(event.status_code, headers, body)
 
 
 async def _read_status_line(reader: StreamReader) -> bytes:
@@ -66,10 +66,10 @@ async def _read_status_line(reader: StreamReader) -> bytes:
     if _STATUS_LINE.fullmatch(line):
         return line
     if not line:
-        raise Unanswered(FactOutcome.TRUNCATED, "closed the connection without an answer")
+        raise QuestionFailed(FactOutcome.TRUNCATED, "closed the connection without an answer")
     begins_like_http = line.startswith(b"HTTP/1."[: len(line)])
     if begins_like_http and not line.endswith(b"\n"):
-        raise Unanswered(FactOutcome.TRUNCATED, "incomplete answer")
+        raise QuestionFailed(FactOutcome.TRUNCATED, "incomplete answer")
     raise _not_http(line)
 
 
@@ -82,9 +82,9 @@ async def _read_header_lines(reader: StreamReader) -> bytes:
         if line in (b"\r\n", b"\n"):
             return bytes(lines)
         if not line.endswith(b"\n"):
-            raise Unanswered(FactOutcome.TRUNCATED, "incomplete answer: ends within its headers")
+            raise QuestionFailed(FactOutcome.TRUNCATED, "incomplete answer: ends within its headers")
         if len(lines) > MAX_HEAD:
-            raise Unanswered(FactOutcome.TOO_LARGE, f"more than {MAX_HEAD} bytes of headers")
+            raise QuestionFailed(FactOutcome.TOO_LARGE, f"more than {MAX_HEAD} bytes of headers")
         if b":" not in line:
             raise _not_http(line)
 
@@ -94,14 +94,14 @@ async def _read_line(reader: StreamReader) -> bytes:
     try:
         return await reader.readline()
     except ValueError:  # longer than the reader's buffer
-        raise Unanswered(FactOutcome.JUNK, "a line of more than 64 KiB") from None
+        raise QuestionFailed(FactOutcome.JUNK, "a line of more than 64 KiB") from None
 
 
 def _headers_of(event: h11.Response | h11.InformationalResponse) -> Headers:
     headers: Headers = {}
     for name, value in event.headers:
         if len(headers) >= MAX_HEADERS:
-            raise Unanswered(FactOutcome.JUNK, "not HTTP: too many headers")
+            raise QuestionFailed(FactOutcome.JUNK, "not HTTP: too many headers")
         headers.setdefault(name.decode("latin-1"), value.decode("latin-1"))
     return headers
 
@@ -109,7 +109,7 @@ def _headers_of(event: h11.Response | h11.InformationalResponse) -> Headers:
 async def _read_body(reader: StreamReader, parser: h11.Connection, content_length: str | None) -> bytes:
     announced = None if content_length is None else int(content_length)
     if announced is not None and announced > MAX_ANSWER:
-        raise Unanswered(FactOutcome.TOO_LARGE, f"{announced} bytes announced")
+        raise QuestionFailed(FactOutcome.TOO_LARGE, f"{announced} bytes announced")
 
     body = bytearray()
     received = 0
@@ -118,7 +118,7 @@ async def _read_body(reader: StreamReader, parser: h11.Connection, content_lengt
             event = parser.next_event()
         except h11.RemoteProtocolError:
             extent = "" if announced is None else f": {len(body)} of {announced} bytes"
-            raise Unanswered(FactOutcome.TRUNCATED, f"incomplete answer{extent}") from None
+            raise QuestionFailed(FactOutcome.TRUNCATED, f"incomplete answer{extent}") from None
 
         if isinstance(event, h11.Data):
             body += event.data
@@ -126,20 +126,20 @@ async def _read_body(reader: StreamReader, parser: h11.Connection, content_lengt
             piece = await reader.read(_PIECE)
             received += len(piece)
             if received > MAX_ANSWER:
-                raise Unanswered(FactOutcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
+                raise QuestionFailed(FactOutcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
             parser.receive_data(piece)  # an empty piece tells h11 that the stream has ended
         else:
             return bytes(body)
 
 
-def _not_http(line: bytes) -> Unanswered:
-    return Unanswered(FactOutcome.JUNK, f"not HTTP: {excerpt(line.decode('latin-1'))}")
+def _not_http(line: bytes) -> QuestionFailed:
+    return QuestionFailed(FactOutcome.JUNK, f"not HTTP: {excerpt(line.decode('latin-1'))}")
 
 
-def _invalid_head(head: bytes, error: h11.RemoteProtocolError) -> Unanswered:
+def _invalid_head(head: bytes, error: h11.RemoteProtocolError) -> QuestionFailed:
     """Why h11 has refused `head`. Its own message does not quote a bad Content-Length."""
     header = _CONTENT_LENGTH.search(head.decode("latin-1"))
     length = header[1].strip() if header else "0"
     if not re.fullmatch(r"[0-9]{1,18}", length):
-        return Unanswered(FactOutcome.JUNK, f"Content-Length is not a number: {excerpt(length)}")
-    return Unanswered(FactOutcome.JUNK, f"not HTTP: {excerpt(str(error))}")
+        return QuestionFailed(FactOutcome.JUNK, f"Content-Length is not a number: {excerpt(length)}")
+    return QuestionFailed(FactOutcome.JUNK, f"not HTTP: {excerpt(str(error))}")

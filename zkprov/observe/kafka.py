@@ -10,11 +10,11 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any
 
-from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed
 from zkprov.connect.tls import Tls
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, Mode, parse_voter
+from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, MigrationMode, parse_voter
 from zkprov.model.survey.facts import FactOutcome
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ WANTS_LOGIN = "it closed the connection: it may need `{}sasl` in zkprov_dependen
 async def ask_broker(
     dialer: Dialer, at: HostPort, login: tuple[Login, str] | None = None, known_id: int | None = None
 ) -> BrokerFacts:
-    """What the broker says. Raises `Unanswered`, and TimeoutError at the deadline.
+    """What the broker says. Raises `QuestionFailed`, and TimeoutError at the deadline.
 
     `login`: a SASL user with the password
     `known_id`: its id, if the inventory has it
@@ -49,13 +49,15 @@ async def ask_broker(
 
     async with _converse(dialer, at, login) as broker:
         if not broker.answers(MetadataRequest):
-            raise Unanswered(FactOutcome.JUNK, "it is a KRaft controller: name it in `controllers`, not in `brokers`")
+            raise QuestionFailed(
+                FactOutcome.JUNK, "it is a KRaft controller: name it in `controllers`, not in `brokers`"
+            )
         cluster = await broker.ask(MetadataRequest, topics=None, allow_auto_topic_creation=False)
         own_id = await _own_id(broker, dialer, at, cluster) if known_id is None else known_id
         settings = await _read_settings(broker, own_id, "it is not registered in its own cluster")
     mode = _mode(settings)
-    if mode is not Mode.KRAFT and not settings.get(CONNECT):
-        raise Unanswered(FactOutcome.ABSENT, f"it has no {CONNECT}")
+    if mode is not MigrationMode.KRAFT and not settings.get(CONNECT):
+        raise QuestionFailed(FactOutcome.ABSENT, f"it has no {CONNECT}")
 
     under_replicated = []
     offline = []
@@ -74,7 +76,7 @@ async def ask_broker(
         brokers={node.node_id: str(HostPort(node.host, node.port)) for node in cluster.brokers},
         under_replicated=tuple(sorted(under_replicated)),
         offline=tuple(sorted(offline)),
-        connect="" if mode is Mode.KRAFT else settings[CONNECT],
+        connect="" if mode is MigrationMode.KRAFT else settings[CONNECT],
         mode=mode,
         voters=_voters(settings),
     )
@@ -89,9 +91,9 @@ async def ask_controller(
 
     async with _converse(dialer, at, login, "controller_") as controller:
         if controller.answers(MetadataRequest):
-            raise Unanswered(FactOutcome.JUNK, "this is the port of a broker, not of a KRaft controller")
+            raise QuestionFailed(FactOutcome.JUNK, "this is the port of a broker, not of a KRaft controller")
         if not controller.answers(DescribeConfigsRequest):
-            raise Unanswered(FactOutcome.CLOSED, "a controller tells its settings only since Kafka 3.7")
+            raise QuestionFailed(FactOutcome.CLOSED, "a controller tells its settings only since Kafka 3.7")
         settings = await _read_settings(controller, number, f"its node.id is not {number}")
     # A controller connects to ZooKeeper only until the migration is finalized.
     connect = settings.get(CONNECT, "") if _migrates(settings) else ""
@@ -107,19 +109,19 @@ async def _converse(
         node = _Conversation(at, reader, writer)
         try:
             await node.read_versions()
-        except (Unanswered, ConnectionError) as error:
+        except (QuestionFailed, ConnectionError) as error:
             if writer.get_extra_info("ssl_object") is None and await _speaks_tls(at, dialer):
-                raise Unanswered(FactOutcome.JUNK, ONLY_TLS.format(prefix)) from None
-            if isinstance(error, Unanswered):
+                raise QuestionFailed(FactOutcome.JUNK, ONLY_TLS.format(prefix)) from None
+            if isinstance(error, QuestionFailed):
                 raise
-            raise Unanswered(FactOutcome.JUNK, NOT_KAFKA) from None
+            raise QuestionFailed(FactOutcome.JUNK, NOT_KAFKA) from None
         if login is not None:
             await node.log_in(*login)
         try:
             yield node
-        except (ConnectionError, Unanswered) as error:
+        except (ConnectionError, QuestionFailed) as error:
             if login is None and (isinstance(error, ConnectionError) or error.outcome is FactOutcome.TRUNCATED):
-                raise Unanswered(FactOutcome.DENIED, WANTS_LOGIN.format(prefix)) from None
+                raise QuestionFailed(FactOutcome.DENIED, WANTS_LOGIN.format(prefix)) from None
             raise
 
 
@@ -132,14 +134,14 @@ async def _speaks_tls(at: HostPort, dialer: Dialer) -> bool:
     try:
         async with Dialer(left_s, Tls(context, frozenset({at})), limits=dialer.limits).connect(at):
             return True
-    except Unanswered as error:
+    except QuestionFailed as error:
         return error.outcome is FactOutcome.DENIED
     except (OSError, TimeoutError):
         return False
 
 
 async def _own_id(broker: _Conversation, dialer: Dialer, at: HostPort, cluster: Any) -> int:
-    """The id of the broker at `at`. `cluster`: its answer to a Metadata request. Raises `Unanswered`.
+    """The id of the broker at `at`. `cluster`: its answer to a Metadata request. Raises `QuestionFailed`.
 
     No request returns it, and a broker logs a stack trace if it is asked for the settings of another id.
     """
@@ -164,12 +166,12 @@ async def _own_id(broker: _Conversation, dialer: Dialer, at: HostPort, cluster: 
         return int(next(iter(idle)))
 
     if not advertised:
-        raise Unanswered(FactOutcome.ABSENT, "it is not registered in its own cluster")
+        raise QuestionFailed(FactOutcome.ABSENT, "it is not registered in its own cluster")
     names = ", ".join(map(str, list(advertised.values())[:3]))
     if len(advertised) > 3:
         names += ", …"
     why = f"it is not registered, or under another address: name it as it advertises itself ({names}), or as ID@{at}"
-    raise Unanswered(FactOutcome.ABSENT, why)
+    raise QuestionFailed(FactOutcome.ABSENT, why)
 
 
 async def _leaders_here(broker: _Conversation, led: Mapping[int, tuple[str, int]]) -> list[int]:
@@ -210,18 +212,18 @@ async def _read_settings(node: _Conversation, own_id: int, wrong_id_reason: str)
     )
     results = (await node.ask(DescribeConfigsRequest, resources=[wanted])).results
     if len(results) != 1:
-        raise Unanswered(FactOutcome.JUNK, NOT_KAFKA)
+        raise QuestionFailed(FactOutcome.JUNK, NOT_KAFKA)
     if results[0].error_code in NOT_AUTHORIZED:
-        raise Unanswered(FactOutcome.DENIED, f"the user may not read {CONNECT} (DescribeConfigs on the cluster)")
+        raise QuestionFailed(FactOutcome.DENIED, f"the user may not read {CONNECT} (DescribeConfigs on the cluster)")
     if results[0].error_code:
-        raise Unanswered(FactOutcome.ABSENT, wrong_id_reason)
+        raise QuestionFailed(FactOutcome.ABSENT, wrong_id_reason)
     return {setting.name: setting.value or "" for setting in results[0].configs}
 
 
-def _mode(settings: Mapping[str, str]) -> Mode:
+def _mode(settings: Mapping[str, str]) -> MigrationMode:
     if settings.get(ROLES):
-        return Mode.KRAFT
-    return Mode.MIGRATING if _migrates(settings) else Mode.ZOOKEEPER
+        return MigrationMode.KRAFT
+    return MigrationMode.MIGRATING if _migrates(settings) else MigrationMode.ZOOKEEPER
 
 
 def _migrates(settings: Mapping[str, str]) -> bool:
@@ -251,7 +253,7 @@ class _Conversation:
 
         answer = await self._exchange(ApiVersionsRequest[0]())
         if answer.error_code or not answer.api_keys:
-            raise Unanswered(FactOutcome.JUNK, NOT_KAFKA)
+            raise QuestionFailed(FactOutcome.JUNK, NOT_KAFKA)
         self._versions = {key.api_key: (key.min_version, key.max_version) for key in answer.api_keys}
 
     def answers(self, request: Any) -> bool:
@@ -263,23 +265,23 @@ class _Conversation:
         least, most = self._versions.get(request.API_KEY, (0, -1))
         version = min(most, request.max_version)
         if version < least:
-            raise Unanswered(FactOutcome.CLOSED, f"the broker does not answer {request.name}")
+            raise QuestionFailed(FactOutcome.CLOSED, f"the broker does not answer {request.name}")
         return await self._exchange(request[version](**fields))
 
     async def log_in(self, login: Login, password: str) -> None:
-        """Authenticate the connection. Raises `Unanswered` without the password or the broker's text."""
+        """Authenticate the connection. Raises `QuestionFailed` without the password or the broker's text."""
         from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
         begun = await self._exchange(SaslHandshakeRequest[1](mechanism=login.mechanism))
         if begun.error_code:
             known = ", ".join(begun.mechanisms or ())
             offers = f"it offers {known}" if known else "its port does not use SASL"
-            raise Unanswered(FactOutcome.DENIED, f"no login with {login.mechanism}: {offers}")
+            raise QuestionFailed(FactOutcome.DENIED, f"no login with {login.mechanism}: {offers}")
 
         async def send(message: bytes) -> bytes:
             answer = await self.ask(SaslAuthenticateRequest, auth_bytes=message)
             if answer.error_code:
-                raise Unanswered(FactOutcome.DENIED, f"it refused the SASL user {login.user}")
+                raise QuestionFailed(FactOutcome.DENIED, f"it refused the SASL user {login.user}")
             return bytes(answer.auth_bytes)
 
         if login.mechanism == "PLAIN":
@@ -293,7 +295,7 @@ class _Conversation:
             client.process_server_first_message(await send(client.first_message()))
             client.process_server_final_message(await send(client.final_message()))
         except (ValueError, KeyError):
-            raise Unanswered(FactOutcome.DENIED, "it did not prove that it knows the SASL password") from None
+            raise QuestionFailed(FactOutcome.DENIED, "it did not prove that it knows the SASL password") from None
 
     async def _exchange(self, request: Any) -> Any:
         with Exchange(self._at, f"Kafka {type(request).__name__}", Shown.IF_CHANGED) as logged:
@@ -313,11 +315,11 @@ class _Conversation:
             except InvalidReceiveError:
                 # before the first answer, the length may be the text of another protocol
                 if not self._versions:
-                    raise Unanswered(FactOutcome.JUNK, NOT_KAFKA) from None
-                raise Unanswered(FactOutcome.TOO_LARGE, f"an answer of more than {MAX_ANSWER} bytes") from None
+                    raise QuestionFailed(FactOutcome.JUNK, NOT_KAFKA) from None
+                raise QuestionFailed(FactOutcome.TOO_LARGE, f"an answer of more than {MAX_ANSWER} bytes") from None
             except (KafkaError, ValueError, TypeError, LookupError, struct.error):
-                raise Unanswered(FactOutcome.JUNK, NOT_KAFKA) from None
+                raise QuestionFailed(FactOutcome.JUNK, NOT_KAFKA) from None
             if answers:
                 _, answer = answers[0]
                 return answer
-        raise Unanswered(FactOutcome.TRUNCATED, "it closed the connection")
+        raise QuestionFailed(FactOutcome.TRUNCATED, "it closed the connection")

@@ -12,7 +12,7 @@ import struct
 
 from kazoo.protocol import serialization as wire
 
-from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed
 from zkprov.connect.digest_md5 import NOT_KNOWN
 from zkprov.connect.keyring import NO_KEYS
 from zkprov.model.cluster.server import HostPort
@@ -30,17 +30,17 @@ class _Probe(Session):
             if error.code not in NOT_KNOWN:
                 raise
             return Mechanism.KERBEROS
-        except Unanswered as reason:
+        except QuestionFailed as reason:
             if reason.outcome is not FactOutcome.TRUNCATED:
                 raise
             return Mechanism.KERBEROS  # older releases close the connection without an answer
         except (struct.error, ValueError, IndexError):
-            raise Unanswered(FactOutcome.JUNK, "its answer to a SASL request is invalid") from None
+            raise QuestionFailed(FactOutcome.JUNK, "its answer to a SASL request is invalid") from None
         return Mechanism.DIGEST_MD5 if challenge else Mechanism.NONE
 
 
 async def accepted_logins(sessions: Sessions, at: HostPort, dialer: Dialer, timeout_s: float) -> AcceptedLogins:
-    """Raises `Unanswered`, also if the server refuses zkprov's credentials. Call it on the loop's thread only."""
+    """Raises `QuestionFailed`, also if the server refuses zkprov's credentials. Call it on the loop's thread only."""
     own = await sessions.open_another(at, dialer)
     await own.close()
 
@@ -51,6 +51,6 @@ async def accepted_logins(sessions: Sessions, at: HostPort, dialer: Dialer, time
         probe.cut()
     # the server closes only the connection, and a session that expires would look like a lost client
     probe.was_closed = False
-    with contextlib.suppress(Unanswered):
+    with contextlib.suppress(QuestionFailed):
         await sessions.close_cut(at, dialer)
     return AcceptedLogins(mechanism, accepts_zkprov=own.is_logged_in)

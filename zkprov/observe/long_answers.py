@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed
 from zkprov.connect.shared_result import shared_result
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.limits import MAX_ANSWER
@@ -71,7 +71,7 @@ class _Answer:
                         continue
                     received += part
                     if len(received) > MAX_ANSWER:
-                        raise Unanswered(FactOutcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
+                        raise QuestionFailed(FactOutcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
                     is_long_mntr = word == "mntr" and len(received) > LONG
                     if is_long_mntr and (enough := needed_of_mntr(received)):
                         self.reply.set_result(enough)

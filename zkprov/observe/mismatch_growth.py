@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol, TypeVar
 
-from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import MISMATCHES, Fact, FactOutcome
 from zkprov.observe.four_letter_words import WHOLE, ask, parse_mntr, parse_srvr
@@ -85,11 +85,11 @@ class MismatchGrowth:
         zxid = await self._zxid(dialer, at)
         count = await self._count(dialer, at)
         if count < counted:
-            raise Unanswered(FactOutcome.NOT_SERVING, "the server has restarted")
+            raise QuestionFailed(FactOutcome.NOT_SERVING, "the server has restarted")
         if zxid == before.zxid:
             # the server has refused the transaction, so wait for one until a later survey
             self._idle[at] = before
-            raise Unanswered(FactOutcome.ABSENT, "no transaction was compared")
+            raise QuestionFailed(FactOutcome.ABSENT, "no transaction was compared")
         return count - counted
 
     async def _zxid(self, dialer: Dialer, at: HostPort) -> int:
@@ -99,11 +99,11 @@ class MismatchGrowth:
         mntr = _value_of(await self._sessions.long_answers.ask(dialer, at, "mntr", parse_mntr))
         count = mismatches_in(mntr)
         if count is None:
-            raise Unanswered(FactOutcome.ABSENT, "mntr has no count of mismatches")
+            raise QuestionFailed(FactOutcome.ABSENT, "mntr has no count of mismatches")
         return count
 
 
 def _value_of(fact: Fact[T]) -> T:
     if fact.value is None:
-        raise Unanswered(fact.outcome, fact.detail)
+        raise QuestionFailed(fact.outcome, fact.detail)
     return fact.value

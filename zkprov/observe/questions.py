@@ -49,7 +49,7 @@ ASKED_WRONGLY = frozenset({FactOutcome.CLOSED, FactOutcome.JUNK, FactOutcome.TRU
 """Outcomes of a question to an AdminServer that has another URL, or another protocol."""
 
 
-class Scope(NamedTuple):
+class SurveyScope(NamedTuple):
     """What a survey asks besides `srvr`, the AdminServer and the disk; see `survey.take_survey`."""
 
     sessions: bool
@@ -67,10 +67,10 @@ class Asked(NamedTuple):
     resolved: tuple[tuple[str, str], ...]
 
 
-class Questions:
+class SurveyRound:
     """Asks all servers of one survey at once. `number` is always that of a target in `Answers`."""
 
-    def __init__(self, held: Sessions, timeout_s: float, scope: Scope, disks: DiskReadings) -> None:
+    def __init__(self, held: Sessions, timeout_s: float, scope: SurveyScope, disks: DiskReadings) -> None:
         self._disks = disks
         self._sessions = held
         self._crowded = frozenset(held.crowded)

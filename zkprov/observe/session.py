@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from kazoo.protocol import serialization as wire
 
 from zkprov import debug_log
-from zkprov.connect.dial import Dialer, Unanswered, unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed, unanswered
 from zkprov.connect.digest_md5 import NOT_KNOWN, DigestMd5, Refused
 from zkprov.connect.keyring import NO_KEYS, Credentials, Keyring
 from zkprov.connect.logged_requests import request_text
@@ -56,7 +56,7 @@ NO_AUTH = -102
 AUTHENTICATION_REQUIRED = -124
 
 
-class ZooKeeperError(Unanswered):
+class ZooKeeperError(QuestionFailed):
     """An error code in a reply."""
 
     def __init__(self, code: int, path: str = "") -> None:
@@ -69,7 +69,7 @@ class ZooKeeperError(Unanswered):
 class Session:
     """One session to one server.
 
-    All methods raise `Unanswered` or ConnectionError, or TimeoutError at the caller's deadline. A
+    All methods raise `QuestionFailed` or ConnectionError, or TimeoutError at the caller's deadline. A
     lost session is opened again only by the next survey. Sessions that change the ensemble
     (reconfig, ledger, lock) are kazoo clients, see `connect/kazoo_client.py`.
     """
@@ -104,7 +104,7 @@ class Session:
         return self._writer is not None and self._failure is None
 
     def moved_to(self, at: HostPort, keyring: Keyring) -> Session:
-        """This session on another server. Its `open` raises `Unanswered` with ABSENT if it has expired."""
+        """This session on another server. Its `open` raises `QuestionFailed` with ABSENT if it has expired."""
         moved = Session(at, self._timeout_s, keyring)
         moved._key = self._key
         return moved
@@ -134,23 +134,23 @@ class Session:
                 self._tasks.append(asyncio.get_running_loop().create_task(self._ping(session_timeout_s / 3)))
                 await self._receive(reader, session_timeout_s)
         except TimeoutError:
-            self._fail(Unanswered(FactOutcome.TIMEOUT, "the server stopped answering"))
+            self._fail(QuestionFailed(FactOutcome.TIMEOUT, "the server stopped answering"))
         except ssl.SSLError as error:
             self._fail(unanswered(error))
         except TunnelBroken as broken:
-            self._fail(Unanswered(broken.outcome, broken.detail))
+            self._fail(QuestionFailed(broken.outcome, broken.detail))
         except (OSError, asyncio.IncompleteReadError):
             if self._opened.is_set():
-                self._fail(Unanswered(FactOutcome.TRUNCATED, "the connection was cut"))
+                self._fail(QuestionFailed(FactOutcome.TRUNCATED, "the connection was cut"))
             else:
                 why = "closed the connection without opening a session (no quorum, TLS only, or too many connections)"
-                self._fail(Unanswered(FactOutcome.TRUNCATED, why))
-        except Unanswered as reason:
+                self._fail(QuestionFailed(FactOutcome.TRUNCATED, why))
+        except QuestionFailed as reason:
             self._fail(reason)
         except (struct.error, ValueError, IndexError) as error:
             self._fail(_undecodable(error))
         finally:
-            self._fail(Unanswered(FactOutcome.TRUNCATED, "the session is closed"))
+            self._fail(QuestionFailed(FactOutcome.TRUNCATED, "the session is closed"))
 
     async def _receive(self, reader: asyncio.StreamReader, patience_s: float) -> None:
         """Take the replies until the connection ends."""
@@ -171,9 +171,9 @@ class Session:
         writer.write(wire.int_struct.pack(len(hello)) + hello)
         reply, _ = wire.Connect.deserialize(await read_frame(reader, None, MAX_WELCOME), 0)
         if reply.time_out <= 0 and session_id:
-            raise Unanswered(FactOutcome.ABSENT, "the session expired")
+            raise QuestionFailed(FactOutcome.ABSENT, "the session expired")
         if reply.time_out <= 0 or not reply.session_id:
-            raise Unanswered(FactOutcome.JUNK, "the server opened no session")
+            raise QuestionFailed(FactOutcome.JUNK, "the server opened no session")
         self._key = reply.session_id, bytes(reply.passwd)
         self.id = f"{unsigned(reply.session_id):#x}"
         return float(reply.time_out) / 1000
@@ -190,12 +190,12 @@ class Session:
             if exchange is not None:
                 await self._exchange_tokens(exchange)
         except Refused as error:
-            raise Unanswered(FactOutcome.DENIED, f"SASL: {error}") from None
+            raise QuestionFailed(FactOutcome.DENIED, f"SASL: {error}") from None
 
     async def _exchange_tokens(self, exchange: DigestMd5 | Gssapi) -> None:
         message = exchange.first
         has_begun = False
-        refusal = Unanswered(FactOutcome.DENIED, f"it refused zkprov's SASL credentials ({exchange.who})")
+        refusal = QuestionFailed(FactOutcome.DENIED, f"it refused zkprov's SASL credentials ({exchange.who})")
         try:
             while not exchange.done:
                 challenge, _ = wire.SASL.deserialize(await self._call(wire.SASL(message)), 0)
@@ -219,12 +219,12 @@ class Session:
         ping = wire.int_int_struct.pack(PING_XID, wire.Ping.type)
         while self.alive:
             await asyncio.sleep(every_s)
-            with contextlib.suppress(Unanswered):  # the session has ended; the next request says why
+            with contextlib.suppress(QuestionFailed):  # the session has ended; the next request says why
                 self._send(ping)
 
     def _send(self, frame: bytes) -> None:
         if self._writer is None or self._failure is not None:
-            raise self._failure or Unanswered(FactOutcome.TRUNCATED, "the session is not open")
+            raise self._failure or QuestionFailed(FactOutcome.TRUNCATED, "the session is not open")
         if not self._unsent:
             # requests made in one turn of the loop are sent together; a survey has about twenty for each server
             asyncio.get_running_loop().call_soon(self._flush)
@@ -343,23 +343,23 @@ class Session:
         """Close the session on this side only; the server lets it expire."""
         for task in self._tasks:
             task.cancel()
-        self._fail(Unanswered(FactOutcome.TRUNCATED, "the session is closed"))
+        self._fail(QuestionFailed(FactOutcome.TRUNCATED, "the session is closed"))
 
 
-def _undecodable(error: Exception) -> Unanswered:
-    return Unanswered(FactOutcome.JUNK, f"not ZooKeeper's protocol: {type(error).__name__}")
+def _undecodable(error: Exception) -> QuestionFailed:
+    return QuestionFailed(FactOutcome.JUNK, f"not ZooKeeper's protocol: {type(error).__name__}")
 
 
 async def read_frame(reader: asyncio.StreamReader, patience_s: float | None, cap: int = MAX_ANSWER) -> bytes:
-    """One length-prefixed frame. Raises `Unanswered` for an impossible length, and TimeoutError after `patience_s`."""
+    """One length-prefixed frame. Raises `QuestionFailed` for an impossible length, and TimeoutError after `patience_s`."""
     async with asyncio.timeout(patience_s):
         head = await reader.readexactly(4)
         size = wire.int_struct.unpack(head)[0]
         if head.isascii() and head.decode().isprintable():
-            raise Unanswered(FactOutcome.JUNK, f"not ZooKeeper's protocol: it begins {head.decode()!r}")
+            raise QuestionFailed(FactOutcome.JUNK, f"not ZooKeeper's protocol: it begins {head.decode()!r}")
         is_impossible_welcome = cap == MAX_WELCOME and size > cap
         if size < 0 or is_impossible_welcome:
-            raise Unanswered(FactOutcome.JUNK, f"not ZooKeeper's protocol: it begins {head.hex()}")
+            raise QuestionFailed(FactOutcome.JUNK, f"not ZooKeeper's protocol: it begins {head.hex()}")
         if size > cap:
-            raise Unanswered(FactOutcome.TOO_LARGE, f"a frame of {size} bytes")
+            raise QuestionFailed(FactOutcome.TOO_LARGE, f"a frame of {size} bytes")
         return await reader.readexactly(size)

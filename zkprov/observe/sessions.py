@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypeVar
 
-from zkprov.connect.dial import MAX_SOCKETS, Dialer, Limits, Unanswered
+from zkprov.connect.dial import MAX_SOCKETS, Dialer, Limits, QuestionFailed
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.threads import in_thread
 from zkprov.connect.tls import Tls
@@ -167,7 +167,7 @@ class Sessions:
         return int(held.id, 16) if held and held.id else None
 
     async def session(self, at: HostPort, dialer: Dialer) -> Session:
-        """The live session to `at`, opened if there is none. Raises `Unanswered`. Call it on the loop's thread only."""
+        """The live session to `at`, opened if there is none. Raises `QuestionFailed`. Call it on the loop's thread only."""
         kept = self._by_server.get(at)
         if kept and kept.alive:
             kept.kept = True
@@ -181,7 +181,7 @@ class Sessions:
         return session
 
     async def open_another(self, at: HostPort, dialer: Dialer, turn: int = 0) -> Session:
-        """A new session to `at`, which the caller closes. `turn`: see `Dialer.connect`. Raises `Unanswered`."""
+        """A new session to `at`, which the caller closes. `turn`: see `Dialer.connect`. Raises `QuestionFailed`."""
         return await self._open_session(Session, at, self._keyring_for(at), dialer, turn)
 
     async def begin_search(self, at: HostPort) -> LastSearch:
@@ -193,7 +193,7 @@ class Sessions:
         return self.searches[at]
 
     async def commit_in_new_session(self, at: HostPort, dialer: Dialer) -> None:
-        """Open another session to `at`, cause a transaction that changes nothing, and close it. Raises `Unanswered`.
+        """Open another session to `at`, cause a transaction that changes nothing, and close it. Raises `QuestionFailed`.
 
         Opening a session is a transaction too, but not with `localSessionsEnabled`. Call it on the loop's thread only.
         """
@@ -243,7 +243,7 @@ class Sessions:
         return session
 
     async def close_cut(self, at: HostPort, dialer: Dialer) -> None:
-        """Closes, through the server at `at`, each session that has lost its connection. Raises `Unanswered`.
+        """Closes, through the server at `at`, each session that has lost its connection. Raises `QuestionFailed`.
 
         Otherwise these sessions would expire, and ZooKeeper would count them like those of lost clients.
         """
@@ -252,7 +252,7 @@ class Sessions:
             moved = cut.moved_to(at, self._keyring_for(at))
             try:
                 await moved.open(dialer)
-            except Unanswered as reason:
+            except QuestionFailed as reason:
                 if reason.outcome is not FactOutcome.ABSENT:
                     raise
                 self.own_expired += 1

@@ -19,7 +19,7 @@ from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.limits import SLOW_HOST_S
 from zkprov.model.survey.facts import ClientSession, ServerFacts, Survey
 from zkprov.observe.disk_readings import DiskReadings
-from zkprov.observe.questions import WORDS, Questions, Scope
+from zkprov.observe.questions import WORDS, SurveyRound, SurveyScope
 from zkprov.observe.sessions import Loop, Sessions
 from zkprov.observe.target import Target
 
@@ -122,10 +122,10 @@ async def _survey(request: SurveyRequest, timeout_s: float, clock: Callable[[], 
 async def _ask_all(request: SurveyRequest, timeout_s: float, clock: Callable[[], float], disks: DiskReadings) -> Survey:
     began = clock()
     started = time.monotonic()
-    scope = Scope(
+    scope = SurveyScope(
         sessions=request.want_sessions, words=request.words, discover=request.discover, dependents=request.dependents
     )
-    questions = Questions(request.sessions, timeout_s, scope, disks)
+    questions = SurveyRound(request.sessions, timeout_s, scope, disks)
     servers, shared, local_ends, resolved = await questions.ask(request.targets)
     own = request.sessions.own_ids | frozenset(request.own_sessions)
     took = time.monotonic() - started

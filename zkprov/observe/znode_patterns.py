@@ -7,7 +7,7 @@ import zlib
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
-from zkprov.connect.dial import Unanswered
+from zkprov.connect.dial import QuestionFailed
 from zkprov.model.survey.facts import NO_RIGHT, FactOutcome
 from zkprov.observe.session import Session
 
@@ -32,8 +32,8 @@ class Most(NamedTuple):
     members: int
 
 
-class Search:
-    """Reads znodes through one session. Its methods raise `Unanswered` only if the session has ended."""
+class ZnodeSearch:
+    """Reads znodes through one session. Its methods raise `QuestionFailed` only if the session has ended."""
 
     def __init__(self, session: Session, most: Most) -> None:
         self._session = session
@@ -71,7 +71,7 @@ class Search:
             return b""
         try:
             znode = await self._session.data(path)
-        except Unanswered:
+        except QuestionFailed:
             if not self._session.alive:
                 raise
             return b""
@@ -90,7 +90,7 @@ class Search:
     async def _read(self, ask: Callable[[str], Awaitable[T | None]], path: str) -> T | None:
         try:
             return await ask(path)
-        except Unanswered as reason:
+        except QuestionFailed as reason:
             if not self._session.alive:
                 raise
             is_denied = reason.outcome is FactOutcome.DENIED

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from kazoo.protocol import serialization as wire
 
-from zkprov.connect.dial import Unanswered
+from zkprov.connect.dial import QuestionFailed
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, FactOutcome
@@ -46,7 +46,7 @@ class BatchSession(Session):
         self._replies = []
         self._expected = len(questions)
         if self._writer is None or not self.alive:
-            raise Unanswered(FactOutcome.TRUNCATED, "the session is closed")
+            raise QuestionFailed(FactOutcome.TRUNCATED, "the session is closed")
         complete = asyncio.get_running_loop().create_future()
         self._waiting[BATCH_XID] = complete
         self._writer.write(b"".join(questions))
@@ -215,7 +215,7 @@ def read_znode(sessions: Sessions, at: HostPort, path: str, timeout_s: float) ->
             session = await sessions.session(at, dialer)
             znode = await session.data(path)
             if znode is None:
-                raise Unanswered(FactOutcome.ABSENT, "no such znode")
+                raise QuestionFailed(FactOutcome.ABSENT, "no such znode")
             data, _ = znode
             return data
 

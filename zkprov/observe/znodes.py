@@ -13,13 +13,13 @@ from typing import Any, NamedTuple, Self, TypeVar
 
 import msgspec
 
-from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.security.acls import is_open
-from zkprov.model.survey.facts import LASTING, Fact, FactOutcome, Identity, TopLevel
+from zkprov.model.survey.facts import LASTING, Fact, FactOutcome, HistoryIdentity, TopLevel
 from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, MovedBrokers, Retired
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import is_plain_name, plain_name
@@ -170,7 +170,7 @@ class TreeFacts(NamedTuple):
     """The fields have the names that they have in `ServerFacts`."""
 
     config: Fact[Members]
-    identity: Fact[Identity]
+    identity: Fact[HistoryIdentity]
     ledger: Fact[LedgerEntries]
     top_level: Fact[TopLevel] = Fact("top level")
 
@@ -221,19 +221,19 @@ async def read_facts(sessions: Sessions, at: HostPort, dialer: Dialer, *, was_cu
 async def read_config(session: Session) -> Members:
     """The configuration in the server's memory; a static one has version 0.
 
-    Raises `Unanswered`, with ABSENT for a standalone server.
+    Raises `QuestionFailed`, with ABSENT for a standalone server.
     """
     znode = await session.data(CONFIG)
     text = znode[0].decode("utf-8", "replace").strip() if znode else ""
     if not text:
-        raise Unanswered(FactOutcome.ABSENT, f"{CONFIG} is empty: a standalone server, or one before 3.5")
+        raise QuestionFailed(FactOutcome.ABSENT, f"{CONFIG} is empty: a standalone server, or one before 3.5")
     try:
         return membership_of(text + "\n", f"{CONFIG} of {session.at}")
     except ValueError as error:
-        raise Unanswered(FactOutcome.JUNK, str(error)[:300]) from None
+        raise QuestionFailed(FactOutcome.JUNK, str(error)[:300]) from None
 
 
-async def read_identity(session: Session) -> Identity:
+async def read_identity(session: Session) -> HistoryIdentity:
     """The creation of one permanent znode, which is equal on all servers with the same history.
 
     It shows a second ensemble at once, and takes 10 to 50 ms a server (measured).
@@ -243,14 +243,14 @@ async def read_identity(session: Session) -> Identity:
     znode that this session may not read is skipped, on every server alike, because ACLs are the
     same everywhere. Since 3.9.2, even `exists` needs the right to read.
 
-    Raises `Unanswered`: ABSENT if there is no permanent znode, DENIED if none may be read.
+    Raises `QuestionFailed`: ABSENT if there is no permanent znode, DENIED if none may be read.
     """
-    denied: list[Unanswered] = []
+    denied: list[QuestionFailed] = []
 
     async def stat(path: str) -> Any | None:
         try:
             return await session.stat(path)
-        except Unanswered as reason:
+        except QuestionFailed as reason:
             if reason.outcome is not FactOutcome.DENIED:
                 raise
             denied.append(reason)
@@ -259,23 +259,23 @@ async def read_identity(session: Session) -> Identity:
     stats = await asyncio.gather(*(stat(path) for path in LASTING))
     for path, znode in zip(LASTING, stats, strict=True):
         if znode is not None:
-            return Identity(path, znode.czxid, znode.ctime)
+            return HistoryIdentity(path, znode.czxid, znode.ctime)
     for name in (await session.children("/") or [])[:MAX_ENTRIES]:
         if name == "zookeeper":
             continue
         znode = await stat(f"/{name}")
         if znode is not None and znode.ephemeralOwner == 0:
-            return Identity(f"/{name}", znode.czxid, znode.ctime)
+            return HistoryIdentity(f"/{name}", znode.czxid, znode.ctime)
     if denied:
         raise denied[0]
-    raise Unanswered(FactOutcome.ABSENT, "there is no permanent znode")
+    raise QuestionFailed(FactOutcome.ABSENT, "there is no permanent znode")
 
 
 async def read_top_level(session: Session) -> TopLevel:
-    """Needs at most the right to read `/`. Raises `Unanswered`."""
+    """Needs at most the right to read `/`. Raises `QuestionFailed`."""
     root = await session.stat("/")
     if root is None:
-        raise Unanswered(FactOutcome.ABSENT, "there is no root znode")
+        raise QuestionFailed(FactOutcome.ABSENT, "there is no root znode")
     return TopLevel(changed_at=root.pzxid, changes=root.cversion, count=root.numChildren)
 
 
@@ -300,7 +300,7 @@ async def read_ledger_fact(session: Session, dialer: Dialer) -> Fact[LedgerEntri
 
 
 async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEntries:
-    """Raises `Unanswered`, with ABSENT if there is no ledger. Entries that cannot be read are added to `problems`."""
+    """Raises `QuestionFailed`, with ABSENT if there is no ledger. Entries that cannot be read are added to `problems`."""
     return await _LedgerReader(session, problems).read()
 
 
@@ -340,7 +340,7 @@ class _LedgerReader:
             self._note_write_time("canary"),  # written during a run
         )
         if root is None:
-            raise Unanswered(FactOutcome.ABSENT, "no ledger: zkprov never changed this ensemble")
+            raise QuestionFailed(FactOutcome.ABSENT, "no ledger: zkprov never changed this ensemble")
 
         ensemble, members, retired, paused, lock_holder, run = entries
         invalid = sorted(problem.path for problem in self._problems if isinstance(problem, InvalidEntry))
@@ -369,7 +369,7 @@ class _LedgerReader:
             return await read()
         except ValueError as error:
             self._problems.append(error)
-        except Unanswered as reason:
+        except QuestionFailed as reason:
             if reason.outcome is not FactOutcome.DENIED:
                 raise
             is_forbidden = isinstance(reason, ZooKeeperError) and reason.code == NO_AUTH
@@ -485,7 +485,7 @@ async def read_open_znodes(session: Session) -> tuple[str, ...] | None:
     paths = (LEDGER, *(f"{LEDGER}/{name}" for name in ("ensemble", "members", "retired", "run", "lock", "paused")))
     try:
         acls = await asyncio.gather(*(session.acl(path) for path in paths))
-    except Unanswered as reason:
+    except QuestionFailed as reason:
         if reason.outcome not in (FactOutcome.DENIED, FactOutcome.CLOSED):
             raise
         return None

@@ -27,7 +27,7 @@ from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import LEAVING, StepKind
-from zkprov.proof.prove import Proof
+from zkprov.proof.prove import ProofResult
 
 NO_MEMBERS = Members(())
 
@@ -76,7 +76,7 @@ class Draft:
         return refuse_for_state(self.health, self.command, unneeded)
 
     def next_step(
-        self, kind: StepKind, server: int, host: str, after: Members, proofs: Iterable[tuple[str, Proof]] = ()
+        self, kind: StepKind, server: int, host: str, after: Members, proofs: Iterable[tuple[str, ProofResult]] = ()
     ) -> Step:
         """A step from the present configuration to `after`. It is not appended yet."""
         in_sync = self.in_sync | {server} if kind in (StepKind.FOUND, StepKind.PROMOTE, StepKind.MOVE) else self.in_sync

@@ -24,7 +24,7 @@ def make_step(  # noqa: PLR0913, PLR0917 - one parameter for each field of the s
     before: Members,
     after: Members,
     in_sync_after: Set[int],
-    proofs: Iterable[tuple[str, prove.Proof]] = (),
+    proofs: Iterable[tuple[str, prove.ProofResult]] = (),
     undo: str = "",
     number: int = 1,
 ) -> Step:
@@ -47,7 +47,7 @@ def make_step(  # noqa: PLR0913, PLR0917 - one parameter for each field of the s
     )
 
 
-def as_proofs(states: Iterable[tuple[str, prove.Proof]]) -> tuple[Proof, ...]:
+def as_proofs(states: Iterable[tuple[str, prove.ProofResult]]) -> tuple[Proof, ...]:
     """What a plan keeps of the proofs: the name of each state, and its verdict."""
     return tuple(Proof(state, str(proof.verdict)) for state, proof in states)
 

@@ -53,7 +53,7 @@ class Verdict(StrEnum):
     UNKNOWN = "unknown"
 
 
-class Proof(msgspec.Struct, frozen=True):
+class ProofResult(msgspec.Struct, frozen=True):
     """The answer.
 
     `reason`, `fetch` (the files to look at): set if the verdict is unknown
@@ -82,7 +82,7 @@ def prove(
     steps: int = STEPS,
     clock: Callable[[], float] | None = None,
     budget_s: float | None = None,
-) -> Proof:
+) -> ProofResult:
     """Whether R1 holds: no two disjoint sets of `servers` can each elect a leader. The answer is exact.
 
     It is unknown, never safe, if two leaders are possible only by assumed configurations, or if the
@@ -95,7 +95,7 @@ def prove(
 
 
 @lru_cache(maxsize=256)
-def _prove_in_steps(servers: tuple[ServerUnderProof, ...], steps: int) -> Proof:
+def _prove_in_steps(servers: tuple[ServerUnderProof, ...], steps: int) -> ProofResult:
     """Without a clock, the answer depends only on the arguments.
 
     It is cached, because most surveys show the same servers as the one before.
@@ -103,11 +103,11 @@ def _prove_in_steps(servers: tuple[ServerUnderProof, ...], steps: int) -> Proof:
     return _prove(servers, Budget(steps))
 
 
-def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
+def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> ProofResult:
     case = ProofCase(servers)
     unread = tuple(server.to_fetch() for server in case.servers if not server.seen)
     if unread and not any(server.lists or server.supposed for server in case.servers):
-        return Proof(Verdict.UNKNOWN, reason=NOTHING_READ, fetch=unread, servers=len(case.servers))
+        return ProofResult(Verdict.UNKNOWN, reason=NOTHING_READ, fetch=unread, servers=len(case.servers))
 
     witness: Witness | None = None
     verdict = Verdict.SAFE
@@ -135,7 +135,7 @@ def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
         reason = doubts[0]
 
     assumed = witness.assumed if witness else ()
-    return Proof(
+    return ProofResult(
         verdict=verdict,
         witness=witness,
         reason=reason,

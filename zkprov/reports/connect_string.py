@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.operations.connect_string.plan import LeftOut, Listed, Servers
+from zkprov.operations.connect_string.plan import ChosenServers, LeftOut, Listed
 
 NETTY = "org.apache.zookeeper.ClientCnxnSocketNetty"
 _JAVA = (
@@ -58,7 +58,7 @@ def connect_string(servers: Sequence[Listed], chroot: str = "") -> str:
 
 
 def connect_string_document(
-    ensemble: str, client: str, servers: Servers, chroot: str, chroot_exists: bool | None
+    ensemble: str, client: str, servers: ChosenServers, chroot: str, chroot_exists: bool | None
 ) -> ConnectStringDocument:
     warnings = list(servers.warnings)
     if chroot and chroot_exists is False:

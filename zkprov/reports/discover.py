@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from zkprov.checks.cluster.server_reports import is_standalone
-from zkprov.operations.discover.plan import Draft, WrongValue
+from zkprov.operations.discover.plan import InventoryDraft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
 from zkprov.reports.text import console, labelled, paragraph, table
 from zkprov.reports.words import counted, next_line
@@ -102,7 +102,7 @@ def _found(member: Member) -> FoundServer:
 
 
 def new_document(
-    draft: Draft, members: Sequence[Member], text: str, file: str | None, replaced: tuple[WrongValue, ...]
+    draft: InventoryDraft, members: Sequence[Member], text: str, file: str | None, replaced: tuple[WrongValue, ...]
 ) -> DiscoverDocument:
     """`replaced`: values that other files beside the inventory replace by wrong ones."""
     return DiscoverDocument(
@@ -117,7 +117,7 @@ def new_document(
     )
 
 
-def _next_steps(draft: Draft, members: Sequence[Member], file: str) -> Iterator[str]:
+def _next_steps(draft: InventoryDraft, members: Sequence[Member], file: str) -> Iterator[str]:
     option = f"-i {shlex.quote(file)}"
     yield f"zkprov status {option}"
     if len(members) == 1 and members[0].facts is not None and is_standalone(members[0].facts):

@@ -10,7 +10,7 @@ import msgspec
 
 from zkprov.model.cluster.quorum import format_ids
 from zkprov.model.text.printable import printable
-from zkprov.proof.prove import Proof, Verdict
+from zkprov.proof.prove import ProofResult, Verdict
 from zkprov.proof.witness import BY_ORACLE, Witness
 from zkprov.reports.words import commented, counted, next_line, wrapped
 
@@ -37,7 +37,9 @@ class ProofDocument(msgspec.Struct, frozen=True):
     format: int = 1
 
 
-def proof_document(target: str, proof: Proof, *, notes: tuple[str, ...] = (), took_s: float = 0.0) -> ProofDocument:
+def proof_document(
+    target: str, proof: ProofResult, *, notes: tuple[str, ...] = (), took_s: float = 0.0
+) -> ProofDocument:
     return ProofDocument(
         target=target,
         verdict=proof.verdict,
@@ -53,7 +55,7 @@ def proof_document(target: str, proof: Proof, *, notes: tuple[str, ...] = (), to
     )
 
 
-def _next(proof: Proof) -> tuple[str, ...]:
+def _next(proof: ProofResult) -> tuple[str, ...]:
     if proof.safe:
         return ()
     if proof.witness and all(side.under.endswith(BY_ORACLE) for side in proof.witness.sides):

@@ -10,7 +10,7 @@ import msgspec
 from zkprov.model.text.printable import printable
 from zkprov.runbooks.approval_request import request_lines
 from zkprov.runbooks.record import RunbookRecord, State
-from zkprov.system.notify.message import Level, Message, Summary
+from zkprov.system.notify.message import Level, Message, NotificationText
 
 LONGEST_TITLE = 200
 MOST_REQUEST_LINES = 60
@@ -58,17 +58,17 @@ def message_of(body: bytes) -> Message:
     try:
         notification = msgspec.json.decode(body, type=RunbookNotification)
     except msgspec.MsgspecError:
-        return Message(body, Summary("a notification of a runbook", opens="notify"))
+        return Message(body, NotificationText("a notification of a runbook", opens="notify"))
     return Message(body, _summary(notification))
 
 
-def _summary(notification: RunbookNotification) -> Summary:
+def _summary(notification: RunbookNotification) -> NotificationText:
     record = notification.runbook
     headline = printable(notification.headline or default_headline(record))
     lines = [headline] if len(headline) > LONGEST_TITLE else []
     lines += _details(notification)
     urgency = _urgency(notification)
-    return Summary(
+    return NotificationText(
         title=headline[:LONGEST_TITLE],
         lines=tuple(map(printable, lines)),
         level=urgency.level,

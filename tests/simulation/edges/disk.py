@@ -98,8 +98,10 @@ def _read_files(places: _Places, files: tuple[tuple[str, str], ...], flags: tupl
     fact = read_host(host, MemoryFiles(dict(files)), None if flags is None else flags_of(flags))
     if fact.value is None:
         return fact
-    rooms = tuple(DiskSpace(path, FREE_BYTES, DISK_BYTES) for path in dict.fromkeys((host.data_dir, host.data_log_dir)))
-    return replace(fact, value=replace(fact.value, active=False, rooms=rooms))
+    spaces = tuple(
+        DiskSpace(path, FREE_BYTES, DISK_BYTES) for path in dict.fromkeys((host.data_dir, host.data_log_dir))
+    )
+    return replace(fact, value=replace(fact.value, active=False, spaces=spaces))
 
 
 def _history(data: Data | None, *, is_in_use: bool) -> History:

@@ -12,7 +12,7 @@ from typing import Any
 from tests.simulation.edges.host_data import last_logged
 from tests.simulation.edges.znodes import identity_of
 from tests.simulation.world.machine import Data, Machine, StoredBackup
-from zkprov.model.survey.facts import Identity
+from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.remote.backup.disk_files import REMEDY
 from zkprov.remote.problem import Problem
 
@@ -118,7 +118,7 @@ def history(machine: Machine, data_dir: str) -> dict[str, Any]:
     saved = _whole(machine, name).data if name else None
     last = (saved or _complete_data(machine)).last
     identity = identity_of(last.tree)
-    if not isinstance(identity, Identity):
+    if not isinstance(identity, HistoryIdentity):
         return {"path": "", "czxid": 0, "ctime_ms": 0, "zxid": last.zxid}
     return {"path": identity.path, "czxid": identity.czxid, "ctime_ms": identity.ctime_ms, "zxid": last.zxid}
 

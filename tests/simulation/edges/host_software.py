@@ -75,7 +75,7 @@ def capacity(machine: Machine) -> HostCapacity:
         reads_file=machine.server is not None and "jvm_flags" in (unit or ""),
         in_file=None if in_file is None else tuple(in_file.split()),
         in_unit=None if unit is None or is_foreign else flags_of_start(host, machine.files),
-        own_unit=is_foreign,
+        has_operator_unit=is_foreign,
         default_heap=DEFAULT_HEAP,
         memory_kb=MEMORY_KB,
         free=FREE_BYTES,

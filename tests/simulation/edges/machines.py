@@ -32,7 +32,7 @@ from zkprov.model.host.certificates import Stores
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.installed import Installed
 from zkprov.model.host.jvm import Jvm
-from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState, Outcome, PortKind
+from zkprov.model.host.links import Attempt, LinkOutcome, LinkReport, LinkTest, ListenerReport, ListenerState, PortKind
 from zkprov.model.host.logins import LoginFiles
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.host.start_facts import StartChange, StartFacts
@@ -193,11 +193,11 @@ class SimulatedMachines:
         def outcome(machine: Machine, attempt: Attempt) -> str:
             target = self._world.machine_at(attempt.at.host)
             if target is not None and target.quorum_port_closed and attempt.port is PortKind.QUORUM:
-                return Outcome.REFUSED if target.firewall_rejects else Outcome.NO_ANSWER
+                return LinkOutcome.REFUSED if target.firewall_rejects else LinkOutcome.NO_ANSWER
             found = self._try_port(machine, attempt.at.host, attempt.at.port)
             return (
-                Outcome.OPEN
-                if found == Outcome.REFUSED and attempt.port in listening.get(attempt.target, ())
+                LinkOutcome.OPEN
+                if found == LinkOutcome.REFUSED and attempt.port in listening.get(attempt.target, ())
                 else found
             )
 

@@ -19,7 +19,7 @@ from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
 from zkprov.connect.kazoo_client import no_session
 from zkprov.connect.keyring import Keyring
-from zkprov.ensemble.canary.pauses import Pause
+from zkprov.ensemble.canary.pauses import WritePause
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.view import EnsembleView
 from zkprov.model.cluster.server import HostPort
@@ -207,7 +207,7 @@ class _IdleCanary:
     def finish(self, patience_s: float) -> None:
         return None
 
-    def take_pauses(self) -> tuple[Pause, ...]:
+    def take_pauses(self) -> tuple[WritePause, ...]:
         return ()
 
 

@@ -11,9 +11,9 @@ from typing import Any
 from kazoo.protocol.states import ZnodeStat
 
 from tests.simulation.world.tree import Tree
-from zkprov.connect.dial import Unanswered
+from zkprov.connect.dial import QuestionFailed
 from zkprov.ensemble.acls import acl_of
-from zkprov.model.survey.facts import FactOutcome, Identity
+from zkprov.model.survey.facts import FactOutcome, HistoryIdentity
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.observe import znodes
 
@@ -39,7 +39,7 @@ class TreeSession:
         return acl_of(znode.acl) if znode else None
 
 
-def identity_of(tree: Tree) -> Identity | FactOutcome:
+def identity_of(tree: Tree) -> HistoryIdentity | FactOutcome:
     if "identity" not in tree.derived:
         tree.derived["identity"] = _read_identity(tree)
     return tree.derived["identity"]
@@ -68,7 +68,7 @@ def _answer(reading: Coroutine[Any, Any, Any]) -> Any:
     asyncio._set_running_loop(loop)
     try:
         return loop.create_task(reading).result()
-    except Unanswered as why:
+    except QuestionFailed as why:
         return why.outcome
     finally:
         asyncio._set_running_loop(outer)

@@ -20,8 +20,8 @@ from zkprov.proof import prove
 Function = Callable[..., Any]
 
 
-def _proves_everything(*_: object, **__: object) -> prove.Proof:
-    return prove.Proof(prove.Verdict.SAFE, None, "", (), 0)
+def _proves_everything(*_: object, **__: object) -> prove.ProofResult:
+    return prove.ProofResult(prove.Verdict.SAFE, None, "", (), 0)
 
 
 def _objects_to_nothing(*_: object, **__: object) -> None:

@@ -32,7 +32,7 @@ def listening_everywhere(facts: ServerFacts) -> ServerFacts:
     recreated = replace(disk.recreation.config, members=own(disk.recreation.config.members))
     disk = replace(
         disk,
-        acting=replace(disk.acting, members=own(disk.acting.members)),
+        start_config=replace(disk.start_config, members=own(disk.start_config.members)),
         recreation=replace(disk.recreation, config=recreated),
     )
     conf = replace(facts.conf.value, members=own(facts.conf.value.members))

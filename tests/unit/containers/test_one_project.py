@@ -72,7 +72,7 @@ def recreation(defined, name, *, runs):
     image = replace(image, config=replace(image.config, volumes=dict.fromkeys(volumes)))
     spec = replace(new_spec(definition, image, {}, ""), mounts=new_mounts(definition, image, {}, None))
     project = compose_project(resolved, PROJECT, hash(yaml.safe_dump(defined)))
-    new = new_container.NewContainer(definition, image, spec, new_start(spec), project=project)
+    new = new_container.ContainerSource(definition, image, spec, new_start(spec), project=project)
     made = new_container.recreation_of(host.container, new, SimpleNamespace(present=None, env_files={}))
     return replace(made, running_image=made.image if runs else "")
 

@@ -13,13 +13,13 @@ from tests.support.runs import RunStory
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.executor import Executor
 from zkprov.engine.journal.events import Event
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.run.canary import emit_write_pauses
-from zkprov.engine.run.ending import End, Stop, carry_out, end_without_steps
+from zkprov.engine.run.ending import End, RunStop, carry_out, end_without_steps
 from zkprov.ensemble.canary import pauses as canary_module
 from zkprov.ensemble.canary.numbers import Account
-from zkprov.ensemble.canary.pauses import MOST, Canary, Pause
+from zkprov.ensemble.canary.pauses import MOST, Canary, WritePause
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME
@@ -84,22 +84,22 @@ def test_only_the_time_of_its_own_reconnection_is_left_out(monkeypatch: pytest.M
 
 def test_pauses_are_reported_with_their_times_and_the_longest_always(monkeypatch: pytest.MonkeyPatch) -> None:
     canary, _ = sang(monkeypatch, 0.01, 0.4, 0.03)
-    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(0.4)),)
+    assert canary.take_pauses() == (WritePause(1001.01, pytest.approx(0.4)),)
     assert canary.take_pauses() == ()
     calm, _ = sang(monkeypatch, 0.01, 0.02)
-    assert calm.take_pauses() == (Pause(1001.01, pytest.approx(0.02)),)
+    assert calm.take_pauses() == (WritePause(1001.01, pytest.approx(0.02)),)
 
 
 def test_writes_that_fail_are_one_pause_until_one_succeeds(monkeypatch: pytest.MonkeyPatch) -> None:
     canary, _ = sang(monkeypatch, 0.01, None, None, 0.5)
-    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(4.5)),)
+    assert canary.take_pauses() == (WritePause(1001.01, pytest.approx(4.5)),)
 
 
 def test_a_pause_that_still_lasts_is_reported_with_its_length_so_far(monkeypatch: pytest.MonkeyPatch) -> None:
     canary, time = sang(monkeypatch, 0.01, None)
-    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(2.0)),)
+    assert canary.take_pauses() == (WritePause(1001.01, pytest.approx(2.0)),)
     time.now += 5
-    assert canary.take_pauses() == (Pause(1001.01, pytest.approx(7.0)),)
+    assert canary.take_pauses() == (WritePause(1001.01, pytest.approx(7.0)),)
 
 
 def test_of_many_pauses_the_longest_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -113,18 +113,18 @@ def test_of_many_pauses_the_longest_are_reported(monkeypatch: pytest.MonkeyPatch
 
 
 class PausedCanary:
-    def __init__(self, pauses: tuple[Pause, ...]) -> None:
+    def __init__(self, pauses: tuple[WritePause, ...]) -> None:
         self._pauses = pauses
         self.account: Account | None = None
 
     def finish(self, patience_s: float) -> Account | None:
         return self.account
 
-    def take_pauses(self) -> tuple[Pause, ...]:
+    def take_pauses(self) -> tuple[WritePause, ...]:
         return self._pauses
 
 
-def run_with(reader: Callable[[Event], None], *pauses: Pause) -> Executor:
+def run_with(reader: Callable[[Event], None], *pauses: WritePause) -> Executor:
     parts = Parts()
     parts.runner.readers.append(reader)
     run = parts.run(plan())
@@ -135,7 +135,7 @@ def run_with(reader: Callable[[Event], None], *pauses: Pause) -> Executor:
 
 
 def done() -> End:
-    return End(State.DONE, lambda _: Outcome(ExitCode.DONE, "done"))
+    return End(State.DONE, lambda _: RunOutcome(ExitCode.DONE, "done"))
 
 
 def full_disk(_: Event) -> None:
@@ -145,14 +145,14 @@ def full_disk(_: Event) -> None:
 def test_a_pause_has_the_time_of_day_at_which_it_began() -> None:
     """The simulated monotonic clock began at second 1,000,000,000."""
     told: list[Event] = []
-    emit_write_pauses(run_with(told.append, Pause(499.0, 0.4832)))
+    emit_write_pauses(run_with(told.append, WritePause(499.0, 0.4832)))
     assert [e.evidence for e in told] == [{"began": "2001-09-09T01:54:59.000Z", "lasted_s": 0.483}]
 
 
 def test_the_last_event_has_the_state_and_the_next_commands() -> None:
     told: list[Event] = []
     run = run_with(told.append)
-    result = carry_out(run, lambda: Stop(Outcome(7, "Stopped.", ("zk4: x",), "a", "b", (RESUME,))))
+    result = carry_out(run, lambda: RunStop(RunOutcome(7, "Stopped.", ("zk4: x",), "a", "b", (RESUME,))))
     assert result == Result(run.plan.id, State.STOPPED, 7, "Stopped.", ("zk4: x",), "a", "b", ("zkprov resume",))
     (end,) = told
     assert (end.kind, end.step) == ("run.ended", 0)
@@ -180,13 +180,13 @@ def test_the_account_of_the_test_writes_is_an_event_and_in_the_report() -> None:
 
 def test_the_result_is_returned_although_the_last_event_cannot_be_recorded() -> None:
     assert carry_out(run_with(full_disk), done).state is State.DONE
-    emit_write_pauses(run_with(full_disk, Pause(1.0, 1.0)))
+    emit_write_pauses(run_with(full_disk, WritePause(1.0, 1.0)))
 
 
 def test_a_run_without_steps_ends_in_the_journal_and_with_an_event() -> None:
     told: list[Event] = []
     run = run_with(told.append)
-    result = end_without_steps(run.journal, run.events, State.ABORTED, Outcome(ExitCode.DONE, "Aborted."))
+    result = end_without_steps(run.journal, run.events, State.ABORTED, RunOutcome(ExitCode.DONE, "Aborted."))
     (record,) = run.journal.runs()
     assert result == Result(record.id, State.ABORTED, ExitCode.DONE, "Aborted.")
     assert (record.state, record.ended) == (State.ABORTED, run.clock.now())

@@ -42,7 +42,7 @@ def host(tmp_path):
 @pytest.mark.parametrize("read", [read_host, lambda host: ssh_reader(Here(), host).disk()], ids=["local", "over SSH"])
 def test_both_configurations_are_read(host, read):
     disk = read(host).value
-    assert (disk.acting.members.version, disk.next.members.version, disk.problems) == (1, 2, ())
+    assert (disk.start_config.members.version, disk.next.members.version, disk.problems) == (1, 2, ())
 
 
 def test_settings_are_written_into_it(host, either):

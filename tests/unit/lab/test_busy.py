@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.lab.busy.client import Access
+from zkprov.lab.busy.client import LoadAccess
 from zkprov.lab.busy.fill import APPS, Filled, app_path, path_of
 from zkprov.lab.busy.members import endpoints_in
-from zkprov.lab.busy.record import Acknowledged, ObservedZnode, Pause, Record, lost_writes
+from zkprov.lab.busy.record import Acknowledged, LoadPause, ObservedZnode, Record, lost_writes
 from zkprov.lab.busy.sizes import Data, Load, with_heap
 from zkprov.model.security.tls_mode import ClientFiles
 
@@ -58,7 +58,7 @@ def test_later_writes_of_a_running_load_are_no_loss() -> None:
 
 
 def test_a_pause_belongs_to_the_time_in_which_it_ends() -> None:
-    record = Record(Load(1), began=0, pauses=[Pause(10, 5), Pause(20, 1)])
+    record = Record(Load(1), began=0, pauses=[LoadPause(10, 5), LoadPause(20, 1)])
     assert [record.longest_pause_since(moment) for moment in (12, 16, 22)] == [5, 1, 0]
 
 
@@ -95,11 +95,11 @@ KNOWN = {server: ("known", server) for server in (1, 2, 3, 4)}
 
 def test_clients_use_the_ports_in_the_configuration() -> None:
     expected = {1: ("a", 2181), 2: ("127.0.0.1", 2182), 3: ("known", 3)}
-    assert endpoints_in(CONFIG, Access(KNOWN, (1,))) == expected
+    assert endpoints_in(CONFIG, LoadAccess(KNOWN, (1,))) == expected
 
 
 def test_clients_with_tls_use_the_known_ports_of_the_members() -> None:
-    access = Access(KNOWN, (1,), tls=ClientFiles("ca", "cert", "key"))
+    access = LoadAccess(KNOWN, (1,), tls=ClientFiles("ca", "cert", "key"))
     assert endpoints_in(CONFIG, access) == {server: KNOWN[server] for server in (1, 2, 3)}
 
 

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.dial import Dialer, QuestionFailed
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Digests, Fact, FactOutcome, LeaderView, Mode, Srvr, ZabState
 from zkprov.observe.admin_server import (
@@ -42,7 +42,7 @@ COMMANDS = sorted(BODIES)
 def outcome(command: str, body: bytes) -> FactOutcome:
     try:
         PARSERS[command](body)
-    except Unanswered as reason:
+    except QuestionFailed as reason:
         assert reason.detail
         return reason.outcome
     return FactOutcome.OK
@@ -175,7 +175,7 @@ def test_mutated_documents_have_an_outcome(command: str, data: st.DataObject) ->
     ],
 )
 def test_each_http_status_has_its_outcome(status: int, body: bytes, expected: FactOutcome) -> None:
-    with pytest.raises(Unanswered) as caught:
+    with pytest.raises(QuestionFailed) as caught:
         check_status(status, {}, body)
     assert caught.value.outcome is expected
     check_status(200, {}, body)
@@ -233,7 +233,7 @@ class TestConnection:
 
 
 def test_an_answer_to_another_command_is_rejected() -> None:
-    with pytest.raises(Unanswered, match="it answered another command"):
+    with pytest.raises(QuestionFailed, match="it answered another command"):
         parse_leader(LEADER.replace(b'"leader"', b'"zabstate"'))
 
 
@@ -243,5 +243,5 @@ MONITOR = b"""{"version": "3.9.5-293c895a, built on 2026-02-11 20:18 UTC", "serv
 
 def test_monitor_gives_the_values_of_srvr() -> None:
     assert parse_monitor(MONITOR) == Srvr(Mode.LEADER, 0, "3.9.5", 0, 5)
-    with pytest.raises(Unanswered):
+    with pytest.raises(QuestionFailed):
         parse_monitor(MONITOR.replace(b"leader", b"looking"))

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from zkprov.connect.dial import Unanswered
+from zkprov.connect.dial import QuestionFailed
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import ClientSession, FactOutcome, Mode
 from zkprov.observe import four_letter_words
@@ -61,7 +61,7 @@ WORDS = sorted(PARSERS)
 def outcome(word: str, text: str) -> FactOutcome:
     try:
         parse_or_raise(word, text, PARSERS[word][0])
-    except Unanswered as reason:
+    except QuestionFailed as reason:
         assert reason.detail and "\n" not in reason.detail
         return reason.outcome
     return FactOutcome.OK

@@ -6,16 +6,16 @@ import asyncio
 
 import pytest
 
-from zkprov.connect.dial import Unanswered
+from zkprov.connect.dial import QuestionFailed
 from zkprov.model.limits import MAX_ANSWER
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.observe.http_response import Response, read_response
+from zkprov.observe.http_response import HttpResponse, read_response
 
 OK = b"HTTP/1.1 200 OK\r\n"
 
 
-def read(data: bytes, *, ends: bool = True) -> Response:
-    async def feed_and_read() -> Response:
+def read(data: bytes, *, ends: bool = True) -> HttpResponse:
+    async def feed_and_read() -> HttpResponse:
         reader = asyncio.StreamReader()
         reader.feed_data(data)
         if ends:
@@ -46,13 +46,13 @@ BAD_RESPONSES = [
 
 @pytest.mark.parametrize(("data", "outcome", "detail"), BAD_RESPONSES, ids=[case[2] for case in BAD_RESPONSES])
 def test_a_bad_response_is_explained(data: bytes, outcome: FactOutcome, detail: str) -> None:
-    with pytest.raises(Unanswered) as caught:
+    with pytest.raises(QuestionFailed) as caught:
         read(data)
     assert (caught.value.outcome, caught.value.detail) == (outcome, detail)
 
 
 def test_another_protocol_is_recognized_while_its_connection_stays_open() -> None:
-    with pytest.raises(Unanswered, match="not HTTP: an SSH server"):
+    with pytest.raises(QuestionFailed, match="not HTTP: an SSH server"):
         read(b"SSH-2.0-OpenSSH_9.6\r\n", ends=False)
 
 
@@ -62,4 +62,6 @@ def test_a_response_at_the_limits_is_read() -> None:
 
 
 def test_lines_may_end_without_a_carriage_return() -> None:
-    assert read(b"HTTP/1.0 200\nContent-Length: 2\n\n{}", ends=False) == Response(200, {"content-length": "2"}, b"{}")
+    assert read(b"HTTP/1.0 200\nContent-Length: 2\n\n{}", ends=False) == HttpResponse(
+        200, {"content-length": "2"}, b"{}"
+    )

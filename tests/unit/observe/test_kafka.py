@@ -20,7 +20,7 @@ from tests.support.authorities import Authority, key, key_pem, lay
 from tests.support.peers import AMPLE_S, TIMEOUT_S, deaf, says, stubs  # noqa: F401
 from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, Mode
+from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, MigrationMode
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.kafka import ask_broker, ask_controller
 
@@ -204,11 +204,11 @@ def test_a_broker_is_asked_only_for_its_own_settings(stubs, node: Node) -> None:
 
 def test_a_broker_tells_how_far_it_has_migrated(stubs) -> None:  # noqa: F811
     migrating = ask(stubs.listen(broker(settings=MIGRATING))).value
-    assert (migrating.mode, migrating.connect) == (Mode.MIGRATING, CONNECT)
+    assert (migrating.mode, migrating.connect) == (MigrationMode.MIGRATING, CONNECT)
     assert migrating.voters == {30: "c1:9093", 31: "c2:9093"}
     for left_over in (CONNECT, None):
         migrated = ask(stubs.listen(broker(connect=left_over, settings={"process.roles": "broker"}))).value
-        assert (migrated.mode, migrated.connect) == (Mode.KRAFT, "")
+        assert (migrated.mode, migrated.connect) == (MigrationMode.KRAFT, "")
 
 
 @pytest.mark.parametrize(

@@ -117,12 +117,14 @@ def test_names_of_surveyed_servers_are_plain() -> None:
 
 def test_stop_command_names_only_the_server() -> None:
     disk = disk_of(1, LIVE)
-    assert disk.acting is not None
+    assert disk.start_config is not None
 
     def stop(source: str, **more: Any) -> str:
-        assert disk.acting is not None
+        assert disk.start_config is not None
         return stop_command(
-            msgspec.structs.replace(disk, acting=msgspec.structs.replace(disk.acting, source=source), **more)
+            msgspec.structs.replace(
+                disk, start_config=msgspec.structs.replace(disk.start_config, source=source), **more
+            )
         )
 
     assert stop("/etc/zk/dynamic", unit="zookeeper.service") == "systemctl stop zookeeper.service"

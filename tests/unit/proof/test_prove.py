@@ -17,7 +17,7 @@ from zkprov.model.cluster.server import Role, Server, ServerAddress
 from zkprov.proof import exhaustive
 from zkprov.proof.partition import Budget
 from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof
-from zkprov.proof.prove import Proof, Verdict, prove
+from zkprov.proof.prove import ProofResult, Verdict, prove
 from zkprov.proof.witness import ProofCase, Witness
 
 WHOLE = bool(os.environ.get("ZKPROV_WHOLE"))
@@ -30,7 +30,7 @@ def few(examples: int) -> settings:
     )
 
 
-def prove_uncached(servers: list[ServerUnderProof]) -> Proof:
+def prove_uncached(servers: list[ServerUnderProof]) -> ProofResult:
     """For a test that changes the search. Only a proof without a clock is cached."""
     return prove(servers, clock=lambda: 0.0, budget_s=1.0)
 

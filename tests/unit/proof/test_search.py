@@ -11,7 +11,7 @@ from tests.unit.proof.test_prove import both_lists, check_witness, members, outa
 from zkprov.proof import exhaustive, search
 from zkprov.proof.partition import Budget, GaveUp, OutOfBudget, share_out
 from zkprov.proof.possible_configs import How, ObservedConfig, Option, ServerUnderProof, all_configs, options_of
-from zkprov.proof.prove import Proof, Verdict, prove
+from zkprov.proof.prove import ProofResult, Verdict, prove
 from zkprov.proof.voters import ElectionChoice
 from zkprov.proof.witness import ProofCase, Side, Standing
 
@@ -143,7 +143,7 @@ def test_a_next_may_be_pending_lost_or_committed_and_keeps_its_source() -> None:
 
 def test_a_proof_counts_its_servers_configurations_and_steps() -> None:
     proof = prove([*both_lists(frozenset({1, 2}), frozenset({1, 2, 3})), ServerUnderProof("zk4", 4, gone=True)])
-    assert proof == Proof(Verdict.SAFE, None, "", (), servers=3, lists=2, steps=proof.steps, smallest=True)
+    assert proof == ProofResult(Verdict.SAFE, None, "", (), servers=3, lists=2, steps=proof.steps, smallest=True)
     assert proof.steps > 0
 
 

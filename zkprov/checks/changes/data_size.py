@@ -34,17 +34,17 @@ MARGIN = 2
 """The next snapshot may take so many times as long as the slowest one that was measured."""
 
 
-class Pace(msgspec.Struct, frozen=True):
+class SnapshotSpeed(msgspec.Struct, frozen=True):
     """How fast a server works through a snapshot."""
 
     znodes_per_s: float
     bytes_per_s: float
 
 
-WRITING = Pace(znodes_per_s=600_000, bytes_per_s=200e6)
-SENDING = Pace(znodes_per_s=500_000, bytes_per_s=100e6)
+WRITING = SnapshotSpeed(znodes_per_s=600_000, bytes_per_s=200e6)
+SENDING = SnapshotSpeed(znodes_per_s=500_000, bytes_per_s=100e6)
 """The bytes are those of a link with 1 Gbit/s."""
-LOADING = Pace(znodes_per_s=250_000, bytes_per_s=150e6)
+LOADING = SnapshotSpeed(znodes_per_s=250_000, bytes_per_s=150e6)
 
 
 class DataSize(msgspec.Struct, frozen=True):
@@ -135,7 +135,7 @@ def time_for_data_s(size: DataSize | None) -> int:
     return int(SLOWER * (load_s(size) + sync_s(size))) if size is not None else 0
 
 
-def _seconds(size: DataSize, pace: Pace) -> float:
+def _seconds(size: DataSize, pace: SnapshotSpeed) -> float:
     return size.znodes / pace.znodes_per_s + size.assumed_bytes / pace.bytes_per_s
 
 

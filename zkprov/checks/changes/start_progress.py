@@ -25,7 +25,7 @@ A server that reads more repeats a sync that fails, or follows its leader at a p
 """
 
 
-class Phase(StrEnum):
+class StartPhase(StrEnum):
     """What was observed of a server. Each value can follow `it is`."""
 
     STARTING = "starting"
@@ -73,7 +73,7 @@ class StartProgress:
 
     def __init__(self, snapshot_bytes: int | None, leader_ports: Set[int]) -> None:
         self.snapshot_bytes = snapshot_bytes
-        self.phase = Phase.STARTING
+        self.phase = StartPhase.STARTING
         self.bytes_in_phase = 0
         """What the process has read while it was `LOADING` or `RECEIVING`; 0 in other phases."""
         self._leader_ports = leader_ports
@@ -88,7 +88,7 @@ class StartProgress:
         stage = _STAGE_BY_OUTCOME.get(outcome, _Stage.CLOSED)
         if stage is not self._stage:
             self._stage = stage
-            self.phase = (Phase.STARTING, Phase.SILENT, Phase.NOT_SERVING, Phase.SERVING)[stage]
+            self.phase = (StartPhase.STARTING, StartPhase.SILENT, StartPhase.NOT_SERVING, StartPhase.SERVING)[stage]
             self.bytes_in_phase = 0
         if stage <= self._furthest:
             return False
@@ -108,7 +108,7 @@ class StartProgress:
         has_read = newly_read >= SOME_BYTES
 
         self.phase = self._phase_by(process.sockets, has_read=has_read)
-        reads_data = self.phase in (Phase.LOADING, Phase.RECEIVING)
+        reads_data = self.phase in (StartPhase.LOADING, StartPhase.RECEIVING)
         self.bytes_in_phase = self.bytes_in_phase + newly_read if reads_data else 0
 
         if not has_read or self._furthest is _Stage.SERVES:
@@ -118,24 +118,24 @@ class StartProgress:
             return self._furthest is not _Stage.ANSWERS
         return self._read_in_stage <= MOST_SNAPSHOTS * self.snapshot_bytes + LOG_BYTES
 
-    def _phase_by(self, sockets: Sockets | None, *, has_read: bool) -> Phase:
+    def _phase_by(self, sockets: Sockets | None, *, has_read: bool) -> StartPhase:
         """Bytes alone do not show a sync, because Java also reads its classes."""
         if self._stage is _Stage.CLOSED:
-            return Phase.STARTING
+            return StartPhase.STARTING
         is_connected = sockets is not None and not self._leader_ports.isdisjoint(sockets.connected)
         if self._stage is _Stage.SILENT:
-            return Phase.LOADING if has_read and not is_connected else Phase.SILENT
+            return StartPhase.LOADING if has_read and not is_connected else StartPhase.SILENT
         if sockets is None or not self._leader_ports:
-            return Phase.NOT_SERVING
+            return StartPhase.NOT_SERVING
         return self._phase_of_link(sockets, has_read=has_read)
 
-    def _phase_of_link(self, sockets: Sockets, *, has_read: bool) -> Phase:
+    def _phase_of_link(self, sockets: Sockets, *, has_read: bool) -> StartPhase:
         if not self._leader_ports.isdisjoint(sockets.connected):
-            was_connected = self.phase in (Phase.CONNECTED, Phase.RECEIVING)
-            return Phase.RECEIVING if has_read and was_connected else Phase.CONNECTED
+            was_connected = self.phase in (StartPhase.CONNECTED, StartPhase.RECEIVING)
+            return StartPhase.RECEIVING if has_read and was_connected else StartPhase.CONNECTED
         if not self._leader_ports.isdisjoint(sockets.connecting):
-            return Phase.CONNECTING
-        return Phase.UNCONNECTED if self._leader_ports.isdisjoint(sockets.listening) else Phase.ELECTED
+            return StartPhase.CONNECTING
+        return StartPhase.UNCONNECTED if self._leader_ports.isdisjoint(sockets.listening) else StartPhase.ELECTED
 
 
 class Backlog:

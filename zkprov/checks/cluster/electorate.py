@@ -88,13 +88,13 @@ def _belongs_to_others(disk: Disk | None, live: Members | None) -> bool:
 
     It then belongs to another ensemble.
     """
-    if live is None or disk is None or disk.acting is None:
+    if live is None or disk is None or disk.start_config is None:
         return False
     recreated = disk.recreation.config if disk.recreation else None
     if recreated is not None and our_ids_in(recreated.members, live):
         return False
     waiting = disk.next.members if disk.next else None
-    return not our_ids_in(disk.acting.members, live) and not our_ids_in(waiting, live)
+    return not our_ids_in(disk.start_config.members, live) and not our_ids_in(waiting, live)
 
 
 def servers_on_disks(disks: Sequence[tuple[str, Fact[Disk]]]) -> tuple[ServerUnderProof, ...]:
@@ -151,12 +151,12 @@ def configs_of(servers: Iterable[ServerUnderProof]) -> Iterator[Members]:
 
 def configs_on_disk(server_id: int, disk: Disk) -> Iterator[ObservedConfig]:
     """The configurations that a server may use by its files; nothing if none could be read."""
-    if disk.acting is None:
+    if disk.start_config is None:
         return
-    if disk.acting.members.servers:
-        yield _with_next(disk.acting.members, disk.acting.source, disk)
+    if disk.start_config.members.servers:
+        yield _with_next(disk.start_config.members, disk.start_config.source, disk)
     else:
-        source = f"{disk.acting.source} (no server line, so it runs standalone)"
+        source = f"{disk.start_config.source} (no server line, so it runs standalone)"
         yield ObservedConfig(standalone_config(server_id), source)
 
 
@@ -181,7 +181,7 @@ def _server(
     # db.autocreate=false keeps a server from voting only if its release is known to support it
     obeys_autocreate = release is not None and release.has_autocreate
     is_barred = disk is not None and _may_not_vote(disk) and not facts.serving and obeys_autocreate
-    is_seen = disk is not None and disk.acting is not None
+    is_seen = disk is not None and disk.start_config is not None
     recreation = disk.recreation if disk else None
     # its files as a new container would have them
     recreated = Disk(server_id, recreation.settings) if recreation else None

@@ -33,7 +33,7 @@ CONSEQUENCES = frozenset(
 
 def has_static_file(disk: Disk) -> bool:
     """Whether zoo.cfg was read, and neither names a dynamic configuration nor has a version."""
-    return disk.acting is not None and not disk.acting.members.version and POINTER not in disk.settings
+    return disk.start_config is not None and not disk.start_config.members.version and POINTER not in disk.settings
 
 
 def started_static(facts: ServerFacts) -> bool:

@@ -14,9 +14,15 @@ def steps_after_reinstall(topology: Topology, facts: ServerFacts | None) -> Sugg
     The command refuses a host that still has the member's data.
     """
     disk = facts.disk.value if facts else None
-    if facts is None or disk is None or disk.acting is None or facts not in topology.members or facts.has_container:
+    if (
+        facts is None
+        or disk is None
+        or disk.start_config is None
+        or facts not in topology.members
+        or facts.has_container
+    ):
         return ()
-    has_files_of_package = not disk.acting.members.servers and disk.my_id is None
+    has_files_of_package = not disk.start_config.members.servers and disk.my_id is None
     has_own_data = disk.has_data and not disk.data_elsewhere
     is_in_quorum = facts.serving and reported_mode(facts) is not Mode.STANDALONE
     has_leader = any(reported_mode(member) is Mode.LEADER for member in topology.members)
@@ -24,7 +30,7 @@ def steps_after_reinstall(topology: Topology, facts: ServerFacts | None) -> Sugg
     if not has_files_of_package or has_own_data or is_in_quorum or not (has_leader and is_dynamic):
         return ()
 
-    files = files_to_move(disk.acting.source)
+    files = files_to_move(disk.start_config.source)
     first = f"if {facts.name} was reinstalled, stop ZooKeeper there, and move {files} aside"
     if disk.has_data:
         first += f"; what clients wrote to it remains only in {disk.settings.get('dataDir')}"

@@ -124,7 +124,7 @@ def same_server(one: Server | None, other: Server | None) -> bool:
 def has_config_on_disk(facts: ServerFacts, members: Members) -> bool:
     """Whether a server's disk has this configuration at this version, and no newer one waits in `.next`."""
     disk = facts.disk.value
-    if disk is None or disk.acting is None or not disk.acting.members.same_config(members):
+    if disk is None or disk.start_config is None or not disk.start_config.members.same_config(members):
         return False
     return disk.next is None or disk.next.members.version <= members.version
 
@@ -149,7 +149,7 @@ def epoch_of(facts: ServerFacts) -> int | None:
 
 
 def config_on_disk(facts: ServerFacts) -> Members | None:
-    return facts.disk.value.acting.members if facts.disk.value and facts.disk.value.acting else None
+    return facts.disk.value.start_config.members if facts.disk.value and facts.disk.value.start_config else None
 
 
 def our_ids_in(own: Members | None, live: Members) -> tuple[int, ...]:

@@ -30,15 +30,15 @@ def serves_at(facts: ServerFacts) -> Server | None:
     has another address, which may be another machine.
     """
     disk = facts.disk.value
-    if disk is None or disk.my_id is None or disk.acting is None or facts.client is None:
+    if disk is None or disk.my_id is None or disk.start_config is None or facts.client is None:
         return None
     # the server itself writes a configuration with a version
-    if disk.active is not True or (disk.written_since and not disk.acting.members.version):
+    if disk.active is not True or (disk.written_since and not disk.start_config.members.version):
         return None
     if facts.serving or not facts.is_port_closed:
         return None
 
-    line = disk.acting.members.get(disk.my_id)
+    line = disk.start_config.members.get(disk.my_id)
     endpoint = client_of(line) if line is not None else None
     if endpoint is None or endpoint.host != facts.client.host or endpoint.port == facts.client.port:
         return None

@@ -25,7 +25,7 @@ def stopped_standalone(survey: Survey) -> ServerFacts | None:
     """The only server with data, if it is stopped and its zoo.cfg has no server lines."""
     in_use = [facts for facts in survey.servers if _is_in_use(facts)]
     disk = in_use[0].disk.value if len(in_use) == 1 else None
-    if disk is None or disk.acting is None or disk.acting.members.servers or disk.active is not False:
+    if disk is None or disk.start_config is None or disk.start_config.members.servers or disk.active is not False:
         return None
     # a member whose zoo.cfg has lost its server lines must not be started
     is_alone = len(survey.servers) == 1 and not disk.history.current

@@ -30,7 +30,7 @@ def renewed(planned: Mapping[int, str], survey: Survey, converted_to: Members | 
     """
     disks = [facts.disk.value for facts in survey.servers if facts.disk.value is not None]
     if converted_to is not None:
-        disks = [msgspec.structs.replace(disk, acting=ConfigOnDisk(converted_to, "")) for disk in disks]
+        disks = [msgspec.structs.replace(disk, start_config=ConfigOnDisk(converted_to, "")) for disk in disks]
     by_hash = {_plain_hash(_whole(disk)): disk for disk in disks}
     current = dict(planned)
     for server_id, digest in planned.items():
@@ -55,6 +55,6 @@ def _whole(disk: Disk) -> bytes:
 
 def _encoded(disk: Disk, settings: Mapping[str, str]) -> bytes:
     static_servers = None
-    if disk.acting and POINTER not in settings:
-        static_servers = disk.acting.as_written.canonical.servers
+    if disk.start_config and POINTER not in settings:
+        static_servers = disk.start_config.as_written.canonical.servers
     return msgspec.json.encode((sorted(settings.items()), str(static_servers)))

@@ -12,7 +12,7 @@ from zkprov.checks.verdict import Evidence, GateResult, Unanswered, Unknown, gat
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.inventory.kafka import BrokerFacts, KafkaCluster, Mode
+from zkprov.model.inventory.kafka import BrokerFacts, KafkaCluster, MigrationMode
 from zkprov.model.suggestion import inventory_edit, manual_step
 
 T = TypeVar("T")
@@ -130,7 +130,7 @@ def unknown_controllers(cluster: KafkaCluster) -> tuple[str, ...]:
     problems = [f"{controller}: {controller.why}" for controller in cluster.controllers if controller.facts is None]
     voters = dict[int, str]()
     for facts in cluster.answers.values():
-        if facts.mode is not Mode.ZOOKEEPER:
+        if facts.mode is not MigrationMode.ZOOKEEPER:
             voters |= facts.voters
     for controller in cluster.controllers:
         voters |= controller.facts.voters if controller.facts else {}

@@ -79,7 +79,7 @@ class Interval(msgspec.Struct, frozen=True):
         return count if count >= 0 else None
 
 
-class Loss(msgspec.Struct, frozen=True):
+class ClientLoss(msgspec.Struct, frozen=True):
     """Something that is missing now. It may still return.
 
     `dependent`: None for clients of no known system
@@ -102,7 +102,7 @@ class Loss(msgspec.Struct, frozen=True):
         return f"{self.what}; {self.why}" if self.why else self.what
 
 
-def find_losses(interval: Interval) -> tuple[Loss, ...]:
+def find_losses(interval: Interval) -> tuple[ClientLoss, ...]:
     """The members of systems and the other clients that are missing. Those that stop a run come first."""
     losses = [loss for system in _systems(interval) for loss in system.losses()]
     return tuple(sorted((*losses, *_other_clients(interval)), key=lambda loss: not loss.stops))
@@ -126,13 +126,15 @@ def undecided_s(interval: Interval) -> float:
     return before.expiry_s(max(timeouts)) if timeouts else 0.0
 
 
-def without_closed_sessions(losses: Sequence[Loss], interval: Interval, waited_s: float) -> tuple[Loss, ...]:
+def without_closed_sessions(
+    losses: Sequence[ClientLoss], interval: Interval, waited_s: float
+) -> tuple[ClientLoss, ...]:
     """The losses, without clients that must have closed their sessions: these would have expired by now, and none has."""
     none_expired = interval.expired == 0 and not interval.before.has_local_sessions
     return tuple(loss for loss in losses if loss.final_s > waited_s or not none_expired)
 
 
-def _other_clients(interval: Interval) -> Iterator[Loss]:
+def _other_clients(interval: Interval) -> Iterator[ClientLoss]:
     """Clients of a stopped server that hold no znode of a known system. A new session from its host counts as its return."""
     named = {session for _, state in interval.before.systems for session in state.holders}
     replacements = interval.new_sessions
@@ -149,7 +151,9 @@ def _other_clients(interval: Interval) -> Iterator[Loss]:
     hosts = listed(sorted(connection.host for connection in missing))
     what = f"{sessions} of {servers} did not appear on another member, from {hosts}"
     why = f"sessions that expired meanwhile: {interval.expired}" if interval.expired else ""
-    yield Loss(None, what, why, final_s=interval.before.expiry_s(max(connection.timeout_s for connection in missing)))
+    yield ClientLoss(
+        None, what, why, final_s=interval.before.expiry_s(max(connection.timeout_s for connection in missing))
+    )
 
 
 def _systems(interval: Interval) -> Iterator[_System]:
@@ -179,7 +183,7 @@ class _System:
         }
         """Each of them can stand for one member that has returned."""
 
-    def losses(self) -> list[Loss]:
+    def losses(self) -> list[ClientLoss]:
         # members come first, so that their new sessions are not taken for those of a former leader
         holders = sorted(self.held_before.items(), key=lambda holder: holder[1][0] not in self.before.members)
         lost = [loss for session, paths in holders if (loss := self._loss_of(session, paths))]
@@ -189,14 +193,16 @@ class _System:
         # its members close their sessions one after the other, and run on
         lenient = msgspec.structs.replace(self.dependent, watch=Watch.WARN)
         doubts = [loss for loss in losses if not loss.is_strong and self.interval.expired != 0]
-        return [loss for loss in losses if loss.is_strong] + [Loss(lenient, loss.what, loss.why) for loss in doubts]
+        return [loss for loss in losses if loss.is_strong] + [
+            ClientLoss(lenient, loss.what, loss.why) for loss in doubts
+        ]
 
-    def _unread(self) -> Iterator[Loss]:
+    def _unread(self) -> Iterator[ClientLoss]:
         if paths := [path for held in self.held_before.values() for path in held if self.now.why_unread(path)]:
             what = f"cannot determine whether {self.dependent} still has {listed(paths)}"
-            yield Loss(self.dependent, what, self.now.why_unread(paths[0]))
+            yield ClientLoss(self.dependent, what, self.now.why_unread(paths[0]))
 
-    def _loss_of(self, session: int, paths: Sequence[str]) -> Loss | None:
+    def _loss_of(self, session: int, paths: Sequence[str]) -> ClientLoss | None:
         interval = self.interval
         was = self.interval.before.sessions.get(session)
         had_no_server_before = was is None and interval.before.lists_all
@@ -206,7 +212,7 @@ class _System:
             if was is None or not interval.can_see(session):
                 return None
             why = f"its client ({was.host}) was on {was.server}, and has not connected to another member"
-            return Loss(self.dependent, f"{self._label(paths[0])} has no server", why, is_strong=True)
+            return ClientLoss(self.dependent, f"{self._label(paths[0])} has no server", why, is_strong=True)
 
         needed = [path for path in paths if not self._was_removed(path) and not self.now.why_unread(path)]
         missing = self._missing_path(session, needed) if needed else ""
@@ -214,7 +220,7 @@ class _System:
             return None
         why, has_expired = self._end_of(session)
         is_strong = has_expired or self.dependent.paths.roster
-        return Loss(self.dependent, f"{self._label(missing)} is not registered", why, is_strong)
+        return ClientLoss(self.dependent, f"{self._label(missing)} is not registered", why, is_strong)
 
     def _was_removed(self, path: str) -> bool:
         """Whether its job, table or cluster was deleted, or is outside the sample that was read."""
@@ -277,22 +283,22 @@ class _System:
             return f"{self.dependent}: {self.dependent.label_of(path, self.before)}"
         return f"{self.dependent}: the former leader ({path})"
 
-    def _missing_without_a_lost_session(self) -> list[Loss]:
+    def _missing_without_a_lost_session(self) -> list[ClientLoss]:
         """A member that the inventory names, and a leader, must be there however their znodes were deleted."""
         dependent = self.dependent
         gone = [name for name in dependent.expected if has_member(self.before, name) and not has_member(self.now, name)]
         is_whole = not self.now.is_sample and not self.now.unread
-        losses = [Loss(dependent, f"{dependent}: {name} is not registered") for name in gone if is_whole]
+        losses = [ClientLoss(dependent, f"{dependent}: {name} is not registered") for name in gone if is_whole]
         vacant = sorted(self.before.single.keys() & self.now.vacant)
         return losses + [
-            Loss(dependent, f"{dependent} has no leader: {dependent.chroot}{path} is gone") for path in vacant
+            ClientLoss(dependent, f"{dependent} has no leader: {dependent.chroot}{path} is gone") for path in vacant
         ]
 
-    def _changed_history(self) -> Iterator[Loss]:
+    def _changed_history(self) -> Iterator[ClientLoss]:
         root = self.dependent.chroot
         for path, value in self.before.counters.items():
             if (later := self.now.counters.get(path, value)) < value:
-                yield Loss(self.dependent, f"{root}{path} is {later}, but was {value}", is_strong=True)
+                yield ClientLoss(self.dependent, f"{root}{path} is {later}, but was {value}", is_strong=True)
         for path, created in self.before.lasting.items():
             if self.now.lasting.get(path, created) != created:
-                yield Loss(self.dependent, f"{root}{path} was created again, or is another one")
+                yield ClientLoss(self.dependent, f"{root}{path} was created again, or is another one")

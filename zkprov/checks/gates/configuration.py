@@ -127,10 +127,10 @@ def _has_missed_write(server: Server, disk: Disk, live: Members) -> bool:
 
     ZooKeeper does not repeat a write that has failed. But after a start, it gets the live configuration from the others.
     """
-    if disk.acting is None or POINTER not in disk.settings or disk.problems or why_not_its_disk(disk, server):
+    if disk.start_config is None or POINTER not in disk.settings or disk.problems or why_not_its_disk(disk, server):
         return False
     is_uncommitted = disk.next is not None and disk.next.members.version > live.version
-    return disk.acting.members.version < live.version and not is_uncommitted
+    return disk.start_config.members.version < live.version and not is_uncommitted
 
 
 def _expected(found: Members | None, live: Members, change: ChangeByOne | None) -> Members:
@@ -211,7 +211,7 @@ def _check_disk(name: str, server_id: int, disk: Disk, live: Members) -> Iterato
         # the server does not run on the files that the inventory names
         yield OutOfReach(name, disk.server_elsewhere)
         return
-    if disk.recreation is not None and disk.acting is None and not disk.active:
+    if disk.recreation is not None and disk.start_config is None and not disk.active:
         # the files of a container may be readable only while it runs
         yield OutOfReach(name, disk.problems[0] if disk.problems else "its container does not run")
         return
@@ -226,17 +226,19 @@ def _differences_on_disk(server_id: int, disk: Disk, live: Members) -> Iterator[
         my_id = "missing" if disk.my_id is None else disk.my_id
         yield f"its myid is {my_id}; its id in the configuration is {server_id}"
 
-    if disk.acting is None:
+    if disk.start_config is None:
         yield ": ".join(("no configuration on its disk", *disk.problems[:1]))
     elif reverted(disk, live):
-        own = disk.acting.members
-        after_restart = f"{own.config_text} ({disk.acting.source})" if own.servers else "no configuration"
+        own = disk.start_config.members
+        after_restart = f"{own.config_text} ({disk.start_config.source})" if own.servers else "no configuration"
         consequence = f"after a restart it would use {after_restart}; the ensemble has {live.config_text}"
         yield f"its zoo.cfg has lost its {POINTER} (R10): {consequence}"
-    elif not disk.acting.members.same_config(live):
-        yield f"{disk.acting.source} has {disk.acting.members.config_text}; the ensemble has {live.config_text}"
-        if disk.acting.members.config_text == live.config_text:
-            yield from (f"only that file has {line}" for line in disk.acting.members.lines if line not in live.lines)
+    elif not disk.start_config.members.same_config(live):
+        yield f"{disk.start_config.source} has {disk.start_config.members.config_text}; the ensemble has {live.config_text}"
+        if disk.start_config.members.config_text == live.config_text:
+            yield from (
+                f"only that file has {line}" for line in disk.start_config.members.lines if line not in live.lines
+            )
         if disk.config_writable is False:
             yield CANNOT_WRITE
 
@@ -333,9 +335,9 @@ def open_config_folder(names: Iterable[str]) -> Suggestion:
 
 def _has_other_servers_on_disk(facts: ServerFacts | None, live: Members) -> bool:
     disk = facts.disk.value if facts else None
-    if disk is None or disk.server_elsewhere or disk.acting is None:
+    if disk is None or disk.server_elsewhere or disk.start_config is None:
         return False
-    return not disk.acting.members.same_list(live)
+    return not disk.start_config.members.same_list(live)
 
 
 def unchangeable_config(topology: Topology) -> Members | None:

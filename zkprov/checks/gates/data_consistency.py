@@ -31,7 +31,7 @@ from zkprov.checks.verdict import (
     unknown_from,
 )
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import FactOutcome, Identity, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, HistoryIdentity, ServerFacts, Survey
 
 MAX_BEHIND = 1000
 """How many transactions a synced follower may be behind or ahead within one survey of an idle ensemble.
@@ -251,7 +251,7 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
     members = members_to_check(topology, excused)
     servers = [facts for _, facts in members if facts is not None]
     servers += topology.with_standing(ServerStanding.JOINER)
-    holders: dict[Identity, list[ServerFacts]] = defaultdict(list)
+    holders: dict[HistoryIdentity, list[ServerFacts]] = defaultdict(list)
     for facts in servers:
         if facts.identity.value is not None:
             holders[facts.identity.value].append(facts)
@@ -286,7 +286,7 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
 
 
 def _different_creations(
-    holders: Mapping[Identity, Sequence[ServerFacts]], servers: Sequence[ServerFacts]
+    holders: Mapping[HistoryIdentity, Sequence[ServerFacts]], servers: Sequence[ServerFacts]
 ) -> Iterator[Evidence]:
     """Each creation of a znode that other servers show with another creation, the most common one first."""
     for identity in sorted(holders, key=lambda identity: -len(holders[identity])):
@@ -348,7 +348,7 @@ def _has_no_identity(facts: ServerFacts) -> bool:
     return facts.identity.value is None and facts.identity.outcome is FactOutcome.ABSENT
 
 
-def _lacking_znode(expected: Identity, servers: Sequence[ServerFacts]) -> Iterator[Evidence]:
+def _lacking_znode(expected: HistoryIdentity, servers: Sequence[ServerFacts]) -> Iterator[Evidence]:
     for facts in servers:
         own = facts.identity.value
         shows_another = own is not None and own.path != expected.path

@@ -41,7 +41,7 @@ _FIRST_NEGATIVE_BYTE = 128
 _UNREAD = DataNeeds(why_incomplete="it was not read")
 
 
-class Loss(NamedTuple):
+class DataLoss(NamedTuple):
     """`is_by_change`: whether the server's present files would avoid it. `stops_start`: whether the data would not load."""
 
     text: str
@@ -89,7 +89,7 @@ class SettingChange:
         self._new = _Start(settings.next, starting or running)
         self._needs = settings.needs or _UNREAD
 
-    def losses(self, server_ids: Iterable[int], size_bound: int | None = None) -> Iterator[Loss]:
+    def losses(self, server_ids: Iterable[int], size_bound: int | None = None) -> Iterator[DataLoss]:
         """`server_ids`: of all members. `size_bound`: bytes that no znode and no transaction exceeds; None if unknown."""
         yield from self._ttl_znodes()
         yield from self._sessions({session_byte(server_id) for server_id in server_ids})
@@ -100,14 +100,14 @@ class SettingChange:
 
     def _loss(
         self, effect: str, example: str | None, *, is_by_change: bool = True, stops_start: bool = False
-    ) -> Iterator[Loss]:
+    ) -> Iterator[DataLoss]:
         """Nothing if the data is known to have no example, or if neither the data nor the present settings suggest one."""
         if example:
-            yield Loss(f"{effect}, such as {example}", is_by_change, stops_start)
+            yield DataLoss(f"{effect}, such as {example}", is_by_change, stops_start)
         elif is_by_change and (why := self._needs.why_incomplete):
-            yield Loss(f"{effect}; its data may have some ({why})", is_by_change, stops_start)
+            yield DataLoss(f"{effect}; its data may have some ({why})", is_by_change, stops_start)
 
-    def _ttl_znodes(self) -> Iterator[Loss]:
+    def _ttl_znodes(self) -> Iterator[DataLoss]:
         examples = self._needs.examples
         if not self._new.has(EXTENDED_TYPES):
             effect = f"without {EXTENDED_TYPES}=true, a leader deletes TTL znodes"
@@ -117,21 +117,23 @@ class SettingChange:
             effect = f"without {EMULATION}=true, a leader deletes the TTL znodes of 3.5.3"
             yield from self._loss(effect, examples.get(Content.OLD_TTL), is_by_change=self._old.emulates)
 
-    def _sessions(self, first_bytes: set[int]) -> Iterator[Loss]:
+    def _sessions(self, first_bytes: set[int]) -> Iterator[DataLoss]:
         """The first byte of a session is its server's id. A session outlives the removal of that server."""
         examples = self._needs.examples
         if self._new.emulates:
             is_new = not self._old.emulates
             has_server = max(first_bytes, default=0) >= _FIRST_NEGATIVE_BYTE
             if is_new and (has_server or Content.NEGATIVE_SESSION in examples):
-                yield Loss(f"with {EMULATION}, ephemeral znodes from server ids above 127 become TTL znodes", is_new)
+                yield DataLoss(
+                    f"with {EMULATION}, ephemeral znodes from server ids above 127 become TTL znodes", is_new
+                )
         elif self._new.has(EXTENDED_TYPES):
             is_new = self._old.emulates or not self._old.has(EXTENDED_TYPES)
             if is_new and (TTL_BYTE in first_bytes or Content.SESSION_OF_255 in examples):
                 text = f"with {EXTENDED_TYPES}, it misreads or fails at ephemeral znodes from server id {TTL_BYTE}"
-                yield Loss(text, is_new, stops_start=True)
+                yield DataLoss(text, is_new, stops_start=True)
 
-    def _snapshots(self) -> Iterator[Loss]:
+    def _snapshots(self) -> Iterator[DataLoss]:
         """Nothing in a snapshot says which optional parts it has."""
         examples = self._needs.examples
         if self._new.has_only_zxid:
@@ -146,7 +148,7 @@ class SettingChange:
             example = examples.get(Content.ONLY_ZXID)
             yield from self._loss(effect, example, is_by_change=self._old.has_only_zxid, stops_start=True)
 
-    def _large_znodes(self, size_bound: int | None) -> Iterator[Loss]:
+    def _large_znodes(self, size_bound: int | None) -> Iterator[DataLoss]:
         try:
             old_request, old_record = self._old.buffer_sizes()
             request, record = self._new.buffer_sizes()
@@ -156,15 +158,15 @@ class SettingChange:
         all_fits = size_bound is not None and size_bound < request
         if largest > record:
             text = f"its {MAX_BUFFER} would be {request}, but its data has a record of {largest} bytes"
-            yield Loss(text, is_by_change=largest <= old_record, stops_start=True)
+            yield DataLoss(text, is_by_change=largest <= old_record, stops_start=True)
         elif request < old_request and not all_fits:
             text = f"its {MAX_BUFFER} would be {request} instead of {old_request}, and the data may have larger znodes"
-            yield Loss(text, is_by_change=True, stops_start=True)
+            yield DataLoss(text, is_by_change=True, stops_start=True)
         elif record < old_record and not all_fits:
             effect = f"with a lower {EXTRA_SIZE}, it cannot load records above {record} bytes"
             yield from self._loss(effect, example=None, stops_start=True)
 
-    def _password_acls(self) -> Iterator[Loss]:
+    def _password_acls(self) -> Iterator[DataLoss]:
         if not self._old.has(PASSWORDS):
             return
         algorithm = self._old.value(ALGORITHM)
@@ -177,7 +179,7 @@ class SettingChange:
                 f"with another {ALGORITHM}", lambda acl: acl.scheme == "digest" and length in (None, acl.hash_length)
             )
 
-    def _other_acls(self) -> Iterator[Loss]:
+    def _other_acls(self) -> Iterator[DataLoss]:
         for provider in sorted(self._old.providers - self._new.providers - {PROVIDER}):
             # only the class knows its scheme
             yield from self._locked(f"without {provider}", lambda acl: acl.scheme not in ("digest", "sasl"))
@@ -191,7 +193,7 @@ class SettingChange:
         for separator, key in _REMOVING.items():
             yield from self._renamed_principals(separator, key)
 
-    def _renamed_principals(self, separator: str, key: str) -> Iterator[Loss]:
+    def _renamed_principals(self, separator: str, key: str) -> Iterator[DataLoss]:
         """Only the ACLs count that name principals in their present form."""
         removes = self._new.has(key)
         if removes != self._old.has(key):
@@ -200,7 +202,7 @@ class SettingChange:
                 lambda acl: acl.scheme == "sasl" and (separator in acl.separators) == removes,
             )
 
-    def _locked(self, cause: str, is_affected: Callable[[AclUse], bool]) -> Iterator[Loss]:
+    def _locked(self, cause: str, is_affected: Callable[[AclUse], bool]) -> Iterator[DataLoss]:
         example = next((acl.path for acl in self._needs.acls if is_affected(acl)), None)
         return self._loss(f"{cause}, clients lose access to znodes with ACLs", example)
 

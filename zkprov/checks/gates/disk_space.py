@@ -72,7 +72,7 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
     disk = facts.disk.value
     if disk is None:
         return None
-    spaces = _one_for_each_disk(disk.rooms)
+    spaces = _one_for_each_disk(disk.spaces)
     full = [space for space in spaces if space.free < FULL]
     runs = facts.up or disk.active is True
     write_error = disk.unwritten
@@ -88,7 +88,7 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
     if not texts:
         return None
 
-    suspects = full or disk.rooms[-1:]
+    suspects = full or disk.spaces[-1:]
     failed_long_ago = write_error is not None and write_error.ago_s > RECENT_S
     return FullDisk(
         facts=facts,
@@ -139,7 +139,7 @@ def stop_command(disk: Disk | None) -> str:
     """
     if disk is not None and disk.unit_to_advise:
         return shell_command("systemctl stop {}", disk.unit_to_advise)
-    config_file = disk.acting.source if disk is not None and disk.acting is not None else ""
+    config_file = disk.start_config.source if disk is not None and disk.start_config is not None else ""
     folder, _, _ = config_file.rpartition("/")
     # zoo.cfg names the folder, and pkill reads it as a regular expression
     if is_plain_path(folder):
@@ -168,10 +168,10 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
             else:
                 objections.failed += full.evidence
                 failing.append(full)
-        elif not facts.disk.value.rooms:
+        elif not facts.disk.value.spaces:
             objections.unknown.append(OutOfReach(facts.name, "its free disk space is unknown"))
         else:
-            scarce = _one_for_each_disk(filter(nearly_full, facts.disk.value.rooms))
+            scarce = _one_for_each_disk(filter(nearly_full, facts.disk.value.spaces))
             warnings += [Evidence(facts.name, f"its disk is nearly full: {_describe([space])}") for space in scarce]
 
     result = gate_result(

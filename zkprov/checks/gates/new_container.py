@@ -18,7 +18,7 @@ from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.suggestion import manual_step
 
 
-class Loss(NamedTuple):
+class ContainerLoss(NamedTuple):
     """What a server loses in a new container, and what prevents that."""
 
     what: str
@@ -87,22 +87,22 @@ def why_unknown(recreation: Recreation) -> str:
     return f"cannot determine the members of a new container: {recreation.why_unknown or 'they were not read'}"
 
 
-def losses_in_new_container(topology: Topology, server_id: int, recreation: Recreation) -> Iterator[Loss]:
+def losses_in_new_container(topology: Topology, server_id: int, recreation: Recreation) -> Iterator[ContainerLoss]:
     """What the member `server_id` would lose, the worst first."""
     source = recreation.source
     if not recreation.keeps_data:
-        yield Loss(
+        yield ContainerLoss(
             "a new container would start without its data",
             f"keep the data folders on a volume, and at their places, in {source}",
         )
     if recreation.my_id not in (None, server_id):
         what = f"a new container would have id {recreation.my_id} instead of {server_id}"
-        yield Loss(what, f"correct the id or the order of the servers in {source}")
+        yield ContainerLoss(what, f"correct the id or the order of the servers in {source}")
     if topology.live is not None and topology.change is None:
         yield from _lost_members(recreation, topology.live)
 
 
-def _lost_members(recreation: Recreation, live: Members) -> Iterator[Loss]:
+def _lost_members(recreation: Recreation, live: Members) -> Iterator[ContainerLoss]:
     config = recreation.config
     # a dynamic configuration is that of its disk, which the gate `same config` checks
     if config is None or (recreation.keeps_config and config.members.version) or same_members(config.members, live):
@@ -110,12 +110,12 @@ def _lost_members(recreation: Recreation, live: Members) -> Iterator[Loss]:
 
     write_members = f"write the members {live} into {recreation.source}"
     if not config.members.servers:
-        yield Loss(f"a new container would run standalone ({config.source})", write_members)
+        yield ContainerLoss(f"a new container would run standalone ({config.source})", write_members)
     elif config.members.ids == live.ids:
-        yield Loss(f"a new container would have other addresses or roles ({config.source})", write_members)
+        yield ContainerLoss(f"a new container would have other addresses or roles ({config.source})", write_members)
     elif live.version:
         what = f"a new container would forget any reconfig: it has {config.members} ({config.source}), not {live}"
-        yield Loss(what, write_members)
+        yield ContainerLoss(what, write_members)
     else:
         what = f"a new container would start with {config.members} ({config.source}); the ensemble has {live}"
-        yield Loss(what, f"{write_members}; then add or remove one server at a time")
+        yield ContainerLoss(what, f"{write_members}; then add or remove one server at a time")

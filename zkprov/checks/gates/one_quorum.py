@@ -33,7 +33,7 @@ class StageProof(NamedTuple):
     """The proof for one state of a step. `stage`: `before`, `crash within` or `after`, as messages name it."""
 
     stage: str
-    proof: prove.Proof
+    proof: prove.ProofResult
 
 
 def one_quorum(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -77,7 +77,7 @@ def one_quorum_for_repair(topology: Topology, accepted: Collection[str]) -> Gate
     return msgspec.structs.replace(gate, next=(*gate.next, waiver)) if gate.unanswered else gate
 
 
-def _result_of_safe_proof(topology: Topology, proof: prove.Proof, excused: Set[int]) -> GateResult:
+def _result_of_safe_proof(topology: Topology, proof: prove.ProofResult, excused: Set[int]) -> GateResult:
     """A pass, unless a server runs that the proof does not cover, or a member's disk gave no answer."""
     names = [facts.name for facts in _seeking_votes(topology)]
     seeking = [Undecided(name, "runs without a leader, and its configuration is unknown") for name in names]
@@ -98,7 +98,7 @@ def unanswered_disks(topology: Topology, excused: Set[int] = frozenset()) -> lis
     return [Unanswered(facts.name, str(facts.disk)) for facts in members if facts.is_disk_unanswered]
 
 
-def _how_to_complete(topology: Topology, proof: prove.Proof) -> Suggestions:
+def _how_to_complete(topology: Topology, proof: prove.ProofResult) -> Suggestions:
     """What the proof lacks, and how to do without the disk of a removed server whose last configuration is unknown."""
     if not proof.fetch:
         recreations = [recreation_of(topology, facts.name) for facts in topology.survey.servers]
@@ -184,7 +184,9 @@ def prove_move(topology: Topology, before: Members, to: Server) -> tuple[StagePr
     return _stages(before=prove.prove(servers), within=within, after=prove.prove(done))
 
 
-def _stages(*, before: prove.Proof, within: prove.Proof, after: prove.Proof) -> tuple[StageProof, ...]:
+def _stages(
+    *, before: prove.ProofResult, within: prove.ProofResult, after: prove.ProofResult
+) -> tuple[StageProof, ...]:
     return StageProof("before", before), StageProof("crash within", within), StageProof("after", after)
 
 

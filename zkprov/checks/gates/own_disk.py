@@ -32,12 +32,12 @@ def why_not_its_disk(disk: Disk | None, server: Server, *, left: bool = False) -
 
 
 def _why_not_its_config(disk: Disk, server: Server, *, left: bool) -> str:
-    if disk.acting is None:
+    if disk.start_config is None:
         return "there is no configuration on its disk"
-    source = disk.acting.source
-    line = disk.acting.members.get(server.id)
+    source = disk.start_config.source
+    line = disk.start_config.members.get(server.id)
     if line is None and not left:
-        return f"it is not in the configuration on its disk: {source} has {disk.acting.members}"
+        return f"it is not in the configuration on its disk: {source} has {disk.start_config.members}"
     if line is not None and not line.same_place(server):
         return f"{source} has server {server.id} at {line.address}; the ensemble has it at {server.address}"
     return ""
@@ -70,10 +70,10 @@ def would_lead_alone(disk: Disk | None, server_id: int, members: Members) -> boo
 
     Among two voters that is no second quorum, so the proof passes. But its writes would reach only one disk.
     """
-    if disk is None or disk.acting is None or disk.acting.members.version:
+    if disk is None or disk.start_config is None or disk.start_config.members.version:
         return False
     alone = {server_id}
-    return disk.acting.members.quorums.contains_quorum(alone) and not members.quorums.contains_quorum(alone)
+    return disk.start_config.members.quorums.contains_quorum(alone) and not members.quorums.contains_quorum(alone)
 
 
 def why_not_new(facts: ServerFacts | None, server: Server) -> str:
@@ -91,7 +91,7 @@ def why_not_new(facts: ServerFacts | None, server: Server) -> str:
         return why
     if disk.my_id not in (None, server.id):
         return f"its myid is {disk.my_id}"
-    if disk.acting is None:
+    if disk.start_config is None:
         return ""
     # myid was lost with the data, so only the configuration shows whose disk this is
     return _why_not_its_config(disk, server, left=False)
@@ -124,11 +124,11 @@ def why_unread(facts: ServerFacts | None) -> str:
 
 def suggest_correcting_id(name: str, disk: Disk | None, server: Server) -> Suggestion | None:
     """What to type on the host `name`, and when. None if more than the id is wrong, or nothing is."""
-    if disk is None or disk.my_id == server.id or not disk.has_data or disk.acting is None:
+    if disk is None or disk.my_id == server.id or not disk.has_data or disk.start_config is None:
         return None
     if disk.server_elsewhere or disk.data_elsewhere:
         return None
-    line = disk.acting.members.get(server.id)
+    line = disk.start_config.members.get(server.id)
     folder = disk.settings.get("dataDir")
     if line is None or not line.same_place(server) or not folder:
         return None

@@ -70,7 +70,7 @@ def check_rendered_files(  # noqa: PLR0913 - keywords, one for each field of `_E
     `live`: the disk of a server that has a configuration, and must keep it
     `joiner`: whether the server joins a running ensemble (R5); False for first servers and members
     """
-    has_config = live is not None and live.acting is not None and bool(live.acting.members.servers)
+    has_config = live is not None and live.start_config is not None and bool(live.start_config.members.servers)
     expected = _Expected(
         wish=wish,
         server_id=server_id,
@@ -147,7 +147,11 @@ def _check_start(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> 
 
     Uses the intended configuration, because a wrong one is a fault of its own.
     """
-    members = expected.live.acting.members if expected.live is not None and expected.live.acting else expected.wish
+    members = (
+        expected.live.start_config.members
+        if expected.live is not None and expected.live.start_config
+        else expected.wish
+    )
     flags = flags_of(files.get("jvm_flags", "").splitlines()).settings
     for problem in start_problems(cfg, members, expected.server_id, flags):
         if problem.stops(expected.release):
@@ -239,18 +243,18 @@ def _check_members(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -
         yield Violation(
             Rule.LIVE_CONFIG, place, f"dynamicConfigFile must be {wanted or 'unset'}, not {pointer or 'unset'}"
         )
-    if live is not None and live.acting is not None:
+    if live is not None and live.start_config is not None:
         if DYNAMIC in files:
             yield Violation(
                 Rule.LIVE_CONFIG,
                 DYNAMIC,
                 "a server that has a configuration keeps it, so this file must not be written again",
             )
-        if wanted is None and (cfg.static is None or not cfg.static.same_list(live.acting.as_written)):
+        if wanted is None and (cfg.static is None or not cfg.static.same_list(live.start_config.as_written)):
             yield Violation(
                 Rule.LIVE_CONFIG,
                 place,
-                f"the server lines must stay as they are in {live.acting.source}: {live.acting.members}",
+                f"the server lines must stay as they are in {live.start_config.source}: {live.start_config.members}",
             )
         return
     if cfg.static is not None:
@@ -279,7 +283,7 @@ def _difference(wish: Members, actual: Members) -> str:
 def _check_client_port(cfg: ZooCfg, host: InventoryHost, own: Server | None, live: Disk | None) -> Iterator[Violation]:
     port = cfg.settings.get("clientPort")
     place = _line_in_zoo_cfg(cfg, "clientPort")
-    kept = live.acting.members.get(own.id) if live and live.acting and own else own
+    kept = live.start_config.members.get(own.id) if live and live.start_config and own else own
     if kept is not None and kept.client is not None:
         if port is not None and port != str(kept.client.port):
             yield Violation(

@@ -247,7 +247,7 @@ def _sockets_of(disk: Disk, ports: Mapping[str, str] | None) -> Iterator[_Socket
     settings = disk.effective
     named = {METRICS_PORT: "7000", **(settings if ports is None else ports)}
     everywhere = "::"
-    line = disk.acting.members.get(disk.my_id) if disk.acting and disk.my_id is not None else None
+    line = disk.start_config.members.get(disk.my_id) if disk.start_config and disk.my_id is not None else None
     if line is not None:
         listens_everywhere = settings.get("quorumListenOnAllIPs", "").lower() == "true"
         # only a follower opens this port, at the address of its quorum port (`ObserverMaster.start`)

@@ -20,11 +20,11 @@ from zkprov.checks.gates.disk_space import (
 )
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.incidents.incident import Incident, Shape, make_incident
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Evidence
 
 
-def full_disk_incidents(topology: Topology, leaders: Sequence[Leader], sides: Sequence[Side]) -> list[Incident]:
+def full_disk_incidents(topology: Topology, leaders: Sequence[Leader], sides: Sequence[SplitSide]) -> list[Incident]:
     """One incident for each member without disk space, first those that stop all writes."""
     sides_with_leader = [side for side in sides if side.leader]
     incidents = []

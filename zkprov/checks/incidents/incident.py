@@ -13,7 +13,7 @@ from zkprov.checks.incidents.lost_history import (
     LastHealthy,
 )
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, RESTART, broker_evidence
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Evidence, GateResult
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Survey
@@ -64,7 +64,7 @@ class Incident(msgspec.Struct, frozen=True):
 
     shape: Shape
     sentence: str
-    sides: tuple[Side, ...] = ()
+    sides: tuple[SplitSide, ...] = ()
     evidence: tuple[Evidence, ...] = ()
     steps: Suggestions = ()
     foreign: bool = False
@@ -117,14 +117,14 @@ def first_danger_of(gates: Iterable[Gate], dangers: Dangers) -> GateResult | Non
 def make_incident(
     shape: Shape,
     sentence: str,
-    sides: Iterable[Side],
+    sides: Iterable[SplitSide],
     evidence: Iterable[Evidence],
     steps: Iterable[Suggestion] = (HEAL,),
 ) -> Incident:
     return Incident(shape, sentence, sides=tuple(sides), evidence=tuple(evidence)[:MOST_EVIDENCE], steps=tuple(steps))
 
 
-def with_brokers(incident: Incident, survey: Survey, sides: Iterable[Side]) -> Incident:
+def with_brokers(incident: Incident, survey: Survey, sides: Iterable[SplitSide]) -> Incident:
     """The incident with all Kafka brokers on these sides."""
     brokers = broker_evidence(survey, sides)
     if not brokers:
@@ -133,7 +133,7 @@ def with_brokers(incident: Incident, survey: Survey, sides: Iterable[Side]) -> I
     return msgspec.structs.replace(incident, evidence=(*incident.evidence, *brokers), steps=steps)
 
 
-def describe_side(side: Side) -> Iterator[Evidence]:
+def describe_side(side: SplitSide) -> Iterator[Evidence]:
     epoch = "" if side.epoch is None else f"epoch {side.epoch}, "
     config = f"; {side.members.config_text}" if side.members is not None and side.members.servers else ""
     yield Evidence(side.leader, f"{epoch}{followed_by(side.leader, side.servers)}{config}")
@@ -141,7 +141,7 @@ def describe_side(side: Side) -> Iterator[Evidence]:
     yield Evidence(side.leader, f"last zxid {side.zxid:#x}; history: {history}")
 
 
-def describe_clients(side: Side) -> Evidence:
+def describe_clients(side: SplitSide) -> Evidence:
     hosts = sorted({client.address.host for client in side.clients})
     shown = ", ".join(hosts[:MOST_CLIENTS])
     if len(hosts) > MOST_CLIENTS:

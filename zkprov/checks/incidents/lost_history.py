@@ -75,8 +75,8 @@ def _ahead_of_leader(
         return []
 
     signs = []
-    if disk.acting is not None and disk.acting.members.version > leaders_zxid:
-        committed = f"{disk.acting.members.version:#x} ({disk.acting.source})"
+    if disk.start_config is not None and disk.start_config.members.version > leaders_zxid:
+        committed = f"{disk.start_config.members.version:#x} ({disk.start_config.source})"
         signs.append(f"its configuration was committed at zxid {committed}, but the leader is at {leaders_zxid:#x}")
     history = disk.history
     if not disk.has_data:

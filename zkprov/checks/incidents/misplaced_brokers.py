@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Evidence
 from zkprov.model.inventory.dependents import PRESETS, DependentState
 from zkprov.model.inventory.kafka import RegisteredBroker
@@ -69,7 +69,7 @@ def _states(servers: Iterable[ServerFacts], number: int) -> Iterator[DependentSt
             yield states[number]
 
 
-def broker_evidence(survey: Survey, sides: Iterable[Side]) -> tuple[Evidence, ...]:
+def broker_evidence(survey: Survey, sides: Iterable[SplitSide]) -> tuple[Evidence, ...]:
     """The brokers on each side, or why they are unknown."""
     if not list(_clusters(survey)):
         return ()

@@ -26,7 +26,7 @@ from zkprov.checks.incidents.lost_history import (
     lost_transactions,
     wiped_history,
 )
-from zkprov.checks.incidents.sides import Side, by_data, by_groups, left_over, unknown_data
+from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, left_over, unknown_data
 from zkprov.checks.incidents.stuck_leader import stuck_leader_evidence
 from zkprov.checks.incidents.uncommitted_reconfig import pending_reconfig, suggest_ending_wait
 from zkprov.checks.incidents.unjoinable import members_that_cannot_join, origin, voters_left_alone
@@ -42,7 +42,9 @@ class UnderOneLeader:
     `suspected`: the signs that the next survey may confirm; complete only if there is no incident
     """
 
-    def __init__(self, topology: Topology, leader: Leader, sides: Sequence[Side], observations: Observations) -> None:
+    def __init__(
+        self, topology: Topology, leader: Leader, sides: Sequence[SplitSide], observations: Observations
+    ) -> None:
         self._topology = topology
         self._leader = leader
         self._sides = sides
@@ -148,7 +150,7 @@ def different_data(
     return make_incident(Shape.MERGED, what, sides, evidence, steps=(NAME_DIFFERENCES, HEAL))
 
 
-def _versions_text(sides: Iterable[Side]) -> str:
+def _versions_text(sides: Iterable[SplitSide]) -> str:
     """Which servers have equal data: `2 versions of the data (zk1, zk3 | zk2)`."""
     groups = [", ".join(side.servers) for side in sides]
     if len(groups) < 2:

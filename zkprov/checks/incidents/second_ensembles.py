@@ -19,13 +19,13 @@ from zkprov.checks.incidents.incident import (
     make_incident,
     with_brokers,
 )
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Evidence, GateResult
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import Mode
 
 
-def second_ensembles(topology: Topology, sides: Sequence[Side], dangers: Dangers) -> Iterator[Incident]:
+def second_ensembles(topology: Topology, sides: Sequence[SplitSide], dangers: Dangers) -> Iterator[Incident]:
     """One incident for each side with a leader besides ours."""
     unrelated_servers = topology.beside  # `unrelated_ensembles` reports these
     sides_with_leader = [side for side in sides if side.leader and side.leader not in unrelated_servers]
@@ -56,7 +56,7 @@ def second_ensembles(topology: Topology, sides: Sequence[Side], dangers: Dangers
         yield with_brokers(incident, topology.survey, sides_with_brokers)
 
 
-def _incident_without_second_side(danger: GateResult, dangers: Dangers, sides: Sequence[Side]) -> Incident:
+def _incident_without_second_side(danger: GateResult, dangers: Dangers, sides: Sequence[SplitSide]) -> Incident:
     """A gate has found `danger`, but the survey shows no other side with a leader.
 
     Then only a gate can describe the incident, so the most specific one is preferred.
@@ -67,11 +67,11 @@ def _incident_without_second_side(danger: GateResult, dangers: Dangers, sides: S
     return make_incident(shape, danger.summary, sides, danger.evidence)
 
 
-def _both(home: Side | None, other: Side) -> tuple[Side, ...]:
+def _both(home: SplitSide | None, other: SplitSide) -> tuple[SplitSide, ...]:
     return (other,) if home is None else (home, other)
 
 
-def unrelated_ensembles(topology: Topology, sides: Sequence[Side]) -> Iterable[Incident]:
+def unrelated_ensembles(topology: Topology, sides: Sequence[SplitSide]) -> Iterable[Incident]:
     """Unrelated ensembles at hosts of the inventory.
 
     A client that expects our ensemble there finds another one.
@@ -93,18 +93,18 @@ def unrelated_ensembles(topology: Topology, sides: Sequence[Side]) -> Iterable[I
             yield msgspec.structs.replace(make_incident(Shape.SECOND_LEADER, what, sides, evidence=()), foreign=True)
 
 
-def _home_side(topology: Topology, sides: Iterable[Side]) -> Side | None:
+def _home_side(topology: Topology, sides: Iterable[SplitSide]) -> SplitSide | None:
     return next((side for side in sides if side.leader and _at_home(topology, side)), None)
 
 
-def _at_home(topology: Topology, side: Side) -> bool:
+def _at_home(topology: Topology, side: SplitSide) -> bool:
     """Whether the side belongs to the live configuration: its leader uses it and is a member."""
     if topology.live is None or topology.standing.get(side.leader) is not ServerStanding.MEMBER:
         return False
     return side.members is None or side.members.same_list(topology.live)
 
 
-def _shape(topology: Topology, home: Side | None, other: Side) -> Shape:
+def _shape(topology: Topology, home: SplitSide | None, other: SplitSide) -> Shape:
     leader = topology.survey.by_name(other.leader)
     if leader is not None and leader.srvr.value and leader.srvr.value.mode is Mode.STANDALONE:
         return Shape.STANDALONE
@@ -116,7 +116,7 @@ def _shape(topology: Topology, home: Side | None, other: Side) -> Shape:
     return Shape.SECOND_LEADER
 
 
-def _shape_by_origin(topology: Topology, home: Side, other: Side) -> Shape | None:
+def _shape_by_origin(topology: Topology, home: SplitSide, other: SplitSide) -> Shape | None:
     """The shape of a second ensemble that has the data or a voter of ours, whose configuration is dynamic."""
     live = topology.live
     their_config = other.members
@@ -140,7 +140,7 @@ def _is_same_config(one: Members | None, other: Members | None) -> bool:
     return one is not None and other is not None and one.same_list(other)
 
 
-def _our_voters_in(topology: Topology, side: Side) -> list[str]:
+def _our_voters_in(topology: Topology, side: SplitSide) -> list[str]:
     """The names of the side's servers that have the address and the id of a voter of the live configuration."""
     names = []
     for facts in filter(None, map(topology.survey.by_name, side.servers)):
@@ -150,7 +150,7 @@ def _our_voters_in(topology: Topology, side: Side) -> list[str]:
     return names
 
 
-def _sentence(shape: Shape, topology: Topology, home: Side | None, other: Side) -> str:
+def _sentence(shape: Shape, topology: Topology, home: SplitSide | None, other: SplitSide) -> str:
     """The headline of the incident. It omits the servers and configurations of the sides, which are in the evidence."""
     name = other.leader
     match shape:
@@ -176,7 +176,7 @@ def _sentence(shape: Shape, topology: Topology, home: Side | None, other: Side) 
     return what if home is None else f"two leaders: {what}"
 
 
-def _compare_sides(topology: Topology, home: Side | None, other: Side) -> Iterator[Evidence]:
+def _compare_sides(topology: Topology, home: SplitSide | None, other: SplitSide) -> Iterator[Evidence]:
     if home is not None:
         yield from describe_side(home)
     yield from describe_side(other)

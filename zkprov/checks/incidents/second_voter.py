@@ -76,7 +76,7 @@ def awaited_vote(topology: Topology, before: Members, after: Members, second: st
     return AwaitedVote(voter.name, second, wanted=wanted, path=file.source, is_written=file.members.same_list(after))
 
 
-def _prove_with(topology: Topology, name: str, config: ObservedConfig) -> prove.Proof:
+def _prove_with(topology: Topology, name: str, config: ObservedConfig) -> prove.ProofResult:
     """The proof of R1 if the server `name` may use `config` too."""
     servers = [
         msgspec.structs.replace(server, lists=(*server.lists, config)) if server.name == name else server
@@ -99,14 +99,14 @@ def _first_voter(topology: Topology, before: Members, second: str) -> ServerFact
 def _awaited_config(voter: ServerFacts, before: Members, after: Members) -> Members | str:
     """The new configuration as the first voter has it, or the reason why it does not wait."""
     disk = voter.disk.value
-    if disk is None or disk.acting is None:
+    if disk is None or disk.start_config is None:
         return _why_config_is_unread(voter)
     if is_blank(disk):
         return f"{voter.name}: its disk is empty, but it had the data of the ensemble"
     if not voter.up:
         return f"{voter.name}: the server is down; start it, because it has the data"
 
-    in_force = disk.acting.members
+    in_force = disk.start_config.members
     if in_force.same_list(after):
         return in_force
     why_not = f"{voter.name} does not wait for a second voter: its configuration is {in_force}"
@@ -127,10 +127,10 @@ def _why_config_is_unread(facts: ServerFacts) -> str:
 def _file_to_replace(joiner: ServerFacts, before: Members, after: Members) -> ConfigOnDisk | str:
     """The second voter's configuration file, or the reason why it must not be changed."""
     disk = joiner.disk.value
-    if disk is None or disk.acting is None:
+    if disk is None or disk.start_config is None:
         return _why_config_is_unread(joiner)
-    why_not = _why_not_promoted_disk(disk, before, after) or _why_not_replaceable(disk.acting, before, after)
-    return f"{joiner.name}: {why_not}" if why_not else disk.acting
+    why_not = _why_not_promoted_disk(disk, before, after) or _why_not_replaceable(disk.start_config, before, after)
+    return f"{joiner.name}: {why_not}" if why_not else disk.start_config
 
 
 def _why_not_promoted_disk(disk: Disk, before: Members, after: Members) -> str:

@@ -22,7 +22,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import FactOutcome, Identity, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, HistoryIdentity, ServerFacts, Survey
 
 LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
@@ -35,7 +35,7 @@ class SideClient(NamedTuple):
     session: str
 
 
-class Side(msgspec.Struct, frozen=True):
+class SplitSide(msgspec.Struct, frozen=True):
     """Servers that act as one ensemble.
 
     `name`: a letter; A is the side of the live configuration, if there is one
@@ -56,7 +56,7 @@ class Side(msgspec.Struct, frozen=True):
     members: Members | None = None
     epoch: int | None = None
     zxid: int = 0
-    identity: Identity | None = None
+    identity: HistoryIdentity | None = None
     clients: tuple[SideClient, ...] = ()
     has_closed_znodes: bool = False
     why_data_unknown: str = ""
@@ -78,7 +78,7 @@ class _Group(NamedTuple):
     servers: list[ServerFacts]
 
 
-def sides_of(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ...]:
+def sides_of(topology: Topology, earlier: Survey | None = None) -> tuple[SplitSide, ...]:
     """Every side that the survey shows. An intact ensemble has one, or none.
 
     An unrelated leader makes a side only if it is at a host of the inventory. A server that only
@@ -106,7 +106,7 @@ def _servers_named(topology: Topology, names: Container[str]) -> list[ServerFact
     return [facts for facts in topology.survey.servers if facts.name in names]
 
 
-def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ...]:
+def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[SplitSide, ...]:
     """The servers that serve, grouped by equal data.
 
     Two servers differ if their digests prove it (`digest_comparison`, from 3.6), or if their znodes
@@ -145,7 +145,7 @@ def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ..
     return by_groups(topology, sorted(groups, key=lambda names: (-len(names), min(names))))
 
 
-def unknown_data(topology: Topology, sides: Sequence[Side]) -> dict[str, str]:
+def unknown_data(topology: Topology, sides: Sequence[SplitSide]) -> dict[str, str]:
     """Name → why its data is unknown, for each member that serves and is on none of the sides of `by_data`."""
     on_sides = {name for side in sides for name in side.servers}
     left_out = [facts for facts in topology.members if facts.serving and facts.name not in on_sides]
@@ -154,7 +154,7 @@ def unknown_data(topology: Topology, sides: Sequence[Side]) -> dict[str, str]:
     }
 
 
-def by_groups(topology: Topology, groups: Sequence[Sequence[str]]) -> tuple[Side, ...]:
+def by_groups(topology: Topology, groups: Sequence[Sequence[str]]) -> tuple[SplitSide, ...]:
     """The sides for groups of server names."""
     leaders = leaders_of(topology)
     sides = []
@@ -200,7 +200,7 @@ def _has_config_of(facts: ServerFacts, group: Sequence[ServerFacts]) -> bool:
     return theirs.same_list(own)
 
 
-def possible_sides(facts: ServerFacts, sides: Sequence[Side]) -> tuple[Side, ...]:
+def possible_sides(facts: ServerFacts, sides: Sequence[SplitSide]) -> tuple[SplitSide, ...]:
     """The sides that a server may belong to although it does not serve, according to its configuration.
 
     A static configuration may have been edited since the server last served. Then its data may also be
@@ -228,12 +228,12 @@ def _could_join(facts: ServerFacts, members: Members | None, epoch: int | None) 
     return seat is not None and seat.id == facts.id and 0 < own.version < members.version
 
 
-def left_over(number: int, servers: Iterable[ServerFacts]) -> Side:
+def left_over(number: int, servers: Iterable[ServerFacts]) -> SplitSide:
     """Servers without a leader, as the side with that number."""
     return _side(LETTERS[number % len(LETTERS)], None, servers)
 
 
-def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> Side:
+def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> SplitSide:
     by_id = sorted(servers, key=lambda facts: (facts.id is None, facts.id or 0, facts.name))
     leader_name = leader.name if leader else ""
     first = next((facts for facts in by_id if facts.name == leader_name), by_id[0])
@@ -244,7 +244,7 @@ def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> S
     zxids = [answer.zxid for facts in by_id for answer in (facts.srvr.value, facts.zabstate.value) if answer]
     epochs = [epoch for epoch in map(epoch_of, by_id) if epoch is not None]
     leaders_config = leader.members if leader else None
-    return Side(
+    return SplitSide(
         name=name,
         servers=tuple(facts.name for facts in by_id),
         ids=frozenset(facts.id for facts in by_id if facts.id is not None),

@@ -79,7 +79,7 @@ def voters_left_alone(topology: Topology, leader: Leader, earlier: Survey | None
     proved = []
     suspected = []
     for facts in filter(_waits_with_data, topology.survey.servers):
-        own = facts.disk.value.acting if facts.disk.value else None
+        own = facts.disk.value.start_config if facts.disk.value else None
         if own is None:
             continue
         lost_voters = _voters_lost_to(leader, facts, own.members)

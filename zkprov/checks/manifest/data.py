@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade
 from zkprov.checks.cluster.server_reports import reported_release
-from zkprov.checks.gates.data_settings import DATA_LOSS, Loss, SettingChange, settings_of_container
+from zkprov.checks.gates.data_settings import DATA_LOSS, DataLoss, SettingChange, settings_of_container
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
 from zkprov.checks.manifest.rollout import PlannedPod
@@ -48,7 +48,7 @@ def check_data(outlook: Outlook) -> Iterator[Finding]:
 def check_data_settings(outlook: Outlook) -> Iterator[Finding]:
     """zkprov does not read the data of a pod. With OnDelete, `zkprov restart` lets the operator accept the loss."""
     pods = []
-    losses: list[Loss] = []
+    losses: list[DataLoss] = []
     for pod in (server.pod for server in outlook.wanted):
         if of_pod := _losses_of(outlook, pod):
             pods.append(pod)
@@ -63,7 +63,7 @@ def check_data_settings(outlook: Outlook) -> Iterator[Finding]:
     yield danger(Rule.NONE, what, evidence, remedy) if is_rolled else weakness(what, evidence, remedy)
 
 
-def _losses_of(outlook: Outlook, pod: PlannedPod) -> list[Loss]:
+def _losses_of(outlook: Outlook, pod: PlannedPod) -> list[DataLoss]:
     facts = outlook.topology.survey.by_name(pod.name)
     if facts is None or facts.disk.value is None or pod.present is None or pod.following is None:
         return []

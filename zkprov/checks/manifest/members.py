@@ -15,11 +15,11 @@ from zkprov.model.cluster.quorum import format_ids
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
 from zkprov.proof.possible_configs import ServerUnderProof
-from zkprov.proof.prove import Proof, Verdict, prove
+from zkprov.proof.prove import ProofResult, Verdict, prove
 from zkprov.proof.witness import Side
 
 
-def prove_rollout(outlook: Outlook) -> Proof:
+def prove_rollout(outlook: Outlook) -> ProofResult:
     """R1 for every mixture of old and new pods.
 
     A pod may crash or be evicted at any moment, whatever the update strategy is. A pod that the manifest removes
@@ -43,7 +43,7 @@ def _servers_under_proof(outlook: Outlook, *, with_restarts: bool) -> list[Serve
     return servers
 
 
-def check_members(outlook: Outlook, proof: Proof) -> Iterator[Finding]:
+def check_members(outlook: Outlook, proof: ProofResult) -> Iterator[Finding]:
     if finding := _added_pods_as_quorum(outlook):
         yield finding
     else:
@@ -74,7 +74,7 @@ def _added_pods_as_quorum(outlook: Outlook) -> Finding | None:
     return danger_by_members(Rule.ONE_QUORUM, "the manifest could create a second ensemble", evidence)
 
 
-def _second_quorum(proof: Proof) -> Iterator[Finding]:
+def _second_quorum(proof: ProofResult) -> Iterator[Finding]:
     if proof.verdict is Verdict.UNSAFE and proof.witness is not None:
         evidence = map(_describe_side, proof.witness.sides)
         yield danger_by_members(Rule.ONE_QUORUM, "the manifest could create a second ensemble", evidence)

@@ -26,7 +26,7 @@ class Basis(StrEnum):
     ASSUMED = "assumed"
 
 
-class Acceptance(msgspec.Struct, frozen=True):
+class ManifestAcceptance(msgspec.Struct, frozen=True):
     """What keeps the cluster from getting a part of the manifest.
 
     `rejections`: the reasons of the API server, in a dry run
@@ -143,6 +143,6 @@ class Rollout(msgspec.Struct, frozen=True):
     network_policies: tuple[str, ...]
     cluster_domain: str
     old_claims: frozenset[str] | None
-    acceptance: Acceptance
+    acceptance: ManifestAcceptance
     changed_others: tuple[str, ...]
     has_dry_run: bool

@@ -229,7 +229,7 @@ class _PodReader:
         if members is None or server_id is None:
             return _started(pod.name, pod.present, server_id, "old pod")
         disk = facts.disk.value
-        settings = disk.settings if disk and disk.acting else pod.present.start.settings
+        settings = disk.settings if disk and disk.start_config else pod.present.start.settings
         return Incarnation(pod.name, server_id, members, "old pod", settings)
 
     def _has_unexpected_members(self, pod: PlannedPod) -> bool:

@@ -18,27 +18,27 @@ from zkprov.checks.verdict import Unanswered, Unknown, Verdict, unknown_from
 from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.host.certificates import LOCATIONS, of_stores, quorum_tls, store_settings, tls_settings
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerState, Outcome, PortKind, Protocol
+from zkprov.model.host.links import Attempt, LinkOutcome, LinkReport, LinkTest, ListenerState, PortKind, Protocol
 from zkprov.model.inventory.hosts import InventoryHost
 
 ABOUT_FILES = {
-    Outcome.WITHOUT_TLS: "{source} would start with sslQuorum, but {target} runs without TLS",
-    Outcome.TLS_ONLY: "{source} would start without sslQuorum, but {target} runs with TLS only",
-    Outcome.REJECTS_CERTIFICATE: "the running {target} rejects the certificate that {source} would start with",
-    Outcome.NOT_TRUSTED: "{source} would start with a trust store that rejects the running {target}",
-    Outcome.EXPIRED: "the running {target} uses a certificate that has expired",
-    Outcome.NOT_YET_VALID: "the running {target} uses a certificate that is not valid yet, by the clock of {source}",
-    Outcome.CA_NOT_VALID: "the running {target} uses a certificate whose CA has expired, or is not valid yet",
+    LinkOutcome.WITHOUT_TLS: "{source} would start with sslQuorum, but {target} runs without TLS",
+    LinkOutcome.TLS_ONLY: "{source} would start without sslQuorum, but {target} runs with TLS only",
+    LinkOutcome.REJECTS_CERTIFICATE: "the running {target} rejects the certificate that {source} would start with",
+    LinkOutcome.NOT_TRUSTED: "{source} would start with a trust store that rejects the running {target}",
+    LinkOutcome.EXPIRED: "the running {target} uses a certificate that has expired",
+    LinkOutcome.NOT_YET_VALID: "the running {target} uses a certificate that is not valid yet, by the clock of {source}",
+    LinkOutcome.CA_NOT_VALID: "the running {target} uses a certificate whose CA has expired, or is not valid yet",
 }
 """The outcomes that concern only the next start of the source, in words."""
 UNDECIDED = {
-    Outcome.CERTIFICATES_NOT_TRIED: "zkprov could not try the certificates of {source}",
-    Outcome.RESET: "{target} reset the connection before it showed its TLS mode",
+    LinkOutcome.CERTIFICATES_NOT_TRIED: "zkprov could not try the certificates of {source}",
+    LinkOutcome.RESET: "{target} reset the connection before it showed its TLS mode",
 }
 """The outcomes of a connection that was made, but does not show whether TLS would work."""
 
 
-class Peer(NamedTuple):
+class LinkEnd(NamedTuple):
     """A server that runs, or a joiner that will.
 
     `server`: its line, with the role that it has or will get
@@ -96,12 +96,12 @@ class Link(NamedTuple):
     why: str = ""
     is_about_files: bool = False
     is_about_address: bool = False
-    outcome: Outcome | None = None
+    outcome: LinkOutcome | None = None
     is_unanswered: bool = False
     silent: tuple[str, ...] = ()
 
 
-def needed_links(peers: Sequence[Peer]) -> Iterator[tuple[Peer, Peer, PortKind]]:
+def needed_links(peers: Sequence[LinkEnd]) -> Iterator[tuple[LinkEnd, LinkEnd, PortKind]]:
     """(source, target, port) of each connection that a start or an election may need."""
     for source, target in permutations(peers, 2):
         calls_back = source.server.votes and source.server.id > target.server.id
@@ -112,7 +112,7 @@ def needed_links(peers: Sequence[Peer]) -> Iterator[tuple[Peer, Peer, PortKind]]
             yield source, target, PortKind.QUORUM
 
 
-def link_tests(peers: Sequence[Peer]) -> list[LinkTest]:
+def link_tests(peers: Sequence[LinkEnd]) -> list[LinkTest]:
     """What each host that zkprov can use has to try."""
     usable = [peer for peer in peers if peer.host is not None]
     attempts: dict[str, list[Attempt]] = {peer.name: [] for peer in usable}
@@ -121,7 +121,7 @@ def link_tests(peers: Sequence[Peer]) -> list[LinkTest]:
     return [_test_of(peer, peer.host, attempts[peer.name]) for peer in usable if peer.host is not None]
 
 
-def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> LinkTest:
+def _test_of(peer: LinkEnd, host: InventoryHost, attempts: Sequence[Attempt]) -> LinkTest:
     disk = peer.disk
     listens = {}
     # a leader has the port itself, but the attempt still shows whether its address is on its host
@@ -140,7 +140,7 @@ def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> Li
     )
 
 
-def _keeps_quorum_port_open(peer: Peer, host: InventoryHost) -> bool:
+def _keeps_quorum_port_open(peer: LinkEnd, host: InventoryHost) -> bool:
     """Whether it leads, and moves without its quorum port. A listener that tried that port would open no other one."""
     if not peer.leads or peer.former is None:
         return False
@@ -148,7 +148,7 @@ def _keeps_quorum_port_open(peer: Peer, host: InventoryHost) -> bool:
     return _own_places(present, host, PortKind.QUORUM) == _own_places(peer, host, PortKind.QUORUM)
 
 
-def _store_settings(peer: Peer, host: InventoryHost) -> dict[str, str]:
+def _store_settings(peer: LinkEnd, host: InventoryHost) -> dict[str, str]:
     """Those with which the server would start. Its host adds the flags of the running server."""
     planned = store_settings(host)
     disk = peer.disk
@@ -164,13 +164,13 @@ def _places(server: Server, port: PortKind) -> list[HostPort]:
     return [HostPort(at.host, at.quorum_port if is_quorum else at.election_port) for at in server.addresses]
 
 
-def _line_known_to(peer: Peer, server: Server) -> Server:
+def _line_known_to(peer: LinkEnd, server: Server) -> Server:
     """The line of `server` on the disk of `peer`. Static configurations may have different names for one server."""
-    acting = peer.disk.acting if peer.disk and peer.runs else None
-    return (acting.as_written.get(server.id) if acting else None) or server
+    start_config = peer.disk.start_config if peer.disk and peer.runs else None
+    return (start_config.as_written.get(server.id) if start_config else None) or server
 
 
-def _own_places(peer: Peer, host: InventoryHost, port: PortKind) -> tuple[tuple[str, int], ...]:
+def _own_places(peer: LinkEnd, host: InventoryHost, port: PortKind) -> tuple[tuple[str, int], ...]:
     settings = peer.disk.effective if peer.disk and peer.runs else {}
     if peer.gets_files or not peer.runs:
         settings = settings | host.effective
@@ -180,13 +180,13 @@ def _own_places(peer: Peer, host: InventoryHost, port: PortKind) -> tuple[tuple[
     return tuple(dict.fromkeys(("" if is_everywhere or at.host in WILDCARDS else at.host, at.port) for at in places))
 
 
-def _attempts(source: Peer, target: Peer, port: PortKind) -> list[Attempt]:
+def _attempts(source: LinkEnd, target: LinkEnd, port: PortKind) -> list[Attempt]:
     protocol = _protocol(source, target) if port is PortKind.ELECTION and target.has_election_port else Protocol.NONE
     line = _line_known_to(source, target.server) if target.keeps_line else target.server
     return [Attempt(target.name, port, at, protocol) for at in _places(line, port)]
 
 
-def _protocol(source: Peer, target: Peer) -> Protocol:
+def _protocol(source: LinkEnd, target: LinkEnd) -> Protocol:
     """ZooKeeper logs a warning for such an attempt. So plain text is tried only after an edit of zoo.cfg."""
     planned = source.host is not None and quorum_tls(tls_settings(source.host))
     present = quorum_tls(source.disk.settings) if source.disk and source.runs else planned
@@ -197,12 +197,12 @@ def _protocol(source: Peer, target: Peer) -> Protocol:
     return Protocol.PLAIN if _was_edited(source) or _was_edited(target) else Protocol.NONE
 
 
-def _was_edited(peer: Peer) -> bool:
+def _was_edited(peer: LinkEnd) -> bool:
     return peer.disk is not None and bool(peer.disk.written_since) and not peer.disk.written_by_server
 
 
 def judge_links(
-    peers: Sequence[Peer], tests: Sequence[LinkTest], reports: Mapping[str, LinkReport]
+    peers: Sequence[LinkEnd], tests: Sequence[LinkTest], reports: Mapping[str, LinkReport]
 ) -> tuple[Link, ...]:
     """Each needed link. With several addresses, the best result counts."""
     attempts_of = {test.host.name: test.attempts for test in tests}
@@ -224,7 +224,7 @@ def judge_links(
     return tuple(links)
 
 
-def _why_untried(peer: Peer, reports: Mapping[str, LinkReport]) -> Iterator[Unknown]:
+def _why_untried(peer: LinkEnd, reports: Mapping[str, LinkReport]) -> Iterator[Unknown]:
     report = reports.get(peer.name, LinkReport())
     if peer.host is None:
         yield unknown_from("", peer.why_untried, is_unanswered=peer.is_unanswered)
@@ -232,7 +232,7 @@ def _why_untried(peer: Peer, reports: Mapping[str, LinkReport]) -> Iterator[Unkn
         yield unknown_from(peer.name, report.problem, is_unanswered=not report.has_own_network)
 
 
-def _is_silent(peer: Peer, reports: Mapping[str, LinkReport]) -> bool:
+def _is_silent(peer: LinkEnd, reports: Mapping[str, LinkReport]) -> bool:
     return any(isinstance(reason, Unanswered) for reason in _why_untried(peer, reports))
 
 
@@ -243,29 +243,29 @@ def better_result(first: Link, second: Link) -> Link:
 
 
 def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has seen
-    link: Link, source: Peer, target: Peer, at: HostPort, outcome: str, of_target: LinkReport
+    link: Link, source: LinkEnd, target: LinkEnd, at: HostPort, outcome: str, of_target: LinkReport
 ) -> Link:
     listener = of_target.listener
     may_be_own_port = target.leads and target.has_election_port
     is_new_port_taken = target.former is not None and not may_be_own_port and listener.state is ListenerState.IN_USE
     # an open port proves the link, and may be the listener of another zkprov
     is_joiners_port_taken = (
-        not target.has_process and listener.state is ListenerState.IN_USE and outcome != Outcome.OPEN
+        not target.has_process and listener.state is ListenerState.IN_USE and outcome != LinkOutcome.OPEN
     )
     if is_new_port_taken or is_joiners_port_taken or (target.runs and listener.state is ListenerState.NO_SUCH_ADDRESS):
         why = f"{target.name} cannot listen at its address {listener.detail}"
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=True)
-    if outcome == Outcome.OPEN:
+    if outcome == LinkOutcome.OPEN:
         return link._replace(verdict=Verdict.PASS)
     if outcome in UNDECIDED:
-        why = UNDECIDED[Outcome(outcome)].format(source=source.name, target=target.name)
-        return link._replace(why=why, is_unanswered=outcome == Outcome.RESET)
+        why = UNDECIDED[LinkOutcome(outcome)].format(source=source.name, target=target.name)
+        return link._replace(why=why, is_unanswered=outcome == LinkOutcome.RESET)
     if outcome in ABOUT_FILES:
-        why = ABOUT_FILES[Outcome(outcome)].format(source=source.name, target=target.name)
-        return link._replace(verdict=Verdict.FAIL, why=why, is_about_files=True, outcome=Outcome(outcome))
+        why = ABOUT_FILES[LinkOutcome(outcome)].format(source=source.name, target=target.name)
+        return link._replace(verdict=Verdict.FAIL, why=why, is_about_files=True, outcome=LinkOutcome(outcome))
 
     server_listens = target.has_election_port if link.port is PortKind.ELECTION else target.leads and target.keeps_line
-    if outcome == Outcome.REFUSED and not server_listens and listener.state is not ListenerState.LISTENED:
+    if outcome == LinkOutcome.REFUSED and not server_listens and listener.state is not ListenerState.LISTENED:
         cause = "its listener ended too early" if listener.state is ListenerState.GIVEN_UP else listener.detail
         why = f"zkprov could not listen on {target.name} ({cause or listener.state})"
         return link._replace(why=why, is_unanswered=True)

@@ -30,7 +30,7 @@ from zkprov.checks.security.stores import (
 )
 from zkprov.checks.verdict import WHY_NO_ANSWER, OutOfReach, Purpose, Unanswered, Unknown, Verdict, listed, unknown_from
 from zkprov.model.cluster.members import Members
-from zkprov.model.host.links import Outcome, PortKind
+from zkprov.model.host.links import LinkOutcome, PortKind
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
@@ -49,11 +49,11 @@ UPGRADE_OR_NAME_ITSELF = (
     manual_step("upgrade ZooKeeper, the leader last"),
     manual_step("or write the real address into each server's own line, with quorumListenOnAllIPs=true"),
 )
-FOR_CERTIFICATES: dict[Outcome | None, Suggestions] = {
-    Outcome.REJECTS_CERTIFICATE: TRUST_FIRST,
-    Outcome.NOT_TRUSTED: CERTIFICATES_FIRST,
-    Outcome.NOT_YET_VALID: (CHECK_CLOCKS,),
-    Outcome.CA_NOT_VALID: (RENEW_CA,),
+FOR_CERTIFICATES: dict[LinkOutcome | None, Suggestions] = {
+    LinkOutcome.REJECTS_CERTIFICATE: TRUST_FIRST,
+    LinkOutcome.NOT_TRUSTED: CERTIFICATES_FIRST,
+    LinkOutcome.NOT_YET_VALID: (CHECK_CLOCKS,),
+    LinkOutcome.CA_NOT_VALID: (RENEW_CA,),
 }
 CHECK_DISK = manual_step("find out why its transaction log is slow (iostat -x on its host; flushDelay)")
 
@@ -304,7 +304,7 @@ def _link_risks(
 def _remedy_for(link: Link, topology: Topology, readiness: Readiness) -> Suggestions:
     if link.is_about_address:
         return (FREE_ADDRESS,)
-    if link.outcome not in (*FOR_CERTIFICATES, Outcome.EXPIRED):
+    if link.outcome not in (*FOR_CERTIFICATES, LinkOutcome.EXPIRED):
         return (MATCH_TLS if link.is_about_files else OPEN_LINKS,)
     # a handshake does not show why a certificate is rejected, but a fault in the stores does
     on_disk = certificates(topology, Purpose.LOOK)
@@ -312,7 +312,7 @@ def _remedy_for(link: Link, topology: Topology, readiness: Readiness) -> Suggest
         return on_disk.next
     if link.outcome in FOR_CERTIFICATES:
         return FOR_CERTIFICATES[link.outcome]
-    expired = {other.target for other in readiness.links if other.outcome is Outcome.EXPIRED}
+    expired = {other.target for other in readiness.links if other.outcome is LinkOutcome.EXPIRED}
     return (suggest_loading_renewed([topology.name_of(server_id) for server_id in sorted(expired)]),)
 
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.disk_facts import Disk
     from zkprov.model.survey.facts import Fact, Survey
     from zkprov.proof.possible_configs import ServerUnderProof
-    from zkprov.proof.prove import Proof
+    from zkprov.proof.prove import ProofResult
     from zkprov.reports.proof import ProofDocument
 
 SURVEY_S = 3.0
@@ -113,7 +113,7 @@ def prove_folders(folder: Path, search_s: float = SEARCH_S) -> ProofDocument:
     return _document(str(folder), search, tuple(notes))
 
 
-def _folders_to_fetch(servers: Sequence[ServerUnderProof], folders: set[str], proof: Proof) -> set[str]:
+def _folders_to_fetch(servers: Sequence[ServerUnderProof], folders: set[str], proof: ProofResult) -> set[str]:
     """The folders whose files the proof asks for. One without an id may belong to any voter that has no folder."""
     from zkprov.checks.cluster.electorate import NO_ID
 
@@ -140,7 +140,7 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     unheard = [reason for reason in unheard_servers(topology) if survey.disk(reason.server) is None]
     unanswered = tuple(map(str, (*unanswered_disks(topology), *unheard)))
     if search.proof.safe and unanswered:
-        search = search._replace(proof=prove.Proof(prove.Verdict.UNKNOWN, reason="a member gave no answer"))
+        search = search._replace(proof=prove.ProofResult(prove.Verdict.UNKNOWN, reason="a member gave no answer"))
         notes += unanswered
     return _document(survey.ensemble, search, notes)
 
@@ -149,7 +149,7 @@ class _Search(NamedTuple):
     """A search for a second leader among `servers`, and its result."""
 
     servers: Sequence[ServerUnderProof]
-    proof: Proof
+    proof: ProofResult
     took_s: float
 
 
@@ -157,7 +157,7 @@ def _search(servers: Sequence[ServerUnderProof], search_s: float) -> _Search:
     from zkprov.proof import prove
 
     began = time.monotonic()
-    proof = prove.Proof(prove.Verdict.UNKNOWN, reason="no server's configuration could be read")
+    proof = prove.ProofResult(prove.Verdict.UNKNOWN, reason="no server's configuration could be read")
     if servers:
         proof = prove.prove(servers, steps=UNBOUNDED, clock=time.monotonic, budget_s=search_s)
     return _Search(servers, proof, time.monotonic() - began)

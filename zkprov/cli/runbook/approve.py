@@ -26,7 +26,7 @@ from zkprov.runbooks.verbs import Approvers
 from zkprov.system.clock import SystemClock
 
 
-class Answer(NamedTuple):
+class ApprovalChoice(NamedTuple):
     """What the operator wants to answer. `dry_run`: only show the request."""
 
     who: str
@@ -52,7 +52,7 @@ class Wanted(NamedTuple):
 
 
 def answer_in_journal(
-    records: Records, record: RunbookRecord, wanted: Wanted, answer: Answer, open_access: OpenLedger
+    records: Records, record: RunbookRecord, wanted: Wanted, answer: ApprovalChoice, open_access: OpenLedger
 ) -> None:
     """Show the request, and answer it. If the request is in the ledger, the answer is written there too.
 
@@ -131,7 +131,7 @@ def _already_answered(first: Approval) -> str:
     return f"{first.step} was already {first.verdict} by {first.who}"
 
 
-def answer_in_ledger(ensemble: Ensemble, wanted: Wanted, answer: Answer) -> None:
+def answer_in_ledger(ensemble: Ensemble, wanted: Wanted, answer: ApprovalChoice) -> None:
     """Show the request, and answer it. Unless the operator has named it by its id, zkprov asks first."""
     with open_ledger(ensemble) as ledger:
         approvals = ledger.approvals
@@ -169,7 +169,7 @@ def _print_request(request: ApprovalRequest) -> None:
         say(line)
 
 
-def _check_can_choose(waiting: Sequence[ApprovalEntry], answer: Answer) -> None:
+def _check_can_choose(waiting: Sequence[ApprovalEntry], answer: ApprovalChoice) -> None:
     """Raises `BadInput` if the operator must name the request, because zkprov cannot ask about it."""
     if answer.dry_run or (len(waiting) == 1 and sys.stdin.isatty()):
         return
@@ -177,7 +177,7 @@ def _check_can_choose(waiting: Sequence[ApprovalEntry], answer: Answer) -> None:
     raise BadInput(f"nothing was answered, because {why}", remedy=[_command(entry, answer) for entry in waiting])
 
 
-def _command(entry: ApprovalEntry, answer: Answer) -> Suggestion:
+def _command(entry: ApprovalEntry, answer: ApprovalChoice) -> Suggestion:
     options = [] if answer.yes else ["--refuse"]
     if answer.reason:
         options.append(f"--reason={answer.reason}")

@@ -239,7 +239,7 @@ def approve(args: RunbookApproveArguments) -> None:
     On another machine, or as another user, you need only the inventory and credentials for the ensemble. zkprov reads the
     request from the ledger, shows what it would let run, and asks.
     """
-    from zkprov.cli.runbook.approve import Answer, Wanted, answer_in_journal, answer_in_ledger
+    from zkprov.cli.runbook.approve import ApprovalChoice, Wanted, answer_in_journal, answer_in_ledger
     from zkprov.cli.running.journal import open_journal
     from zkprov.ensemble.operator import operator_name
     from zkprov.runbooks.record import Records
@@ -247,7 +247,7 @@ def approve(args: RunbookApproveArguments) -> None:
 
     if args.file is not None and args.step is None:
         raise click.UsageError("name the approve step after FILE, or leave FILE out")
-    answer = Answer(operator_name(args.made_by), yes=not args.refuse, reason=args.reason, dry_run=args.dry_run)
+    answer = ApprovalChoice(operator_name(args.made_by), yes=not args.refuse, reason=args.reason, dry_run=args.dry_run)
     wanted = Wanted(request=args.request_id or "", run=args.run_id or "", step=args.step or "")
     inventory = None
     if args.file is not None and not args.run_id:

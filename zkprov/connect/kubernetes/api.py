@@ -14,7 +14,7 @@ from zkprov.connect.kubernetes import channels, forward
 from zkprov.connect.kubernetes.channels import Executed
 from zkprov.connect.kubernetes.errors import ApiError, Failure, message_in, rejected, short_text
 from zkprov.connect.kubernetes.resources import Object, Permission, Resource
-from zkprov.connect.kubernetes.wire import Answer, Query, Wire
+from zkprov.connect.kubernetes.wire import ApiResponse, Query, Wire
 from zkprov.debug_log import Exchange, Shown, exit_text
 from zkprov.model.disclosure import public_text
 from zkprov.model.kubernetes.statefulset import DryRun
@@ -185,7 +185,7 @@ class KubernetesApi:
         path = f"{resource.path_in(self.namespace)}/{quote(name, safe='')}"
         return f"{path}/{subresource}" if subresource else path
 
-    def _request(self, question: str, path: str, query: Query = (), body: object = None) -> Answer:
+    def _request(self, question: str, path: str, query: Query = (), body: object = None) -> ApiResponse:
         shown = Shown.IF_CHANGED if body is None else Shown.ALWAYS
         with Exchange(self.wire.login.server, question, shown) as logged:
             answer = self.wire.request(path, query, self._timeout_s, body)
@@ -194,15 +194,15 @@ class KubernetesApi:
 
     def _open(self, pod: str, subresource: str, query: Query, timeout_s: float) -> WebSocket:
         opened = self.wire.open_websocket(self._path(Resource.POD, pod, subresource), query, timeout_s)
-        if isinstance(opened, Answer):
+        if isinstance(opened, ApiResponse):
             raise rejected(opened.status, opened.body, Permission("get", Resource.POD, subresource), self.namespace)
         return opened
 
-    def _check(self, answer: Answer, needed: Permission) -> None:
+    def _check(self, answer: ApiResponse, needed: Permission) -> None:
         if not answer.is_success:
             raise rejected(answer.status, answer.body, needed, self.namespace)
 
-    def _object_in(self, answer: Answer, needed: Permission) -> Object:
+    def _object_in(self, answer: ApiResponse, needed: Permission) -> Object:
         self._check(answer, needed)
         try:
             found = json.loads(answer.body)
@@ -214,7 +214,7 @@ class KubernetesApi:
         return found
 
 
-def _reasons_in(answer: Answer) -> tuple[str, ...]:
+def _reasons_in(answer: ApiResponse) -> tuple[str, ...]:
     """Why a change is rejected. The message about a field quotes its value before the last colon, and that may be secret."""
     try:
         causes = json.loads(answer.body)["details"]["causes"]
@@ -224,7 +224,7 @@ def _reasons_in(answer: Answer) -> tuple[str, ...]:
     return tuple(public_text(short_text(reason)) for reason in reasons or [message_in(answer.body)])
 
 
-def _cause_in(answer: Answer) -> str:
+def _cause_in(answer: ApiResponse) -> str:
     """The sentence that names the disruption budget; empty if there is none."""
     try:
         return message_in(json.dumps(json.loads(answer.body)["details"]["causes"][0]).encode())

@@ -31,7 +31,7 @@ CHANNELS = "v4.channel.k8s.io"
 PIECE = 65536
 
 
-class Answer(NamedTuple):
+class ApiResponse(NamedTuple):
     status: int
     body: bytes
 
@@ -65,7 +65,7 @@ class Wire:
             if self._transport is not None:
                 self._transport.pool.clear()
 
-    def request(self, path: str, query: Query, timeout_s: float, body: object = None) -> Answer:
+    def request(self, path: str, query: Query, timeout_s: float, body: object = None) -> ApiResponse:
         """GET; PATCH if the `body` is a list, which is a JSON patch; POST for any other `body`."""
         import urllib3
         from urllib3._collections import HTTPHeaderDict  # public only since urllib3 2
@@ -92,11 +92,11 @@ class Wire:
                 redirect=False,
                 preload_content=False,
             )
-            return Answer(response.status, _read_body(response, deadline))
+            return ApiResponse(response.status, _read_body(response, deadline))
         except (urllib3.exceptions.HTTPError, OSError, ValueError) as error:
             raise unreachable(error, self.login.server) from None
 
-    def open_websocket(self, path: str, query: Query, timeout_s: float) -> WebSocket | Answer:
+    def open_websocket(self, path: str, query: Query, timeout_s: float) -> WebSocket | ApiResponse:
         """The open websocket, which the caller closes; or the answer with which the API server has rejected it."""
         import websocket
 
@@ -115,14 +115,14 @@ class Wire:
                 **_proxy_options(transport.pool),
             )
         except websocket.WebSocketBadStatusException as rejection:
-            return Answer(rejection.status_code, rejection.resp_body or b"")
+            return ApiResponse(rejection.status_code, rejection.resp_body or b"")
         except (websocket.WebSocketException, OSError, ValueError) as error:
             raise unreachable(error, self.login.server) from None
 
         status = opened.getstatus()
         if status != HTTPStatus.SWITCHING_PROTOCOLS:
             opened.shutdown()
-            return Answer(status or 0, b"")
+            return ApiResponse(status or 0, b"")
         now = time.monotonic()
         self.last_opened = (now, now - began)
         return opened

@@ -18,7 +18,7 @@ from zkprov.connect.ssh.config import SshTarget
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.connect.ssh.host_keys import HostKeys
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.errors import Obstacle, UnreachableError
+from zkprov.model.errors import SshObstacle, UnreachableError
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.environment import for_others
 from zkprov.system.waiting import Deadline
@@ -237,7 +237,7 @@ def _connect_through(target: SshTarget, via: SshConnection, deadline: Deadline) 
     from paramiko.common import OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
     def jump_host_error(outcome: FactOutcome, what: str, remedy: str = "") -> UnreachableError:
-        return unreachable(target, outcome, f"jump host {via.target} {what}", remedy, obstacle=Obstacle.JUMP_HOST)
+        return unreachable(target, outcome, f"jump host {via.target} {what}", remedy, obstacle=SshObstacle.JUMP_HOST)
 
     try:
         channel = via.transport.open_channel(

@@ -34,7 +34,7 @@ from zkprov.connect.ssh.sudo import FindPassword, SudoLogins
 from zkprov.connect.ssh.worker import Worker, first_line
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.errors import Obstacle, UnreachableError
+from zkprov.model.errors import SshObstacle, UnreachableError
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.limits import MAX_ANSWER, SLOW_HOST_S
@@ -493,10 +493,10 @@ def _ready_sign(marker: str, ready: threading.Event | None) -> ReadySign | None:
 def _at_jump_host(problem: UnreachableError) -> UnreachableError:
     """The problem of a jump host, as that of the host behind it. In a chain, only one jump host is named."""
     text = problem.problem
-    if problem.obstacle is not Obstacle.JUMP_HOST:
+    if problem.obstacle is not SshObstacle.JUMP_HOST:
         where = f"{problem.place}: " if problem.place else ""
         text = f"jump host {where}{text}"
-    return changed(problem, text=text, place="", obstacle=Obstacle.JUMP_HOST)
+    return changed(problem, text=text, place="", obstacle=SshObstacle.JUMP_HOST)
 
 
 def _login_text(target: SshTarget) -> str:

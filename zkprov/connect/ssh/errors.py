@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from zkprov.connect.ssh.config import SshTarget
-from zkprov.model.errors import Obstacle, UnreachableError
+from zkprov.model.errors import SshObstacle, UnreachableError
 from zkprov.model.survey.facts import FactOutcome
 
 
 def unreachable(
-    place: SshTarget | str, outcome: FactOutcome, problem: str, remedy: str = "", *, obstacle: Obstacle = Obstacle.OTHER
+    place: SshTarget | str,
+    outcome: FactOutcome,
+    problem: str,
+    remedy: str = "",
+    *,
+    obstacle: SshObstacle = SshObstacle.OTHER,
 ) -> UnreachableError:
     """`place`: the host's name in the inventory, or the sshd where the login was tried."""
     where = place if isinstance(place, str) else f"{place.user}@{place}"
@@ -16,7 +21,7 @@ def unreachable(
 
 
 def denied_by_sudo(host_name: str, problem: str, remedy: str) -> UnreachableError:
-    return unreachable(host_name, FactOutcome.DENIED, problem, remedy, obstacle=Obstacle.SUDO)
+    return unreachable(host_name, FactOutcome.DENIED, problem, remedy, obstacle=SshObstacle.SUDO)
 
 
 def changed(
@@ -25,7 +30,7 @@ def changed(
     text: str = "",
     outcome: FactOutcome | None = None,
     place: str | None = None,
-    obstacle: Obstacle | None = None,
+    obstacle: SshObstacle | None = None,
 ) -> UnreachableError:
     """A copy of the problem, in which some parts may differ."""
     where = problem.place if place is None else place

@@ -11,7 +11,7 @@ import msgspec
 
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.statefulset_source import StatefulSetName
-from zkprov.model.kubernetes.documents import Document, MalformedObject, Part, convert
+from zkprov.model.kubernetes.documents import Document, MalformedObject, ObjectPart, convert
 from zkprov.model.kubernetes.objects import ObjectKind, Reference, data_of
 from zkprov.model.kubernetes.statefulset import read_statefulset
 from zkprov.model.limits import REPLICAS
@@ -61,13 +61,13 @@ class Manifest(msgspec.Struct, frozen=True):
         return f"Manifest(source={self.source!r})"
 
 
-class _Name(Part, frozen=True):
+class _Name(ObjectPart, frozen=True):
     name: str = ""
     namespace: str = ""
     annotations: dict[str, object] = msgspec.field(default_factory=dict)
 
 
-class _Head(Part, frozen=True):
+class _Head(ObjectPart, frozen=True):
     kind: str
     api_version: str
     metadata: _Name
@@ -77,11 +77,11 @@ class _Head(Part, frozen=True):
         return self.api_version.rpartition("/")[0]
 
 
-class _ServiceSpec(Part, frozen=True):
+class _ServiceSpec(ObjectPart, frozen=True):
     selector: dict[str, str] = msgspec.field(default_factory=dict)
 
 
-class _Service(Part, frozen=True):
+class _Service(ObjectPart, frozen=True):
     spec: _ServiceSpec = _ServiceSpec()
 
 

@@ -38,7 +38,7 @@ class Result(msgspec.Struct, frozen=True):
     unchecked: tuple[str, ...] = ()
 
 
-class Outcome(NamedTuple):
+class RunOutcome(NamedTuple):
     """What a kind of change says about the end of a run. The fields are those of `Result`."""
 
     exit_code: ExitCode
@@ -48,7 +48,7 @@ class Outcome(NamedTuple):
     stands: str = ""
     next: Suggestions = ()
 
-    def with_evidence(self, *lines: str) -> Outcome:
+    def with_evidence(self, *lines: str) -> RunOutcome:
         return self._replace(evidence=(*self.evidence, *lines))
 
     def result_of(self, run: str, state: State) -> Result:
@@ -66,4 +66,4 @@ class Outcome(NamedTuple):
 
 def nothing_to_do(run: str, why: str, *, stands: str = "", evidence: tuple[str, ...] = ()) -> Result:
     """The result of a plan whose run need not begin."""
-    return Outcome(ExitCode.DONE, f"nothing to do: {why}", evidence, stands=stands).result_of(run, State.DONE)
+    return RunOutcome(ExitCode.DONE, f"nothing to do: {why}", evidence, stands=stands).result_of(run, State.DONE)

@@ -9,7 +9,13 @@ import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.dependents.complete import gaps_in
-from zkprov.checks.dependents.lost_clients import Interval, Loss, find_losses, undecided_s, without_closed_sessions
+from zkprov.checks.dependents.lost_clients import (
+    ClientLoss,
+    Interval,
+    find_losses,
+    undecided_s,
+    without_closed_sessions,
+)
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import ClientWarning, SessionsExpiring, WatchingClients
 from zkprov.engine.journal.progress import ProgressMeter
@@ -120,7 +126,7 @@ class ClientWatch:
         if stopping := [loss for loss in losses if loss.stops]:
             raise self._stop_for(stopping)
 
-    def _wait_for_clients(self) -> tuple[Loss, ...]:
+    def _wait_for_clients(self) -> tuple[ClientLoss, ...]:
         """What is still missing at the end.
 
         Sessions expire by the time since the stop. A missing member has the whole limit from when it is first missed.
@@ -168,7 +174,7 @@ class ClientWatch:
         self._unchecked += unchecked_clients(self._run.whole_plan, reading)
         self._unlisted |= reading.unlisted
 
-    def _stop_for(self, losses: Sequence[Loss]) -> InterruptedRun:
+    def _stop_for(self, losses: Sequence[ClientLoss]) -> InterruptedRun:
         """The error for the first loss. The others are added to `evidence`."""
         first, *others = losses
         if first.why:
@@ -181,7 +187,7 @@ class ClientWatch:
         return InterruptedRun(first.what, remedy=AFTER_LOSS)
 
 
-def _expiry_s(interval: Interval, losses: Sequence[Loss]) -> float:
+def _expiry_s(interval: Interval, losses: Sequence[ClientLoss]) -> float:
     """How long after the stop it is decided for every session whether it has expired."""
     of_other_clients = [loss.final_s for loss in losses if loss.dependent is None]
     return max([undecided_s(interval), *of_other_clients])
@@ -196,5 +202,5 @@ def _unreadable_error(dependent: Dependent, gaps: Iterable[str]) -> InterruptedR
     return InterruptedRun(f"cannot see whether {dependent} is complete: {reasons}", remedy=remedy)
 
 
-def _names(losses: Sequence[Loss]) -> str:
+def _names(losses: Sequence[ClientLoss]) -> str:
     return listed(str(loss.dependent or "clients") for loss in losses)

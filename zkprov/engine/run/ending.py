@@ -1,6 +1,6 @@
 """The one way in which an attempt at a run ends, whatever its kind and whatever has happened.
 
-A run only decides: it returns a `Stop` or an `End`. `carry_out` then releases the hosts, writes the ledger and the journal,
+A run only decides: it returns a `RunStop` or an `End`. `carry_out` then releases the hosts, writes the ledger and the journal,
 builds the result and emits the last events. The runner returns the ensemble's lock afterwards.
 """
 
@@ -11,7 +11,7 @@ from typing import NamedTuple, Protocol
 
 from zkprov.engine.journal.event_kinds import RunEnded, StepFailed, WritesCounted
 from zkprov.engine.journal.events import Events
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
@@ -26,32 +26,32 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import PASSIVE, RECONFIGURING, StepKind
 
 
-class Stop(NamedTuple):
+class RunStop(NamedTuple):
     """The run remains unfinished. It keeps its fences, and `resume` or `abort` continues it."""
 
-    outcome: Outcome
+    outcome: RunOutcome
     at: Step | None = None
     """The step with which `resume` begins, if that is not the current one."""
     has_leader: bool = True
     """False if the ensemble is known to have no leader, so that the ledger is not worth a wait."""
 
 
-def _unrecorded(error: RunError) -> Stop:
+def _unrecorded(error: RunError) -> RunStop:
     headline = f"Stopped, because the end of the run could not be recorded: {error}."
-    return Stop(Outcome(ExitCode.INTERRUPTED, headline, next=suggestions_then(error, RESUME, ABORT)))
+    return RunStop(RunOutcome(ExitCode.INTERRUPTED, headline, next=suggestions_then(error, RESUME, ABORT)))
 
 
 class End(NamedTuple):
     """The run is over: done, undone or aborted. Its hosts are released."""
 
     state: State
-    describe: Callable[[Sequence[str]], Outcome]
+    describe: Callable[[Sequence[str]], RunOutcome]
     """Called once the end is recorded, with the hosts that could not be reached and may still have the run's fence."""
-    instead: Callable[[RunError], Stop] = _unrecorded
+    instead: Callable[[RunError], RunStop] = _unrecorded
     """Called if the hosts cannot be released, or if the end cannot be recorded."""
 
 
-Ending = Stop | End
+Ending = RunStop | End
 
 
 class EndingRun(Protocol):
@@ -67,7 +67,7 @@ class EndingRun(Protocol):
     def record_end(self, state: State) -> None:
         """Raises `ZkprovError` if the state cannot be recorded."""
 
-    def record_stop(self, stop: Stop) -> None:
+    def record_stop(self, stop: RunStop) -> None:
         """Records the stop as far as possible, and raises nothing. `resume` asks the servers anyway."""
 
     def with_findings(self, result: Result) -> Result:
@@ -84,7 +84,7 @@ def carry_out(
     try:
         ending = _decide(act, after_error)
     except Exception as crash:
-        run.record_stop(Stop(Outcome(ExitCode.FAILED, str(crash))))
+        run.record_stop(RunStop(RunOutcome(ExitCode.FAILED, str(crash))))
         raise
     return ending if isinstance(ending, Result) else _end(run, ending)
 
@@ -99,7 +99,7 @@ def _decide(act: Callable[[], Ending | Result], after_error: Callable[[RunError]
 
 
 def _end(run: EndingRun, ending: Ending) -> Result:
-    if isinstance(ending, Stop):
+    if isinstance(ending, RunStop):
         run.record_stop(ending)
         result = ending.outcome.result_of(run.whole_plan.id, State.STOPPED)
     else:
@@ -115,7 +115,7 @@ def _end(run: EndingRun, ending: Ending) -> Result:
     return result
 
 
-def end_without_steps(journal: Journal, events: Events, state: State, outcome: Outcome) -> Result:
+def end_without_steps(journal: Journal, events: Events, state: State, outcome: RunOutcome) -> Result:
     """Ends a run that the journal has without steps, such as a recovery. Raises `NotRecorded` if the journal fails."""
     journal.finish(events.run, state, events.now())
     result = outcome.result_of(events.run, state)
@@ -146,7 +146,7 @@ def _emit_last_events(events: Events, result: Result) -> None:
 # The words that all kinds of runs share
 
 
-def report_failure(run: PlanRun, error: RunError) -> Outcome:
+def report_failure(run: PlanRun, error: RunError) -> RunOutcome:
     """Emits the event for the failure of the current step. Returns what `describe_failure` does."""
     step = run.current_step
     gate_name = error.gate.name if isinstance(error, GateFailed) else ""
@@ -155,7 +155,7 @@ def report_failure(run: PlanRun, error: RunError) -> Outcome:
     return describe_failure(run, error)
 
 
-def describe_failure(run: PlanRun, error: RunError) -> Outcome:
+def describe_failure(run: PlanRun, error: RunError) -> RunOutcome:
     """Why the run stops at its current step. The rule of a gate is named, so that the operator finds it in the docs."""
     reason = str(error)
     evidence = []
@@ -171,7 +171,7 @@ def describe_failure(run: PlanRun, error: RunError) -> Outcome:
             evidence.append(str(error.limit))
 
     headline = f"Stopped at step {run.current_step.number} of {run.whole_plan.last_number}: {reason.rstrip('.')}."
-    return Outcome(ExitCode.INTERRUPTED, headline, tuple(evidence))
+    return RunOutcome(ExitCode.INTERRUPTED, headline, tuple(evidence))
 
 
 def state_in_step(plan: Plan, step: Step) -> str:
@@ -193,8 +193,8 @@ def state_in_step(plan: Plan, step: Step) -> str:
     return f"members {step.before}; step {step.number} ({plan.title_of(step)}) may be partly done"
 
 
-def aborted(plan: Plan) -> Outcome:
-    return Outcome(ExitCode.DONE, f"Aborted run {plan.id}.")
+def aborted(plan: Plan) -> RunOutcome:
+    return RunOutcome(ExitCode.DONE, f"Aborted run {plan.id}.")
 
 
 def fences_left(unreached: Sequence[str]) -> tuple[str, ...]:

@@ -61,11 +61,11 @@ def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.ReconfigReply) 
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise signal_error()
-    if outcome.answer is reconfig.Answer.UNKNOWN:
+    if outcome.answer is reconfig.ReconfigAnswer.UNKNOWN:
         unblock_if_reconfig_is_stuck(run, step, run.gates.take_survey())
         # This write is a barrier. ZooKeeper keeps the order of one session, so afterwards the lost request is done, or never will be
         run.record_intent(step)
-    if outcome.answer is reconfig.Answer.REFUSED:
+    if outcome.answer is reconfig.ReconfigAnswer.REFUSED:
         raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
 
 

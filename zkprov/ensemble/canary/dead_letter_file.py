@@ -94,7 +94,7 @@ class Leftover(msgspec.Struct, frozen=True):
             os.close(self.lock)
 
 
-class DeadLetterFile:
+class CanaryFile:
     """The file of this canary. All methods raise `NotHealthyError` if it cannot be written, for example because the disk is full."""
 
     def __init__(self, folder: Path, origin: Origin, name: str) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 from kazoo.protocol import serialization as wire
 from kazoo.security import READ_ACL_UNSAFE
 
-from zkprov.connect.dial import Unanswered
+from zkprov.connect.dial import QuestionFailed
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
@@ -18,7 +18,7 @@ NODE_EXISTS = -110  # KeeperException.Code
 SEQUENCE = 2
 ERROR_RESULT = -1
 """The kind of every result in the answer to a transaction that failed."""
-FAILURES = (Unanswered, OSError, TimeoutError, EOFError)
+FAILURES = (QuestionFailed, OSError, TimeoutError, EOFError)
 """What the methods of a session raise."""
 AT_ONCE = 500
 """How many znodes are deleted in one transaction; its request must stay far below 1 MB."""
@@ -65,7 +65,7 @@ class MemberSession(Session):
         """
         stat = await self._ask(wire.SetData(folder, data, -1))
         if stat is None:
-            raise Unanswered(FactOutcome.ABSENT, f"{folder} was deleted")
+            raise QuestionFailed(FactOutcome.ABSENT, f"{folder} was deleted")
         return int(stat.mzxid)
 
     async def wait_for_mark(self, folder: str, zxid: int) -> None:
@@ -106,7 +106,7 @@ class MemberSession(Session):
             offset += wire.multiheader_struct.size + wire.int_struct.size
 
 
-class Member:
+class CanaryMember:
     """A member, the canary's session to it, and why that does not work.
 
     `only_read`: the operator has not listed it, so it gets no password, and the canary cannot write through it.
@@ -128,7 +128,7 @@ class Member:
     def drop(self, why: Exception) -> None:
         """Close the session after a failure: it cannot be known what became of its requests."""
         self.why = str(why) or "does not answer"
-        if self.only_read and isinstance(why, Unanswered) and why.outcome is FactOutcome.DENIED:
+        if self.only_read and isinstance(why, QuestionFailed) and why.outcome is FactOutcome.DENIED:
             self.why += "; it gets the password only if the inventory or --connect lists it"
         if self.session is not None:
             self.session.cut()

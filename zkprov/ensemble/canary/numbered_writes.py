@@ -23,14 +23,14 @@ from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.checks.cluster.time_limits import patience_s as time_for_surveys_s
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.canary.dead_letter_file import (
-    DeadLetterFile,
+    CanaryFile,
     FailedWrite,
     Leftover,
     Origin,
     Settled,
     take_leftovers,
 )
-from zkprov.ensemble.canary.member_session import FAILURES, Member, MemberSession
+from zkprov.ensemble.canary.member_session import FAILURES, CanaryMember, MemberSession
 from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
 from zkprov.ensemble.view import EnsembleView
 from zkprov.inventory.source_files import absolute_sources
@@ -63,7 +63,7 @@ END_OF_RUN_SURVEYS = 6
 
 
 class _Writer(NamedTuple):
-    member: Member
+    member: CanaryMember
     session: MemberSession
 
 
@@ -84,7 +84,7 @@ class NumberedWrites:
         self.problem = ""
         """Why the canary stopped by itself, such as a full disk."""
         self._numbers = Numbers()
-        self._members: dict[str, Member] = {}
+        self._members: dict[str, CanaryMember] = {}
         self._failed_writes: dict[int, FailedWrite] = {}
         self._leftovers: list[Leftover] = []
         self._notes: list[str] = []
@@ -100,7 +100,7 @@ class NumberedWrites:
         known_as = _unique_name(ensemble.inventory)
         try:
             self._leftovers = take_leftovers(folder, known_as)
-            self._file: DeadLetterFile | None = DeadLetterFile(folder, Origin(known_as, self.folder), name)
+            self._file: CanaryFile | None = CanaryFile(folder, Origin(known_as, self.folder), name)
         except NotHealthyError as error:
             self._file = None
             self.problem = str(error)
@@ -195,16 +195,16 @@ class NumberedWrites:
 
     def _add_member(self, name: str, at: HostPort | None) -> None:
         only_read = at is not None and self._keyring.withholds_from(at)
-        member = Member(name, at, only_read=only_read)
+        member = CanaryMember(name, at, only_read=only_read)
         self._members[name] = member
         member.task = asyncio.create_task(self._guarded(self._write_through(member)))
 
-    def _remove_member(self, member: Member) -> None:
+    def _remove_member(self, member: CanaryMember) -> None:
         if member.task is not None:
             member.task.cancel()
         del self._members[member.name]
 
-    async def _write_through(self, member: Member) -> None:
+    async def _write_through(self, member: CanaryMember) -> None:
         """Keep a session to the member, and write numbers through it."""
         attempt = 0
         try:
@@ -222,7 +222,7 @@ class NumberedWrites:
             if member.session is not None:
                 await member.session.close()
 
-    async def _write_and_read(self, member: Member, at: HostPort) -> None:
+    async def _write_and_read(self, member: CanaryMember, at: HostPort) -> None:
         """At the end, and after a problem, this only keeps the session open."""
         session = member.live
         if session is None:
@@ -279,7 +279,7 @@ class NumberedWrites:
                 await session.create(path, self._acl)
             await session.create(session.fence)
 
-    async def _write(self, member: Member, session: MemberSession, *, number: int = 0) -> None:
+    async def _write(self, member: CanaryMember, session: MemberSession, *, number: int = 0) -> None:
         """Write the next number, or `number`, which failed before. If the outcome is unknown, it is stored."""
         again = bool(number)
         number = number or self._numbers.draw()
@@ -292,7 +292,7 @@ class NumberedWrites:
             raise
         self._numbers.acknowledge(number, delayed=again)
 
-    async def _read_changes(self, member: Member, session: MemberSession) -> None:
+    async def _read_changes(self, member: CanaryMember, session: MemberSession) -> None:
         """Read how many changes of the folder the member has applied, as any client would read."""
         async with asyncio.timeout(self._answer_s):
             stat = await session.stat(self.folder)
@@ -337,7 +337,7 @@ class NumberedWrites:
                     await asyncio.sleep(_retry_delay_s(attempts[number]))
             await asyncio.sleep(POLL_S)
 
-    async def _settle(self, write: FailedWrite, member: Member, session: MemberSession) -> None:
+    async def _settle(self, write: FailedWrite, member: CanaryMember, session: MemberSession) -> None:
         if await self._arrived(write, session):
             self._numbers.acknowledge(write.number, delayed=True)
         else:
@@ -432,7 +432,7 @@ class NumberedWrites:
         except FAILURES as error:
             writer.member.drop(error)
 
-    async def _read(self, member: Member, listings: dict[str, list[str]], marks: list[int]) -> None:
+    async def _read(self, member: CanaryMember, listings: dict[str, list[str]], marks: list[int]) -> None:
         """Add the names of the numbers that the member has now to `listings`, if it can be read.
 
         It is read after a write that it must have applied. `marks` collects the zxids of those writes, for the members

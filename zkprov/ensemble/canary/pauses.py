@@ -29,7 +29,7 @@ MOST = 20
 """Only the longest pauses of a step are reported, because each one is an event on disk."""
 
 
-class Pause(NamedTuple):
+class WritePause(NamedTuple):
     """A time without a successful write. `began`: by the monotonic clock."""
 
     began: float
@@ -117,12 +117,12 @@ class Canary:
         if len(self._pauses) > MOST:
             heapq.heappop(self._pauses)
 
-    def take_pauses(self) -> tuple[Pause, ...]:
+    def take_pauses(self) -> tuple[WritePause, ...]:
         """The pauses to report since the last call, in order. One that has not ended yet is returned again by the next call."""
         with self._guard:
             self._note_present_pause()
             pauses = self._pauses
             self._pauses = []
         longest = max(pauses, default=None)
-        reported = [Pause(since, took) for took, since in pauses if took >= PAUSE_S or (took, since) == longest]
+        reported = [WritePause(since, took) for took, since in pauses if took >= PAUSE_S or (took, since) == longest]
         return tuple(sorted(reported))

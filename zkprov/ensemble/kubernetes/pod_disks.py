@@ -62,12 +62,19 @@ class PodDisk:
 
         An image may have a zoo.cfg or variables of its own, which no definition shows.
         """
-        if self._existing is None or disk.acting is None or disk.acting.members.version or disk.written_since:
+        if (
+            self._existing is None
+            or disk.start_config is None
+            or disk.start_config.members.version
+            or disk.written_since
+        ):
             return ""
         expected = self._state.predicted_start(self._existing.pod, self._domain, self._last).members
-        if expected is None or are_alike(expected, disk.acting.members):
+        if expected is None or are_alike(expected, disk.start_config.members):
             return ""
-        return f"{disk.acting.source} has other members than the pod's definition gives it; its image may set them"
+        return (
+            f"{disk.start_config.source} has other members than the pod's definition gives it; its image may set them"
+        )
 
     def _without_server(self, why: str, *, is_active: bool) -> Fact[Disk]:
         """The server acts next under what its pod gives it, which may be older than the template.
@@ -84,7 +91,7 @@ class PodDisk:
         disk = Disk(
             my_id=next_start.my_id,
             settings=start.settings,
-            acting=None if start.keeps_config else next_start.config,
+            start_config=None if start.keeps_config else next_start.config,
             has_data=True,
             active=is_active,
             problems=(why,),

@@ -101,7 +101,7 @@ class PodReader(HostReader):
         return logged
 
     def capacity(self) -> Fact[HostCapacity]:
-        capacity = HostCapacity(running=self._lasting_heap_flags(), own_unit=True)
+        capacity = HostCapacity(running=self._lasting_heap_flags(), has_operator_unit=True)
         return Fact(f"capacity@{self.host.name}", FactOutcome.OK, capacity)
 
     def _lasting_heap_flags(self) -> tuple[str, ...] | None:

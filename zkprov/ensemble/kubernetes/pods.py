@@ -246,7 +246,7 @@ def _server_in(reading: PodReading) -> PodServer:
     disk = reading.disk.value if reading.disk else None
     if disk is None:
         return PodServer()
-    configurations = (disk.acting.members,) if disk.acting else ()
+    configurations = (disk.start_config.members,) if disk.start_config else ()
     return PodServer(disk.my_id, configurations, disk.effective, reading.folders)
 
 

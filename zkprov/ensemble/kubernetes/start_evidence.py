@@ -34,7 +34,7 @@ class LastReading(NamedTuple):
 
     @property
     def members(self) -> Members | None:
-        return self.disk.acting.members if self.disk and self.disk.acting else None
+        return self.disk.start_config.members if self.disk and self.disk.start_config else None
 
     @property
     def has_inputs_on_volume(self) -> bool:

@@ -25,7 +25,7 @@ from zkprov.model.host.certificates import Stores
 from zkprov.model.host.disk_facts import (
     Disk,
     DiskSpace,
-    FailedWrite,
+    FullDiskWrite,
     Peer,
     ProcessFacts,
     Sockets,
@@ -106,7 +106,7 @@ class LocalReader(HostReader):
             fact.value,
             active=is_active,
             peers=self._sockets.peers(host) if is_active else (),
-            rooms=_read_disk_space(host, fact.value),
+            spaces=_read_disk_space(host, fact.value),
             unwritten=_last_failed_write(host),
             fence=_fence_holder(local_host),
         )
@@ -185,9 +185,9 @@ def _next_flags(host: InventoryHost, change: StartChange) -> tuple[str, ...]:
     return host.flags if kept is None else kept
 
 
-def _last_failed_write(host: InventoryHost) -> FailedWrite | None:
+def _last_failed_write(host: InventoryHost) -> FullDiskWrite | None:
     failure = last_failed_write(host.log_dir, time.time())
-    return FailedWrite(*failure) if failure else None
+    return FullDiskWrite(*failure) if failure else None
 
 
 def _fence_holder(host: Host) -> str:

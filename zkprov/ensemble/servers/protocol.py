@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from zkprov.checks.cluster.topology import Topology
     from zkprov.connect.keyring import Keyring
     from zkprov.ensemble.canary.numbers import Account
-    from zkprov.ensemble.canary.pauses import Pause
+    from zkprov.ensemble.canary.pauses import WritePause
     from zkprov.ensemble.view import EnsembleView
     from zkprov.model.cluster.server import HostPort
     from zkprov.model.host.logins import AcceptedLogins
@@ -71,7 +71,7 @@ class RunCanary(Protocol):
     def not_measuring(self) -> AbstractContextManager[None]:
         """For a block in which zkprov itself cuts the client's connection."""
 
-    def take_pauses(self) -> tuple[Pause, ...]:
+    def take_pauses(self) -> tuple[WritePause, ...]:
         """The write pauses to report since the last call, in order. The longest one is always among them."""
 
 

@@ -10,7 +10,7 @@ from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.data_consistency import joining_voter
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start, unread_start
-from zkprov.checks.readiness.links import Link, Peer, better_result, judge_links, link_tests
+from zkprov.checks.readiness.links import Link, LinkEnd, better_result, judge_links, link_tests
 from zkprov.checks.readiness.pace import LogCounters, Pace, keeping_pace, log_counters, logging_times, pace_of
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Verdict
@@ -87,10 +87,10 @@ def try_links(
     return links
 
 
-def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> Peer:
+def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> LinkEnd:
     facts = topology.survey.by_name(name)
     runs = facts is not None and facts.up
-    peer = Peer(name, server, disk=topology.survey.disk(name), runs=runs, leads=facts is not None and leads(facts))
+    peer = LinkEnd(name, server, disk=topology.survey.disk(name), runs=runs, leads=facts is not None and leads(facts))
     if facts is not None and not facts.disk.is_unanswered:
         peer = peer._replace(answers_in_s=facts.disk.at)
     present = topology.live_server(server.id)
@@ -108,7 +108,7 @@ def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> 
     return peer._replace(host=with_kept_settings(host, topology.survey, peer.disk if runs else None))
 
 
-def _try_once(ensemble: Ensemble, peers: Sequence[Peer]) -> tuple[Link, ...]:
+def _try_once(ensemble: Ensemble, peers: Sequence[LinkEnd]) -> tuple[Link, ...]:
     tests = link_tests(peers)
     reports = ensemble.machines.try_links(tests) if len(tests) > 1 else {}
     return judge_links(peers, tests, reports)

@@ -35,7 +35,7 @@ RECONFIG_DISABLED_CODE = -123
 """kazoo has no class for this code of ZooKeeper. It raises a `RuntimeError` that names the number."""
 
 
-class Answer(StrEnum):
+class ReconfigAnswer(StrEnum):
     APPLIED = "applied"
     REFUSED = "refused"
     UNKNOWN = "unknown"  # connection lost, or no answer: read every server to find out (R9)
@@ -70,7 +70,7 @@ REJECTION_BY_ERROR_NAME = {
 class ReconfigReply(msgspec.Struct, frozen=True):
     """What became of a reconfig. `why` is for the operator. `rejection` is set if ZooKeeper refused."""
 
-    answer: Answer
+    answer: ReconfigAnswer
     why: str = ""
     rejection: Rejection | None = None
 
@@ -205,23 +205,23 @@ def _send(
         pending = client.reconfig_async(request.joining, request.leaving, request.full_config, request.from_config)
         deadline = Deadline(patience_s, clock)
         if not wait_until(pending.ready, deadline, every_s=POLL_S, pause=pending.wait, stop=stop):
-            return ReconfigReply(Answer.UNKNOWN, "no answer yet")
+            return ReconfigReply(ReconfigAnswer.UNKNOWN, "no answer yet")
         pending.get(block=False)
     except lost_connection_errors() as error:
-        return ReconfigReply(Answer.UNKNOWN, type(error).__name__)
+        return ReconfigReply(ReconfigAnswer.UNKNOWN, type(error).__name__)
     except KazooException as error:
         return _refused_with(type(error).__name__)
     except RuntimeError as error:
         return _refused_with_unknown_code(error)
-    return ReconfigReply(Answer.APPLIED)
+    return ReconfigReply(ReconfigAnswer.APPLIED)
 
 
 def _refused_with(error_name: str) -> ReconfigReply:
     rejection = REJECTION_BY_ERROR_NAME.get(error_name, Rejection.OTHER)
-    return ReconfigReply(Answer.REFUSED, f"{rejection.value} ({error_name})", rejection)
+    return ReconfigReply(ReconfigAnswer.REFUSED, f"{rejection.value} ({error_name})", rejection)
 
 
 def _refused_with_unknown_code(error: RuntimeError) -> ReconfigReply:
     if str(RECONFIG_DISABLED_CODE) in str(error):
-        return ReconfigReply(Answer.REFUSED, Rejection.DISABLED.value, Rejection.DISABLED)
-    return ReconfigReply(Answer.REFUSED, f"{Rejection.OTHER.value}: {error}", Rejection.OTHER)
+        return ReconfigReply(ReconfigAnswer.REFUSED, Rejection.DISABLED.value, Rejection.DISABLED)
+    return ReconfigReply(ReconfigAnswer.REFUSED, f"{Rejection.OTHER.value}: {error}", Rejection.OTHER)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zkprov.hosts.ssh.playbooks import PlayFailed, PlayResult, Plays, find_hooks, has_hook, is_changed
-from zkprov.hosts.ssh.variables import Interpreter, variables_of
+from zkprov.hosts.ssh.variables import HostPython, variables_of
 from zkprov.hosts.transport import Transport
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 
@@ -15,7 +15,7 @@ _FENCE_ERRORS: dict[str, type[ZkprovError]] = {"busy": BusyError, "interrupted":
 class HostPlays:
     """Each play gets the holder of the fence and checks it, because a play continues if zkprov is killed."""
 
-    def __init__(self, transport: Transport, plays: Plays, interpreter: Interpreter) -> None:
+    def __init__(self, transport: Transport, plays: Plays, interpreter: HostPython) -> None:
         self._host = transport.host
         self._transport = transport
         self._plays = plays

@@ -10,7 +10,7 @@ from zkprov.hosts.acts.backup import SLOW_S, CopyBackup, DropBackup
 from zkprov.hosts.acts.server import Reboot
 from zkprov.hosts.ssh.host_plays import HostPlays
 from zkprov.hosts.ssh.playbooks import Plays
-from zkprov.hosts.ssh.variables import Interpreter
+from zkprov.hosts.ssh.variables import HostPython
 from zkprov.hosts.transport import Act, FenceHolder, Result, Transport
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.inventory.hosts import InventoryHost
@@ -25,7 +25,7 @@ class SshTransport(Transport):
     def __init__(self, host: InventoryHost, connections: Connections, plays: Plays) -> None:
         super().__init__(host, control=f"{CONTROL}/{host.name}")
         self.own_folders = (host.own_config_dir,)
-        self.plays = HostPlays(self, plays, Interpreter(host, connections))
+        self.plays = HostPlays(self, plays, HostPython(host, connections))
         self._connections = connections
 
     def perform(self, act: Act[Result], *, limit_s: float | None = None, ready: Event | None = None) -> Result:

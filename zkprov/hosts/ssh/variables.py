@@ -40,7 +40,7 @@ _INVENTORY_FIELDS = (
 )
 
 
-class Interpreter:
+class HostPython:
     """Finds the Python for Ansible's modules on one host."""
 
     def __init__(self, host: InventoryHost, connections: Connections) -> None:
@@ -84,7 +84,7 @@ class Interpreter:
         )
 
 
-def variables_of(host: InventoryHost, control: str, interpreter: Interpreter) -> dict[str, Any]:
+def variables_of(host: InventoryHost, control: str, interpreter: HostPython) -> dict[str, Any]:
     """Variables for playbooks, without secrets. They override those that Ansible itself reads from the inventory."""
     variables = {
         **{f"zkprov_{field}": getattr(host, field) for field in _INVENTORY_FIELDS},

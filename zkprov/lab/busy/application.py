@@ -16,21 +16,21 @@ from zkprov.lab.busy.client import (
     SEQUENTIAL,
     SESSION_TIMEOUT_S,
     Client,
+    LoadSession,
     Rejected,
-    Session,
     SessionExpired,
     create,
 )
 from zkprov.lab.busy.fill import app_path
-from zkprov.lab.busy.members import Members
+from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.record import (
     ITEM,
     LOCK,
     SHORTEST_PAUSE_S,
     Acknowledged,
-    Loss,
+    LoadPause,
+    LostWrites,
     ObservedZnode,
-    Pause,
     Record,
     lost_writes,
     sequence_of,
@@ -46,7 +46,7 @@ _chance = random.Random()  # noqa: S311
 class Shared:
     """What the clients of a load have in common. `idle`: those that wait for their turn to write."""
 
-    def __init__(self, members: Members, record: Record) -> None:
+    def __init__(self, members: MemberEndpoints, record: Record) -> None:
         self.members = members
         self.record = record
         self.idle: deque[Application] = deque()
@@ -74,7 +74,7 @@ class Shared:
         self._due_since = None
         self.record.longest_pause_s = max(self.record.longest_pause_s, pause_s)
         if pause_s >= SHORTEST_PAUSE_S:
-            self.record.pauses.append(Pause(time.time() - pause_s, pause_s))
+            self.record.pauses.append(LoadPause(time.time() - pause_s, pause_s))
             del self.record.pauses[:-_KEPT_PAUSES]
 
 
@@ -103,7 +103,7 @@ class Application:
         self._shared = shared
         self._record = shared.record
         self._watched = path_of_client((number + 1) % shared.record.load.sessions)
-        self._session = Session()
+        self._session = LoadSession()
         self._lock = ""
         self._woken = asyncio.Event()
 
@@ -145,7 +145,7 @@ class Application:
         return client
 
     def _forget_session(self) -> None:
-        self._session = Session()
+        self._session = LoadSession()
         self._lock = ""
 
     def _watch_again(self, client: Client) -> None:
@@ -182,7 +182,7 @@ class Application:
         await client.ask(wire.Sync(ours.path))
         znode = await read_znode(client, ours.path)
         if lost := lost_writes(ours, znode):
-            self._record.losses.append(Loss(ours.path, client.server_address, lost))
+            self._record.losses.append(LostWrites(ours.path, client.server_address, lost))
         ours.version = znode.version
         ours.creates = znode.creates
         ours.items = znode.items

@@ -8,9 +8,9 @@ import msgspec
 from kazoo.protocol import serialization as wire
 
 from zkprov.lab.busy.application import read_znode
-from zkprov.lab.busy.client import Access, Endpoint, Rejected
-from zkprov.lab.busy.members import Members
-from zkprov.lab.busy.record import Loss, Record, lost_writes
+from zkprov.lab.busy.client import Endpoint, LoadAccess, Rejected
+from zkprov.lab.busy.members import MemberEndpoints
+from zkprov.lab.busy.record import LostWrites, Record, lost_writes
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import STATUS, Suggestion
 
@@ -20,13 +20,13 @@ class Audit(msgspec.Struct, frozen=True):
 
     compared: tuple[int, ...]
     unreachable: tuple[int, ...]
-    losses: tuple[Loss, ...]
+    losses: tuple[LostWrites, ...]
 
 
-def audit(access: Access, record: Record, timeout_s: float = 15.0) -> Audit:
+def audit(access: LoadAccess, record: Record, timeout_s: float = 15.0) -> Audit:
     """Look for the acknowledged writes on every member. Raises `NotHealthyError` if no member can be read."""
     try:
-        result = asyncio.run(_audit(Members(access), record, timeout_s))
+        result = asyncio.run(_audit(MemberEndpoints(access), record, timeout_s))
     except (OSError, Rejected):
         result = None
     if result is None or not result.compared:
@@ -37,7 +37,7 @@ def audit(access: Access, record: Record, timeout_s: float = 15.0) -> Audit:
     return result
 
 
-async def _audit(members: Members, record: Record, timeout_s: float) -> Audit:
+async def _audit(members: MemberEndpoints, record: Record, timeout_s: float) -> Audit:
     client = await members.connect_within(timeout_s)
     try:
         await members.read(client)
@@ -47,7 +47,7 @@ async def _audit(members: Members, record: Record, timeout_s: float) -> Audit:
     comparisons = [_losses_on(members, endpoint, record, timeout_s) for endpoint in members.endpoints.values()]
     answers = await asyncio.gather(*comparisons)
     losses_of = dict(zip(members.endpoints, answers, strict=True))
-    largest: dict[str, Loss] = {}
+    largest: dict[str, LostWrites] = {}
     for losses in answers:
         for loss in losses or ():
             if loss.path not in largest or loss.writes > largest[loss.path].writes:
@@ -59,7 +59,9 @@ async def _audit(members: Members, record: Record, timeout_s: float) -> Audit:
     )
 
 
-async def _losses_on(members: Members, endpoint: Endpoint, record: Record, timeout_s: float) -> list[Loss] | None:
+async def _losses_on(
+    members: MemberEndpoints, endpoint: Endpoint, record: Record, timeout_s: float
+) -> list[LostWrites] | None:
     """The writes that one member lacks; None if it cannot be read."""
     try:
         client = await members.connect_within(timeout_s, endpoint)
@@ -71,7 +73,7 @@ async def _losses_on(members: Members, endpoint: Endpoint, record: Record, timeo
         for acknowledged in record.clients:
             znode = await read_znode(client, acknowledged.path)
             if lost := lost_writes(acknowledged, znode, still_writing=not record.complete):
-                losses.append(Loss(acknowledged.path, client.server_address, lost))
+                losses.append(LostWrites(acknowledged.path, client.server_address, lost))
     except (ConnectionError, Rejected):
         return None
     finally:

@@ -9,9 +9,9 @@ import msgspec
 
 from zkprov.lab import writers
 from zkprov.lab.busy.audit import audit
-from zkprov.lab.busy.client import Access
-from zkprov.lab.busy.process import RECORD_FILE, REQUEST_FILE, Request
-from zkprov.lab.busy.record import Loss, Record
+from zkprov.lab.busy.client import LoadAccess
+from zkprov.lab.busy.process import RECORD_FILE, REQUEST_FILE, LoadRequest
+from zkprov.lab.busy.record import LostWrites, Record
 from zkprov.lab.busy.sizes import Load
 from zkprov.lab.record import LoadStatus, write_private
 from zkprov.limited_read import read_bytes
@@ -32,7 +32,7 @@ class LoadReport(msgspec.Struct, frozen=True):
 
     load: LoadStatus
     lost_writes: int
-    losses: tuple[Loss, ...]
+    losses: tuple[LostWrites, ...]
     compared: tuple[int, ...]
     unreachable: tuple[int, ...]
     format: int = 1
@@ -48,13 +48,13 @@ class BackgroundLoad:
     def running(self) -> bool:
         return any(writers.running_writers(self.folder, writers.LOAD_MODULE))
 
-    def start(self, access: Access, load: Load, timeout_s: float = 60.0) -> None:
+    def start(self, access: LoadAccess, load: Load, timeout_s: float = 60.0) -> None:
         """Start the load, and wait until its sessions are open and it writes. This replaces the last record."""
         self.folder.mkdir(mode=0o700, exist_ok=True)
         (self.folder / RECORD_FILE).unlink(missing_ok=True)
         errors = self.folder / _ERRORS_FILE
         errors.unlink(missing_ok=True)
-        write_private(self.folder / REQUEST_FILE, msgspec.json.encode(Request(access, load)).decode())
+        write_private(self.folder / REQUEST_FILE, msgspec.json.encode(LoadRequest(access, load)).decode())
         process = writers.launch(writers.LOAD_MODULE, [f"{self.folder}/"], errors)
 
         for _ in attempts(Deadline(timeout_s), every_s=0.05):
@@ -85,7 +85,7 @@ class BackgroundLoad:
         record = self.record()
         return _status_of(record, running=running) if record else None
 
-    def report(self, access: Access) -> LoadReport:
+    def report(self, access: LoadAccess) -> LoadReport:
         """Compare the record with every member. Raises `BadInput` if no load has run, and what `audit` raises."""
         running = self.running
         record = self.record()

@@ -41,7 +41,7 @@ _REPLY = struct.Struct("!iqi")
 Endpoint = tuple[str, int]
 
 
-class Access(msgspec.Struct, frozen=True):
+class LoadAccess(msgspec.Struct, frozen=True):
     """How to reach an ensemble.
 
     `endpoints`: of every server that is or may become a member, by id. `members`: the ids to ask first.
@@ -57,7 +57,7 @@ class Access(msgspec.Struct, frozen=True):
         return context_of(self.tls) if self.tls else None
 
 
-class Session(msgspec.Struct):
+class LoadSession(msgspec.Struct):
     """What a client needs to continue its session on another server. `id` is 0 until a server has opened it."""
 
     id: int = 0
@@ -84,7 +84,7 @@ def create(path: str, data: bytes = b"", flags: int = 0) -> Any:
 class Client(asyncio.Protocol):
     """One connection of a session. Requests raise `Rejected`, or `ConnectionError` if their outcome is unknown."""
 
-    def __init__(self, endpoint: Endpoint, session: Session) -> None:
+    def __init__(self, endpoint: Endpoint, session: LoadSession) -> None:
         self.endpoint = endpoint
         self.session = session
         self.connected = False
@@ -101,7 +101,7 @@ class Client(asyncio.Protocol):
 
     @classmethod
     async def open(
-        cls, endpoint: Endpoint, session: Session, tls: ssl.SSLContext | None, sasl: tuple[str, str] | None
+        cls, endpoint: Endpoint, session: LoadSession, tls: ssl.SSLContext | None, sasl: tuple[str, str] | None
     ) -> Client:
         """Open or continue `session`. Raises `OSError`, which includes `SessionExpired` and `TimeoutError`."""
         client = cls(endpoint, session)

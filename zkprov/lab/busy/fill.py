@@ -14,8 +14,8 @@ from typing import Any, NamedTuple
 import msgspec
 from kazoo.protocol import serialization as wire
 
-from zkprov.lab.busy.client import Access, Client, Rejected, create, reply_to
-from zkprov.lab.busy.members import Members
+from zkprov.lab.busy.client import Client, LoadAccess, Rejected, create, reply_to
+from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.sizes import Data
 from zkprov.model.errors import NotHealthyError
 
@@ -58,12 +58,12 @@ def path_of(index: int) -> str:
     return f"{path}/partitions/{partition}/state" if is_state else f"{path}/partitions/{partition}"
 
 
-def filled(access: Access) -> Filled:
+def filled(access: LoadAccess) -> Filled:
     """What the ensemble was filled with so far. Raises `NotHealthyError`."""
     return fill(access, Data(0))
 
 
-def fill(access: Access, data: Data, progress: Callable[[int], None] = lambda _: None) -> Filled:
+def fill(access: LoadAccess, data: Data, progress: Callable[[int], None] = lambda _: None) -> Filled:
     """Create znodes until there are `data.znodes` of them. `progress` gets their number. Raises `NotHealthyError`."""
     attempts_left = _ATTEMPTS
     while True:
@@ -85,9 +85,9 @@ class _NoSession(ConnectionError):
     """No server opened a session in time."""
 
 
-async def _fill(access: Access, data: Data, progress: Callable[[int], None]) -> Filled:
+async def _fill(access: LoadAccess, data: Data, progress: Callable[[int], None]) -> Filled:
     try:
-        client = await Members(access).connect_within(_CONNECT_S)
+        client = await MemberEndpoints(access).connect_within(_CONNECT_S)
     except OSError:
         raise _NoSession(f"no server opened a session within {_CONNECT_S:.0f} s") from None
     try:

@@ -8,7 +8,7 @@ import re
 
 from kazoo.protocol import serialization as wire
 
-from zkprov.lab.busy.client import Access, Client, Endpoint, Session
+from zkprov.lab.busy.client import Client, Endpoint, LoadAccess, LoadSession
 from zkprov.system.waiting import Deadline
 
 CONFIG = "/zookeeper/config"
@@ -16,15 +16,15 @@ _SERVER = re.compile(r"^server\.(\d+)=(?:([^:;\n]+):[^;\n]*;(?:([^:;\n]+):)?(\d+
 _ANY_ADDRESS = (None, "0.0.0.0")  # noqa: S104
 
 
-class Members:
+class MemberEndpoints:
     """The client endpoints of the members, by id."""
 
-    def __init__(self, access: Access) -> None:
+    def __init__(self, access: LoadAccess) -> None:
         self._access = access
         self._tls = access.tls_context()
         self.endpoints = {server: access.endpoints[server] for server in access.members}
 
-    async def connect(self, session: Session, endpoint: Endpoint | None = None) -> Client:
+    async def connect(self, session: LoadSession, endpoint: Endpoint | None = None) -> Client:
         """Connect to `endpoint`, or to a random member. Raises `OSError`."""
         endpoint = endpoint or random.choice(list(self.endpoints.values()))  # noqa: S311
         return await Client.open(endpoint, session, self._tls, self._access.sasl)
@@ -34,7 +34,7 @@ class Members:
         deadline = Deadline(timeout_s)
         while True:
             try:
-                return await self.connect(Session(), endpoint)
+                return await self.connect(LoadSession(), endpoint)
             except OSError:
                 if deadline.is_over:
                     raise
@@ -47,7 +47,7 @@ class Members:
         self.endpoints = endpoints_in((config or b"").decode(), self._access) or self.endpoints
 
 
-def endpoints_in(config: str, access: Access) -> dict[int, Endpoint]:
+def endpoints_in(config: str, access: LoadAccess) -> dict[int, Endpoint]:
     """The client endpoints of the servers in a configuration.
 
     A static configuration names no client ports, and no configuration names the port for TLS. `access` has those.

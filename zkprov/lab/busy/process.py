@@ -16,8 +16,8 @@ from pathlib import Path
 import msgspec
 
 from zkprov.lab.busy.application import Application, Shared
-from zkprov.lab.busy.client import Access, Rejected, Session
-from zkprov.lab.busy.members import Members
+from zkprov.lab.busy.client import LoadAccess, LoadSession, Rejected
+from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.record import Record
 from zkprov.lab.busy.sizes import Load
 from zkprov.lab.record import write_private
@@ -33,10 +33,10 @@ _MOST_BACKLOG_S = 0.1
 _CLOSE_S = 5.0
 
 
-class Request(msgspec.Struct, frozen=True):
+class LoadRequest(msgspec.Struct, frozen=True):
     """What the process is asked to do."""
 
-    access: Access
+    access: LoadAccess
     load: Load
 
 
@@ -55,12 +55,12 @@ async def _pace(shared: Shared) -> None:
         await asyncio.sleep(max(due - now, _SHORTEST_SLEEP_S))
 
 
-async def _follow_members(members: Members, applications: list[Application]) -> None:
+async def _follow_members(members: MemberEndpoints, applications: list[Application]) -> None:
     """Watch the configuration, and move the sessions of a server that has left it."""
     changed = asyncio.Event()
     while True:
         try:
-            client = await members.connect(Session())
+            client = await members.connect(LoadSession())
         except OSError:
             await asyncio.sleep(0.2)
             continue
@@ -77,7 +77,7 @@ async def _follow_members(members: Members, applications: list[Application]) -> 
             await client.close()
 
 
-def _leave_former_members(members: Members, applications: list[Application]) -> None:
+def _leave_former_members(members: MemberEndpoints, applications: list[Application]) -> None:
     for application in applications:
         if application.client and application.client.endpoint not in members.endpoints.values():
             application.client.drop()
@@ -91,10 +91,10 @@ def _save(folder: Path, shared: Shared, applications: list[Application]) -> None
     write_private(folder / RECORD_FILE, msgspec.json.encode(record).decode())
 
 
-async def _run(folder: Path, request: Request) -> None:
+async def _run(folder: Path, request: LoadRequest) -> None:
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
-    members = Members(request.access)
+    members = MemberEndpoints(request.access)
     shared = Shared(members, Record(request.load, began=time.time()))
     applications = [Application(number, shared) for number in range(request.load.sessions)]
     shared.record.clients = [application.acknowledged for application in applications]
@@ -125,7 +125,7 @@ async def _run(folder: Path, request: Request) -> None:
 
 def main() -> None:
     folder = Path(sys.argv[1])
-    request = msgspec.json.decode(read_bytes(folder / REQUEST_FILE, STATE_FILE), type=Request)
+    request = msgspec.json.decode(read_bytes(folder / REQUEST_FILE, STATE_FILE), type=LoadRequest)
     # each session needs a socket
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))

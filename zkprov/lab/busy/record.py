@@ -50,7 +50,7 @@ class ObservedZnode(msgspec.Struct, frozen=True):
         return sorted(child for child in self.children if child.startswith(ITEM))
 
 
-class Loss(msgspec.Struct, frozen=True):
+class LostWrites(msgspec.Struct, frozen=True):
     """Acknowledged writes to `path` that `server` does not have. Each operation of a multi counts as one."""
 
     path: str
@@ -58,7 +58,7 @@ class Loss(msgspec.Struct, frozen=True):
     writes: int
 
 
-class Pause(msgspec.Struct, frozen=True):
+class LoadPause(msgspec.Struct, frozen=True):
     """A time in which a write was due and no client got an acknowledgement. `began`: in seconds since 1970."""
 
     began: float
@@ -83,8 +83,8 @@ class Record(msgspec.Struct):
     sessions_expired: int = 0
     watches_fired: int = 0
     longest_pause_s: float = 0.0
-    pauses: list[Pause] = []
-    losses: list[Loss] = []
+    pauses: list[LoadPause] = []
+    losses: list[LostWrites] = []
     clients: list[Acknowledged] = []
 
     def longest_pause_since(self, moment: float) -> float:

@@ -9,7 +9,7 @@ import msgspec
 from zkprov.lab.shapes.scene import Scene
 
 
-class Needs(msgspec.Struct, frozen=True):
+class LabNeeds(msgspec.Struct, frozen=True):
     """The lab that a scenario needs."""
 
     servers: int = 3
@@ -51,5 +51,5 @@ class Scenario(msgspec.Struct, frozen=True):
     """Why that breaks the ensemble, for the operator."""
     make: Callable[[Scene], None]
     """Causes the incident. It waits for facts, never for a fixed time."""
-    needs: Needs = Needs()
+    needs: LabNeeds = LabNeeds()
     after: Aftermath = Aftermath()

@@ -27,7 +27,7 @@ class HostCapacity(msgspec.Struct, frozen=True):
     `reads_file`: whether its command line names `jvm_flags`
     `in_file`: the flags in `jvm_flags`; None if there is no such file
     `in_unit`: the flags of the unit's start command; None if zkprov did not write the unit
-    `own_unit`: whether the host has a unit that zkprov did not write
+    `has_operator_unit`: whether the host has a unit that zkprov did not write
     `default_heap`: the heap that zkprov's unit gets without `zkprov_heap`, as in `-Xmx`
     `memory_kb`: 0 if unknown
     `free`: free bytes on the disk of dataDir; None if unknown
@@ -38,7 +38,7 @@ class HostCapacity(msgspec.Struct, frozen=True):
     reads_file: bool = False
     in_file: tuple[str, ...] | None = None
     in_unit: tuple[str, ...] | None = None
-    own_unit: bool = False
+    has_operator_unit: bool = False
     default_heap: str = ""
     memory_kb: int = 0
     free: int | None = None

@@ -115,7 +115,7 @@ class DiskSpace(msgspec.Struct, frozen=True):
     size: int
 
 
-class FailedWrite(msgspec.Struct, frozen=True):
+class FullDiskWrite(msgspec.Struct, frozen=True):
     """The last time that a server could not write its data for lack of disk space, from its log.
 
     `said`: the message in the log of the newest server on these files
@@ -252,10 +252,10 @@ class Disk(msgspec.Struct, frozen=True):
     """The server id in the file myid."""
     settings: dict[str, str]
     """zoo.cfg with only its harmless values; `withheld` has the others."""
-    acting: ConfigOnDisk | None = None
+    start_config: ConfigOnDisk | None = None
     """The configuration that zoo.cfg names or contains."""
     next: ConfigOnDisk | None = None
-    """The configuration in a `.next` file beside that of `acting`."""
+    """The configuration in a `.next` file beside that of `start_config`."""
     has_data: bool = False
     """Whether `version-2` in dataDir or dataLogDir has any file."""
     initialize: bool = False
@@ -287,9 +287,9 @@ class Disk(msgspec.Struct, frozen=True):
     """Whether data that zkprov recorded here is gone, whatever has come since."""
     peers: tuple[Peer, ...] = ()
     """The servers that are connected to this one, by the sockets of its host."""
-    rooms: tuple[DiskSpace, ...] = ()
+    spaces: tuple[DiskSpace, ...] = ()
     """Disk space of dataDir and dataLogDir."""
-    unwritten: FailedWrite | None = None
+    unwritten: FullDiskWrite | None = None
     """The server's last write that failed for lack of disk space."""
     flags: Flags | None = None
     """Settings on the command line of the running server; None if no server runs or its command line cannot be seen."""

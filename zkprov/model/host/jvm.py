@@ -16,7 +16,7 @@ class Jvm(msgspec.Struct, frozen=True):
     `flags`: those that suit other hosts too, without passwords (print them through `public_flag`);
         None if no server was seen. A heap of the default size is left out
     `memory_kb`: memory of the host; 0 if unknown
-    `own_unit`: whether the host has a unit that zkprov did not write, which decides the flags there
+    `has_operator_unit`: whether the host has a unit that zkprov did not write, which decides the flags there
     `digests`: SHA-256 of all flags without passwords, also of those that suit only this host
     `logins`: the flags about logins, with their secrets hidden. `flags` has none of them
     `properties`: name → value of ZooKeeper's own system properties, without passwords. `flags` has none of them either
@@ -24,7 +24,7 @@ class Jvm(msgspec.Struct, frozen=True):
 
     flags: tuple[str, ...] | None = None
     memory_kb: int = 0
-    own_unit: bool = False
+    has_operator_unit: bool = False
     digests: tuple[str, ...] = ()
     logins: tuple[str, ...] = ()
     properties: dict[str, str] = {}
@@ -37,8 +37,3 @@ class Jvm(msgspec.Struct, frozen=True):
     def was_read(self) -> bool:
         """Whether the host answered. Every host that answers reports its memory."""
         return bool(self.memory_kb)
-
-    @property
-    def has_operator_unit(self) -> bool:
-        """Whether the host has a unit that zkprov did not write. The host's answer names this `own_unit`."""
-        return self.own_unit

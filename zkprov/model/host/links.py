@@ -50,7 +50,7 @@ class LinkTest(msgspec.Struct, frozen=True):
     answers_in_s: float = 0.0
 
 
-class Outcome(StrEnum):
+class LinkOutcome(StrEnum):
     """The outcomes of an attempt that have their own meaning. Any other text is the reason why it failed."""
 
     OPEN = "open"

@@ -58,7 +58,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
     `same`: other paths of that file, of those that were asked for
     `settings`: that file with only its harmless values; `withheld` has the others
     `flags`: the settings on the command line, which that file overrides
-    `acting`: the configuration that the file has or names
+    `start_config`: the configuration that the file has or names
     `problem`: why a file could not be read
     `contained`: whether it has a root folder of its own, as in a container
     `container`: that container, if a runtime lists it. Paths are then those on the host, where a mount leads there
@@ -84,7 +84,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
     same: tuple[str, ...] = ()
     settings: dict[str, str] = {}
     flags: dict[str, str] = {}
-    acting: ConfigOnDisk | None = None
+    start_config: ConfigOnDisk | None = None
     problem: str = ""
     contained: bool = False
     my_id: int | None = None

@@ -37,7 +37,7 @@ class BrokerAccess(msgspec.Struct, frozen=True):
     ids: dict[str, int] = {}
 
 
-class Mode(StrEnum):
+class MigrationMode(StrEnum):
     """How far a broker is in the migration from ZooKeeper to KRaft."""
 
     ZOOKEEPER = "zookeeper"
@@ -64,7 +64,7 @@ class BrokerFacts(msgspec.Struct, frozen=True):
     under_replicated: tuple[str, ...]
     offline: tuple[str, ...]
     connect: str
-    mode: Mode = Mode.ZOOKEEPER
+    mode: MigrationMode = MigrationMode.ZOOKEEPER
     voters: dict[int, str] = {}
 
 
@@ -117,7 +117,7 @@ class KafkaCluster(msgspec.Struct, frozen=True):
     @property
     def uses_kraft(self) -> bool:
         """Whether the migration to KRaft has begun on any broker."""
-        return any(facts.mode is not Mode.ZOOKEEPER for facts in self.answers.values())
+        return any(facts.mode is not MigrationMode.ZOOKEEPER for facts in self.answers.values())
 
     @property
     def connect_strings(self) -> dict[str, str]:

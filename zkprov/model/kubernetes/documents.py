@@ -17,18 +17,18 @@ class MalformedObject(ValueError):
     """An object has a field of the wrong type, or lacks a required one. The message quotes no value."""
 
 
-class Part(msgspec.Struct, frozen=True, rename="camel"):
+class ObjectPart(msgspec.Struct, frozen=True, rename="camel"):
     """A part of an object, with only the fields that zkprov reads."""
 
 
-class OwnerReference(Part, frozen=True):
+class OwnerReference(ObjectPart, frozen=True):
     kind: str = ""
     name: str = ""
     api_version: str = ""
     controller: bool = False
 
 
-class Metadata(Part, frozen=True):
+class Metadata(ObjectPart, frozen=True):
     name: str = ""
     namespace: str = ""
     uid: str = ""

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.model.kubernetes.documents import Document, MalformedObject, Part, convert
+from zkprov.model.kubernetes.documents import Document, MalformedObject, ObjectPart, convert
 from zkprov.model.kubernetes.pod import (
     Container,
     ObjectSource,
@@ -53,7 +53,7 @@ class Use(NamedTuple):
     is_optional: bool
 
 
-class _Data(Part, frozen=True):
+class _Data(ObjectPart, frozen=True):
     data: dict[str, str] = msgspec.field(default_factory=dict)
     binary_data: dict[str, str] = msgspec.field(default_factory=dict)
     string_data: dict[str, str] = msgspec.field(default_factory=dict)

@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 
-from zkprov.model.kubernetes.documents import Document, Metadata, Part, convert
+from zkprov.model.kubernetes.documents import Document, Metadata, ObjectPart, convert
 
 REVISION_LABEL = "controller-revision-hash"
 POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name"
@@ -23,23 +23,23 @@ class NoZooKeeperContainer(ValueError):
     """zkprov cannot determine which container of a pod runs ZooKeeper."""
 
 
-class KeySelector(Part, frozen=True):
+class KeySelector(ObjectPart, frozen=True):
     name: str = ""
     key: str = ""
     optional: bool = False
 
 
-class FieldSelector(Part, frozen=True):
+class FieldSelector(ObjectPart, frozen=True):
     field_path: str = ""
 
 
-class ValueSource(Part, frozen=True):
+class ValueSource(ObjectPart, frozen=True):
     config_map_key_ref: KeySelector | None = None
     secret_key_ref: KeySelector | None = None
     field_ref: FieldSelector | None = None
 
 
-class Variable(Part, frozen=True):
+class Variable(ObjectPart, frozen=True):
     name: str
     value: str = ""
     value_from: ValueSource | None = None
@@ -48,14 +48,14 @@ class Variable(Part, frozen=True):
         return f"Variable(name={self.name!r})"
 
 
-class Item(Part, frozen=True):
+class Item(ObjectPart, frozen=True):
     """A key of a ConfigMap or a Secret, and the path of its file in a volume."""
 
     key: str
     path: str
 
 
-class ObjectSource(Part, frozen=True):
+class ObjectSource(ObjectPart, frozen=True):
     """A ConfigMap or a Secret as a source of variables or files. A volume names a Secret by `secret_name`."""
 
     name: str = ""
@@ -64,26 +64,26 @@ class ObjectSource(Part, frozen=True):
     items: tuple[Item, ...] = ()
 
 
-class VariablesSource(Part, frozen=True):
+class VariablesSource(ObjectPart, frozen=True):
     prefix: str = ""
     config_map_ref: ObjectSource | None = None
     secret_ref: ObjectSource | None = None
 
 
-class Projection(Part, frozen=True):
+class Projection(ObjectPart, frozen=True):
     config_map: ObjectSource | None = None
     secret: ObjectSource | None = None
 
 
-class Projected(Part, frozen=True):
+class Projected(ObjectPart, frozen=True):
     sources: tuple[Projection, ...] = ()
 
 
-class Claim(Part, frozen=True):
+class Claim(ObjectPart, frozen=True):
     claim_name: str = ""
 
 
-class Volume(Part, frozen=True):
+class Volume(ObjectPart, frozen=True):
     """A volume. If none of these fields is set, it is of a kind that zkprov does not know."""
 
     name: str
@@ -109,7 +109,7 @@ class Volume(Part, frozen=True):
         return any(source.config_map is None and source.secret is None for source in sources)
 
 
-class VolumeMount(Part, frozen=True):
+class VolumeMount(ObjectPart, frozen=True):
     name: str
     mount_path: str
     sub_path: str = ""
@@ -117,12 +117,12 @@ class VolumeMount(Part, frozen=True):
     read_only: bool = False
 
 
-class Port(Part, frozen=True):
+class Port(ObjectPart, frozen=True):
     container_port: int
     name: str = ""
 
 
-class Container(Part, frozen=True):
+class Container(ObjectPart, frozen=True):
     name: str
     image: str = ""
     command: tuple[str, ...] = ()
@@ -139,7 +139,7 @@ class Container(Part, frozen=True):
         return f"Container(name={self.name!r})"
 
 
-class PodSpec(Part, frozen=True):
+class PodSpec(ObjectPart, frozen=True):
     containers: tuple[Container, ...]
     init_containers: tuple[Container, ...] = ()
     volumes: tuple[Volume, ...] = ()
@@ -151,24 +151,24 @@ class PodSpec(Part, frozen=True):
     service_account_name: str = ""
 
 
-class PodTemplate(Part, frozen=True):
+class PodTemplate(ObjectPart, frozen=True):
     spec: PodSpec
     metadata: Metadata = Metadata()
 
 
-class PodCondition(Part, frozen=True):
+class PodCondition(ObjectPart, frozen=True):
     type: str = ""
     status: str = ""
 
 
-class PodStatus(Part, frozen=True):
+class PodStatus(ObjectPart, frozen=True):
     conditions: tuple[PodCondition, ...] = ()
     start_time: str = ""
     pod_ip: str = msgspec.field(default="", name="podIP")
     host_ip: str = msgspec.field(default="", name="hostIP")
 
 
-class Pod(Part, frozen=True):
+class Pod(ObjectPart, frozen=True):
     spec: PodSpec
     metadata: Metadata = Metadata()
     status: PodStatus = PodStatus()

@@ -7,7 +7,7 @@ from enum import Enum, auto
 import msgspec
 
 from zkprov.model.disclosure import public_text
-from zkprov.model.kubernetes.documents import Document, Metadata, Part, convert
+from zkprov.model.kubernetes.documents import Document, Metadata, ObjectPart, convert
 from zkprov.model.text.printable import printable
 
 MOST_CHARACTERS = 240
@@ -46,7 +46,7 @@ class PodState(msgspec.Struct, frozen=True):
 NO_POD = PodState(PodPhase.MISSING, "the pod does not exist")
 
 
-class _Reason(Part, frozen=True):
+class _Reason(ObjectPart, frozen=True):
     reason: str = ""
     message: str = ""
     exit_code: int = 0
@@ -57,13 +57,13 @@ class _Reason(Part, frozen=True):
         return public_text(printable(text))[:MOST_CHARACTERS]
 
 
-class _State(Part, frozen=True):
+class _State(ObjectPart, frozen=True):
     running: _Reason | None = None
     waiting: _Reason | None = None
     terminated: _Reason | None = None
 
 
-class _Container(Part, frozen=True):
+class _Container(ObjectPart, frozen=True):
     name: str = ""
     restart_count: int = 0
     state: _State = _State()
@@ -86,7 +86,7 @@ class _Status(_Reason, frozen=True):
     init_container_statuses: tuple[_Container, ...] = ()
 
 
-class _Pod(Part, frozen=True):
+class _Pod(ObjectPart, frozen=True):
     metadata: Metadata = Metadata()
     status: _Status = _Status()
 

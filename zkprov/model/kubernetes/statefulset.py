@@ -8,7 +8,7 @@ from typing import Annotated
 
 import msgspec
 
-from zkprov.model.kubernetes.documents import Document, MalformedObject, Metadata, Part, convert
+from zkprov.model.kubernetes.documents import Document, MalformedObject, Metadata, ObjectPart, convert
 from zkprov.model.kubernetes.pod import PodTemplate
 
 CLUSTER_DOMAIN = "cluster.local"
@@ -108,34 +108,34 @@ def pod_domain(service_name: str, namespace: str, cluster_domain: str) -> str:
     return f"{service_name}.{namespace or 'default'}.svc.{cluster_domain}" if service_name else ""
 
 
-class _RollingUpdate(Part, frozen=True):
+class _RollingUpdate(ObjectPart, frozen=True):
     partition: _Count = 0
     max_unavailable: _Count | str = 1
 
 
-class _Strategy(Part, frozen=True):
+class _Strategy(ObjectPart, frozen=True):
     type: UpdateStrategy = UpdateStrategy.ROLLING_UPDATE
     rolling_update: _RollingUpdate | None = None
 
 
-class _Ordinals(Part, frozen=True):
+class _Ordinals(ObjectPart, frozen=True):
     start: _Count = 0
 
 
-class _Selector(Part, frozen=True):
+class _Selector(ObjectPart, frozen=True):
     match_labels: dict[str, str] = msgspec.field(default_factory=dict)
 
 
-class _ClaimTemplate(Part, frozen=True):
+class _ClaimTemplate(ObjectPart, frozen=True):
     metadata: Metadata = Metadata()
 
 
-class _Retention(Part, frozen=True):
+class _Retention(ObjectPart, frozen=True):
     when_scaled: str = "Retain"
     when_deleted: str = "Retain"
 
 
-class _Spec(Part, frozen=True):
+class _Spec(ObjectPart, frozen=True):
     template: PodTemplate
     replicas: _Count | None = None
     min_ready_seconds: _Count = 0
@@ -148,13 +148,13 @@ class _Spec(Part, frozen=True):
     persistent_volume_claim_retention_policy: _Retention = _Retention()
 
 
-class _Status(Part, frozen=True):
+class _Status(ObjectPart, frozen=True):
     current_revision: str = ""
     update_revision: str = ""
     observed_generation: int = 0
 
 
-class _StatefulSet(Part, frozen=True):
+class _StatefulSet(ObjectPart, frozen=True):
     metadata: Metadata
     spec: _Spec
     status: _Status = _Status()

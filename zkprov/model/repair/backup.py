@@ -12,7 +12,7 @@ import msgspec
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput
 from zkprov.model.host.data_settings import DataProperties
-from zkprov.model.survey.facts import Identity
+from zkprov.model.survey.facts import HistoryIdentity
 
 BY_HAND = "by-hand"
 """Begins the last part of a backup's name if the backup was made manually, not by a run."""
@@ -164,7 +164,7 @@ class BackupContent(msgspec.Struct, frozen=True):
     folder: str = ""
     damaged: tuple[str, ...] = ()
     members: Members | None = None
-    identity: Identity | None = None
+    identity: HistoryIdentity | None = None
     epoch: int = 0
     compressed: bool = False
     properties: DataProperties = DataProperties()

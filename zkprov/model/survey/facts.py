@@ -240,7 +240,7 @@ LASTING = ("/zkprov/ensemble", "/cluster/id")
 """Permanent znodes that identify a history, in the order in which they are looked for."""
 
 
-class Identity(msgspec.Struct, frozen=True):
+class HistoryIdentity(msgspec.Struct, frozen=True):
     """The creation of a permanent znode, which is equal on all servers with one history.
 
     `ctime_ms`: ms since 1970 by the leader's clock.
@@ -331,7 +331,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     voting_view: Fact[tuple[int, ...]] = Fact("voting_view")
     hash: Fact[Digests] = Fact("hash")
     config: Fact[Members] = Fact("/zookeeper/config")
-    identity: Fact[Identity] = Fact("identity")
+    identity: Fact[HistoryIdentity] = Fact("identity")
     top_level: Fact[TopLevel] = Fact("top level")
     ledger: Fact[LedgerEntries] = Fact("/zkprov")
     session: Fact[int] = Fact("session")

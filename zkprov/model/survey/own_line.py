@@ -33,9 +33,9 @@ def means_itself(server: Server, members: Members) -> bool:
 
 def starts_with_real_address(disk: Disk | None) -> bool:
     """Whether the files name the server by an address that others can use. False if that is unknown."""
-    if disk is None or disk.acting is None or disk.my_id is None:
+    if disk is None or disk.start_config is None or disk.my_id is None:
         return False
-    return not _is_local_line(disk.my_id, disk.acting.as_written)
+    return not _is_local_line(disk.my_id, disk.start_config.as_written)
 
 
 def with_own_addresses(servers: Sequence[ServerFacts]) -> tuple[ServerFacts, ...]:
@@ -64,15 +64,19 @@ class _SeenConfigs:
         if facts.conf.value is not None and facts.conf.value.members is not None:
             members = self._members(facts, facts.conf.value.members)
             changed["conf"] = _with_value(facts.conf, msgspec.structs.replace(facts.conf.value, members=members))
-        if facts.disk.value is not None and facts.disk.value.acting is not None:
-            changed["disk"] = _with_value(facts.disk, self._disk(facts, facts.disk.value, facts.disk.value.acting))
+        if facts.disk.value is not None and facts.disk.value.start_config is not None:
+            changed["disk"] = _with_value(
+                facts.disk, self._disk(facts, facts.disk.value, facts.disk.value.start_config)
+            )
         return msgspec.structs.replace(facts, has_local_line=_has_local_line(facts), **changed)
 
-    def _disk(self, facts: ServerFacts, disk: Disk, acting: ConfigOnDisk) -> Disk:
-        members = self._members(facts, acting.members)
-        if members == acting.members:
+    def _disk(self, facts: ServerFacts, disk: Disk, start_config: ConfigOnDisk) -> Disk:
+        members = self._members(facts, start_config.members)
+        if members == start_config.members:
             return disk
-        return msgspec.structs.replace(disk, acting=ConfigOnDisk(members, acting.source, acting.members))
+        return msgspec.structs.replace(
+            disk, start_config=ConfigOnDisk(members, start_config.source, start_config.members)
+        )
 
     def _members(self, holder: ServerFacts, members: Members) -> Members:
         """The configuration as the other members would write it."""
@@ -184,7 +188,11 @@ def _static_configs(facts: ServerFacts) -> Iterator[Members]:
     disk = facts.disk.value
     conf = facts.conf.value
     shown: tuple[Members | None, ...]
-    shown = (facts.config.value, conf.members if conf else None, disk.acting.members if disk and disk.acting else None)
+    shown = (
+        facts.config.value,
+        conf.members if conf else None,
+        disk.start_config.members if disk and disk.start_config else None,
+    )
     recreated = disk.recreation.config if disk and disk.recreation else None
     if recreated is not None:
         shown += (recreated.members,)

@@ -91,7 +91,7 @@ def with_write_times(
         return disk
     is_newer = zoo_cfg_s > started_s + CONFIG_READ_WINDOW_S
     # a configuration that ZooKeeper writes has a version
-    dynamic_s = written_s(disk.acting.source) if disk.acting and disk.acting.members.version else None
+    dynamic_s = written_s(disk.start_config.source) if disk.start_config and disk.start_config.members.version else None
     is_together = dynamic_s is not None and abs(dynamic_s - zoo_cfg_s) <= MAX_GAP_BETWEEN_CONFIG_WRITES_S
     stores = disk.stores.loaded_at(started_s + CONFIG_READ_WINDOW_S)
     return replace(
@@ -126,7 +126,7 @@ class _DiskReading:
     ZooKeeper 3.9.5 uses them as follows (`QuorumPeerConfig.parse`, `FileTxnSnapLog`):
 
     - zoo.cfg holds the configuration, or names a `dynamicConfigFile`. With both, the server does
-      not start, and there is no acting configuration.
+      not start, and there is no `start_config`.
     - Without a `server.N` line in either, the server is standalone. Its
       configuration is known, and empty.
     - `<zoo.cfg>.dynamic.next` is read only if zoo.cfg names a `dynamicConfigFile`, and obeyed only
@@ -190,12 +190,12 @@ class _DiskReading:
         my_id = self._my_id(folders if self.flat else folders[:1])
         is_myid_unusable = my_id is None and len(self.problems) > problems_before_myid
 
-        acting, uncommitted = self._configurations(cfg)
+        start_config, uncommitted = self._configurations(cfg)
         flags = self.flags.settings if self.flags else {}
         starting: tuple[StartProblem, ...] = ()
         if cfg:
             copied_in_part = self.flat and (my_id is None or "dataDir" not in cfg.settings)
-            members = acting.members if acting else None
+            members = start_config.members if start_config else None
             starting = start_problems(cfg, members, my_id, flags, partial=copied_in_part)
 
         has_data = self._has_data(folders, data)
@@ -219,7 +219,7 @@ class _DiskReading:
             my_id=my_id,
             settings=cfg.public_settings if cfg else {},
             withheld=Withheld(cfg.settings if cfg else {}),
-            acting=acting,
+            start_config=start_config,
             next=uncommitted,
             has_data=has_data,
             initialize=initialize,
@@ -304,7 +304,7 @@ class _DiskReading:
             return None
 
     def _configurations(self, cfg: ZooCfg | None) -> tuple[ConfigOnDisk | None, ConfigOnDisk | None]:
-        """The acting configuration, and the one in the `.next` file."""
+        """The configuration of the next start, and the one in the `.next` file."""
         if cfg is None:
             return None, None
         self.problems += ignored_by_mark(cfg.lines, cfg.place)
@@ -337,12 +337,12 @@ class _DiskReading:
 
         problems_before = len(self.problems)
         named_by = None if self.flat else self.config / self.zoo_cfg
-        acting = self._configuration(path, place, version, named_by)
-        if acting is None and len(self.problems) == problems_before:
+        start_config = self._configuration(path, place, version, named_by)
+        if start_config is None and len(self.problems) == problems_before:
             self.problems.append(f"{cfg.place}:{cfg.line_of('dynamicConfigFile')}: names {place}, which does not exist")
-        if acting is not None and not acting.members.servers:
+        if start_config is not None and not start_config.members.servers:
             self.problems.append(f"{place}: no server line; ZooKeeper would run standalone, or not start")
-        return acting
+        return start_config
 
     def _dynamic_file(self, written: str) -> tuple[Path, str]:
         if self.flat:

@@ -20,7 +20,7 @@ from zkprov.model.host.disk_facts import (
     CONTROL,
     Disk,
     DiskSpace,
-    FailedWrite,
+    FullDiskWrite,
     Peer,
     ProcessFacts,
     Sockets,
@@ -203,8 +203,8 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: HostAnswer, act
         process=ProcessFacts(f"{server.pid}@{server.started}", server.bytes_read, server.sockets) if server else None,
         peers=tuple(Peer(address, port) for address, port in answer.connected),
         config_writable=server.writes if server else None,
-        rooms=tuple(DiskSpace(path, *found) for path, found in answer.room.items() if found is not None),
-        unwritten=FailedWrite(*answer.unwritten) if answer.unwritten else None,
+        spaces=tuple(DiskSpace(path, *found) for path, found in answer.room.items() if found is not None),
+        unwritten=FullDiskWrite(*answer.unwritten) if answer.unwritten else None,
         fence=_fence_holder(answer.fence),
     )
 

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from zkprov.model.errors import ZkprovError
-from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState, Outcome
+from zkprov.model.host.links import Attempt, LinkOutcome, LinkReport, LinkTest, ListenerReport, ListenerState
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.programs import Call
 from zkprov.observe.host.reader import CONNECT_S, MARGIN_S, HostReader
@@ -35,7 +35,7 @@ def run_link_tests(
     listen_s = LISTEN_S if two_starts_s < LISTEN_S else LISTEN_S + two_starts_s
     first = _LinkRun(tests, reader_of, listen_s)
     reports = first.reports()
-    are_all_open = all(outcome == Outcome.OPEN for report in reports.values() for outcome in report.outcomes)
+    are_all_open = all(outcome == LinkOutcome.OPEN for report in reports.values() for outcome in report.outcomes)
     if are_all_open or first.needed_s < listen_s or any(report.problem for report in reports.values()):
         return reports
     return _LinkRun(tests, reader_of, first.needed_s + LISTEN_S).reports()

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from zkprov.model.errors import Obstacle, UnreachableError
+from zkprov.model.errors import SshObstacle, UnreachableError
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.logins import LoginFiles
@@ -205,7 +205,7 @@ class HostReader:
         except UnreachableError as refused:
             # with a password, the operator has asked for sudo, and an inventory without it would be wrong
             access = host.access
-            is_denied_by_sudo = refused.obstacle is Obstacle.SUDO
+            is_denied_by_sudo = refused.obstacle is SshObstacle.SUDO
             if access is None or not access.sudo or not is_denied_by_sudo or self._runner.has_refused_password(host):
                 return HostSetup(problem=refused.problem, remedy=refused.remedy)
 

@@ -110,9 +110,9 @@ def _server_setup(server: _Server) -> ServerSetup:
     cfg, problem = _zoo_cfg(server)
     settings = cfg.public_settings if cfg else {}
     try:
-        acting = _acting(server, cfg) if cfg else None
+        start_config = _acting(server, cfg) if cfg else None
     except BadInput as error:
-        acting = None
+        start_config = None
         problem = problem or str(error)
     unit = server.service.name.removesuffix(".service")
     return msgspec.structs.replace(
@@ -120,7 +120,7 @@ def _server_setup(server: _Server) -> ServerSetup:
         settings=settings,
         withheld=Withheld(cfg.settings if cfg else {}),
         flags=flags_of(server.words).settings,
-        acting=acting,
+        start_config=start_config,
         problem=problem,
         my_id=id_in(server.myid),
         data_log_dir=server.data_log_dir or server.data_dir,

@@ -126,9 +126,9 @@ def _is_behind(facts: ServerFacts | None, live: Members) -> bool:
     if facts is None or not facts.serving:
         return True
     disk = facts.disk.value
-    if disk is None or disk.acting is None:
+    if disk is None or disk.start_config is None:
         return False
-    return reverted(disk, live) and disk.acting.members.same_servers(live)
+    return reverted(disk, live) and disk.start_config.members.same_servers(live)
 
 
 def find_gaps(
@@ -289,9 +289,9 @@ def _own_line(server_id: int, disk: Disk) -> dict[str, str]:
 
     A `reconfig` sends this line to all members.
     """
-    if disk.acting is None:
+    if disk.start_config is None:
         return {}
-    written = disk.acting.as_written
+    written = disk.start_config.as_written
     own = written.get(server_id)
     if own is None or not means_itself(own, written):
         return {}
@@ -303,7 +303,7 @@ def _own_line(server_id: int, disk: Disk) -> dict[str, str]:
 
 
 def _server_line(server_id: int, disk: Disk) -> dict[str, str]:
-    own = disk.acting.members.get(server_id) if disk.acting is not None else None
+    own = disk.start_config.members.get(server_id) if disk.start_config is not None else None
     return {f"server.{server_id}": own.value} if own is not None else {}
 
 

@@ -326,7 +326,7 @@ def stuck_first(plan: Plan, number: int, stuck: Set[int]) -> Plan:
     return msgspec.structs.replace(plan, steps=tuple(steps), restarted=_as_down(plan.restarted, stuck))
 
 
-def _proofs(health: Health, live: Members) -> Iterator[tuple[str, prove.Proof]]:
+def _proofs(health: Health, live: Members) -> Iterator[tuple[str, prove.ProofResult]]:
     """Proofs of one quorum while some members have the static configuration, and some the dynamic one."""
     servers = tuple(msgspec.structs.replace(server, reconfig_enabled=True) for server in servers_of(health.topology))
     half_way = prove.prove(state_within_step(servers, live, live.at_version(live.version + 1)))

@@ -17,7 +17,7 @@ from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.engine.abort import Abort, ServerState, aborted_outcome
 from zkprov.engine.handler import StepHandler, Summary, UndoCause, nothing_to_undo
 from zkprov.engine.journal.event_kinds import Acting, StepsReordered
-from zkprov.engine.journal.result import Outcome
+from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
@@ -122,8 +122,8 @@ def _lines_on(disk: Disk | None) -> dict[str, str]:
     if disk is None:
         return {}
     lines = dict(disk.settings)
-    if disk.acting is not None:
-        lines |= {f"server.{server.id}": server.value for server in disk.acting.as_written.servers}
+    if disk.start_config is not None:
+        lines |= {f"server.{server.id}": server.value for server in disk.start_config.as_written.servers}
     return lines
 
 
@@ -229,7 +229,7 @@ class RevertHandler(UpgradeHandler):
     def summary(self, run: ActiveRun) -> Summary:
         return Summary("all are started as before the adoption")
 
-    def aborted(self, run: ActiveRun, abort: Abort) -> Outcome:
+    def aborted(self, run: ActiveRun, abort: Abort) -> RunOutcome:
         outcome = RollingHandler.aborted(self, run, abort)
         following = (*outcome.next, Suggestion("zkprov adopt --revert"), Suggestion("zkprov adopt"))
         progress = self.progress_text(run, abort.step)
@@ -270,7 +270,7 @@ class AdoptHandler(RollingHandler):
                     host.files.drop_replaced(run.holder)
         return live
 
-    def aborted(self, run: ActiveRun, abort: Abort) -> Outcome:
+    def aborted(self, run: ActiveRun, abort: Abort) -> RunOutcome:
         step = abort.step
         unfinished = unfinished_adoption(run.plan, step, abort.undone)
         serves = not step.host or run.ensemble.probes.ask(step.host).serving

@@ -178,9 +178,9 @@ def starting_members(health: Health, inventory: Inventory) -> Members | None:
     for host in inventory.hosts:
         facts = health.topology.survey.by_name(host.name)
         disk = facts.disk.value if facts is not None and not facts.serving else None
-        if disk is None or not disk.active or disk.acting is None:
+        if disk is None or not disk.active or disk.start_config is None:
             continue
-        members = disk.acting.members
+        members = disk.start_config.members
         own = members.get(disk.my_id) if disk.my_id is not None else None
         if own is not None and host.is_server(own) and all(map(is_in_group, members.servers)):
             return members
@@ -198,7 +198,7 @@ def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Hea
 
     if not has_server_or_data(host, health):
         return msgspec.structs.replace(plan, stage=Stage.BEGUN)
-    members = disk.acting.members if disk is not None and disk.acting is not None else None
+    members = disk.start_config.members if disk is not None and disk.start_config is not None else None
     if members is not None and members.same_list(Members.of(plan.founder)):
         return msgspec.structs.replace(plan, stage=Stage.LAID)
     return _refuse_other_data(host, members)

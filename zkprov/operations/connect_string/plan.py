@@ -69,7 +69,7 @@ class LeftOut(msgspec.Struct, frozen=True):
     reason: str
 
 
-class Servers(msgspec.Struct, frozen=True):
+class ChosenServers(msgspec.Struct, frozen=True):
     """The result. `tls`: whether the ports are for TLS."""
 
     listed: tuple[Listed, ...]
@@ -92,7 +92,7 @@ def why_no_string(health: Health) -> ZkprovError | None:
     return None
 
 
-def choose_servers(health: Health, run: LastRun | None, wanted: WantedServers) -> Servers:
+def choose_servers(health: Health, run: LastRun | None, wanted: WantedServers) -> ChosenServers:
     """The servers for clients. `run`: the last run, read before the survey in `health`.
 
     Raises `NotHealthyError` if no member serves remote clients.
@@ -129,7 +129,7 @@ def choose_servers(health: Health, run: LastRun | None, wanted: WantedServers) -
     if not listed:
         reasons = "; ".join(f"{server.name}: {server.reason}" for server in left_out)
         raise NotHealthyError(f"no member can be in the connect string ({reasons})", remedy=STATUS)
-    return Servers(listed=tuple(listed), left_out=tuple(left_out), tls=tls, warnings=_warnings(health, listed))
+    return ChosenServers(listed=tuple(listed), left_out=tuple(left_out), tls=tls, warnings=_warnings(health, listed))
 
 
 def client_addresses_differ(before: Members, after: Members) -> bool:

@@ -14,7 +14,7 @@ from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import Unsafe
 from zkprov.model.survey.facts import Fact, FactOutcome
-from zkprov.operations.connect_string.plan import LastRun, Servers, WantedServers, choose_servers, why_no_string
+from zkprov.operations.connect_string.plan import ChosenServers, LastRun, WantedServers, choose_servers, why_no_string
 from zkprov.plan.plan import FORMAT
 from zkprov.system.clock import sleep
 from zkprov.system.waiting import Deadline
@@ -28,7 +28,7 @@ class ConnectTarget(msgspec.Struct, frozen=True):
     """The servers, and whether the chroot exists (None if unknown, or if there is none)."""
 
     ensemble: str
-    servers: Servers
+    servers: ChosenServers
     chroot_exists: bool | None = None
 
 

@@ -32,7 +32,7 @@ THIS_MACHINE = ""
 NO_SSH = HostSetup(problem="--ssh-user is missing", remedy="repeat this with --ssh-user USER")
 
 
-class HostReader:
+class SetupReader:
     """Reads a host again only if more is wanted from it.
 
     `access`: Ansible's variables for SSH; if it is empty, only this machine is read.

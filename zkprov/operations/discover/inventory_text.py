@@ -9,7 +9,7 @@ from typing import Any
 
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.discover.plan import Draft
+from zkprov.operations.discover.plan import InventoryDraft
 
 WIDTH = 100
 _PLAIN = re.compile(r"[A-Za-z/][A-Za-z0-9/._@+-]*|\d{1,3}(\.\d{1,3}){3}|[1-9]\d*[kKmMgG]|4lw[a-z.]+")
@@ -18,12 +18,12 @@ _WORDS = re.compile(r"(?i)true|false|yes|no|on|off|null|y|n")
 """Words that YAML reads as something else than text."""
 
 
-def inventory_text(draft: Draft, path: str) -> str:
+def inventory_text(draft: InventoryDraft, path: str) -> str:
     """The text of the inventory. `path`: the name that its comments use for the file."""
     return "".join(f"{line}\n" for line in _lines(draft, path))
 
 
-def _lines(draft: Draft, path: str) -> Iterator[str]:
+def _lines(draft: InventoryDraft, path: str) -> Iterator[str]:
     yield "# Written by `zkprov discover` from the running servers."
     yield "# To compare it with them again: " + shell_command("zkprov discover -i {:text}", path)
     yield "all:"
@@ -37,7 +37,7 @@ def _lines(draft: Draft, path: str) -> Iterator[str]:
     yield from _comments("Passwords do not belong here. zkprov takes them from the environment:", draft.secrets)
 
 
-def _host_lines(draft: Draft) -> Iterator[str]:
+def _host_lines(draft: InventoryDraft) -> Iterator[str]:
     """Each host on one line if it fits, otherwise as a block."""
     unread = {name for gap in draft.gaps if gap.blind for name in gap.servers}
     some_were_read = len(unread) < len(draft.hosts)

@@ -52,9 +52,9 @@ def election_addresses(line: Server) -> list[HostPort]:
 
 def own_line_of(server: ServerSetup) -> Server | None:
     """The line that the server's own files have for its id."""
-    if not server.acting or server.my_id is None:
+    if not server.start_config or server.my_id is None:
         return None
-    return server.acting.members.get(server.my_id)
+    return server.start_config.members.get(server.my_id)
 
 
 def _matching_by_ports(host: HostSetup, line: Server | None, client: HostPort | None) -> list[ServerSetup]:

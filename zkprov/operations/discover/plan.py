@@ -80,7 +80,7 @@ class Wish(msgspec.Struct, frozen=True):
     usual: dict[str, str] = {}
 
 
-class Draft(msgspec.Struct, frozen=True):
+class InventoryDraft(msgspec.Struct, frozen=True):
     """A new inventory. `hosts`, `shared`: variables of each host, and of the group."""
 
     group: str
@@ -101,7 +101,7 @@ class WrongValue(msgspec.Struct, frozen=True):
 
 def draft_of(
     members: Sequence[Member], live: Members | None, wish: Wish, unfit: Unfit, known: Iterable[Gap] = ()
-) -> Draft:
+) -> InventoryDraft:
     """The inventory of these members, with what is missing in it. `known`: gaps that were found before."""
     security = security_of(members, wish.given)
     gaps = [*known, *security.gaps]
@@ -121,7 +121,7 @@ def draft_of(
     else:
         gaps.append(_config_manager_gap(members, wish.stopped))
 
-    return Draft(
+    return InventoryDraft(
         group=wish.group,
         hosts={member.name: _host_variables(member, members, hosts[member.name]) for member in members},
         shared=group_variables,

@@ -25,9 +25,9 @@ from zkprov.observe.host.server_setup import Wanted
 from zkprov.operations.discover.containers import ways_to_reach
 from zkprov.operations.discover.host_reader import (
     THIS_MACHINE,
-    HostReader,
     Hosts,
     Known,
+    SetupReader,
     only_server,
     read_hosts,
     wanted_for,
@@ -71,7 +71,7 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> DiscoveredEns
     """
     topology = topology_of(ensemble.survey())
     asked = [facts for facts in topology.survey.servers if "connect" in facts.known_as]
-    reader = HostReader(ensemble, access)
+    reader = SetupReader(ensemble, access)
 
     gaps: tuple[Gap, ...] = ()
     live = _reported_configuration(topology)

@@ -470,7 +470,7 @@ def is_ip(host: str) -> bool:
 
 def members_on_disks(servers: Iterable[ServerSetup | None]) -> Members | None:
     """The newest configuration in the files of these servers. For an ensemble that reports none, because it has no quorum."""
-    configurations = [server.acting.members for server in servers if server and server.acting]
+    configurations = [server.start_config.members for server in servers if server and server.start_config]
     with_servers = [members for members in configurations if members.servers]
     return max(with_servers, key=lambda members: members.version, default=None)
 

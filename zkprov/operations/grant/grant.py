@@ -17,7 +17,7 @@ from zkprov.checks.cluster.live_config import live_config_of
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.journal.event_kinds import Acting, RunBegun
 from zkprov.engine.journal.events import Events
-from zkprov.engine.journal.result import Outcome
+from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.ending import end_without_steps
 from zkprov.ensemble import acls
@@ -117,10 +117,10 @@ class GrantRecord:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         if error is None:
-            end_without_steps(self._journal, self._events, State.DONE, Outcome(ExitCode.DONE, headline=""))
+            end_without_steps(self._journal, self._events, State.DONE, RunOutcome(ExitCode.DONE, headline=""))
             return
         now = f"up to {self._changes_begun} of {len(self.plan.notes)} ACLs were changed, and remain so"
-        outcome = Outcome(_exit_code_for(error), str(error) or type(error).__name__, stands=now, next=(GRANT,))
+        outcome = RunOutcome(_exit_code_for(error), str(error) or type(error).__name__, stands=now, next=(GRANT,))
         end_without_steps(self._journal, self._events, State.ABORTED, outcome)
 
 

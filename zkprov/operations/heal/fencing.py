@@ -21,7 +21,7 @@ from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.one_quorum import one_quorum_for_repair, state_within_step
 from zkprov.checks.health import Health
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -38,7 +38,7 @@ from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import Refusal, Restarted
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.refusals import AGAIN
-from zkprov.proof.prove import Proof, prove
+from zkprov.proof.prove import ProofResult, prove
 
 ABSENT: Fact[Disk] = Fact("disk", FactOutcome.ABSENT, detail="fenced")
 SHOW_PROOF = Suggestion("zkprov prove", "shows which servers could elect a leader")
@@ -63,7 +63,7 @@ class HealRequest(Request, frozen=True):
 class SideToKeep(NamedTuple):
     """The side that is kept, and its configuration."""
 
-    side: Side
+    side: SplitSide
     members: Members
 
 
@@ -77,7 +77,7 @@ class Fencing:
     """
 
     def __init__(
-        self, health: Health, sides: Sequence[Side], keep: SideToKeep, inventory: Inventory, request: HealRequest
+        self, health: Health, sides: Sequence[SplitSide], keep: SideToKeep, inventory: Inventory, request: HealRequest
     ) -> None:
         self.health = health
         self.kept = keep.side
@@ -96,7 +96,7 @@ class Fencing:
 
     # The servers of each side
 
-    def _describe_side(self, side: Side) -> SideSeen:
+    def _describe_side(self, side: SplitSide) -> SideSeen:
         servers = [self._describe_server(side, facts) for facts in self.survey.servers if facts.name in side.servers]
         if side.name != self.kept.name and side.members is not None:
             servers += self._claim_idle_members(side, side.members)
@@ -111,7 +111,7 @@ class Fencing:
             identity=identity_text(side.identity),
         )
 
-    def _describe_server(self, side: Side, facts: ServerFacts) -> SideServer:
+    def _describe_server(self, side: SplitSide, facts: ServerFacts) -> SideServer:
         name = facts.name
         state = facts.srvr.value or facts.zabstate.value
         clients = [f"{address} {session}" for server, address, session in side.clients if server == name and session]
@@ -129,7 +129,7 @@ class Fencing:
         name = f"{server.address.host}:{server.address.quorum_port}"
         return SideServer(name=name, host="", id=server.id, up=False, gone=self.request.attested.get(name, ""))
 
-    def _claim_idle_members(self, side: Side, members: Members) -> list[SideServer]:
+    def _claim_idle_members(self, side: SplitSide, members: Members) -> list[SideServer]:
         """Assign to the side the servers with its configuration that do not serve now, or were not checked."""
         claimed = []
         for server in members.servers:
@@ -174,9 +174,9 @@ class Fencing:
             return {}
         configurations = {}
         for facts in self._kept_facts:
-            acting = facts.disk.value.acting if facts.disk.value else None
-            if acting is not None and not acting.members.same_servers(self.members):
-                configurations[facts.name] = acting.members
+            start_config = facts.disk.value.start_config if facts.disk.value else None
+            if start_config is not None and not start_config.members.same_servers(self.members):
+                configurations[facts.name] = start_config.members
         return configurations
 
     def without_losers(self) -> Topology:
@@ -447,7 +447,7 @@ def _shares_address(one: Server | None, other: Server) -> bool:
 
 def _has_on_disk(facts: ServerFacts, members: Members) -> bool:
     disk = facts.disk.value
-    return disk is not None and disk.acting is not None and disk.acting.members.same_servers(members)
+    return disk is not None and disk.start_config is not None and disk.start_config.members.same_servers(members)
 
 
 def _is_empty_host(facts: ServerFacts) -> bool:
@@ -457,7 +457,7 @@ def _is_empty_host(facts: ServerFacts) -> bool:
     if facts.disk.outcome is FactOutcome.ABSENT:
         return True
     disk = facts.disk.value
-    return disk is not None and not disk.has_data and disk.acting is None
+    return disk is not None and not disk.has_data and disk.start_config is None
 
 
 def _as_emptied(facts: ServerFacts) -> ServerFacts:
@@ -474,7 +474,7 @@ def _as_emptied(facts: ServerFacts) -> ServerFacts:
     )
 
 
-def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> Proof:
+def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> ProofResult:
     """R1 while the servers of the kept side get the configuration `after` instead of `before`, one after the other."""
     servers = tuple(server for server in servers_of(topology) if server.seen or server.id not in fenced_ids)
     return prove(state_within_step(servers, before, after))

@@ -17,7 +17,7 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
-from zkprov.checks.incidents.sides import Side, possible_sides
+from zkprov.checks.incidents.sides import SplitSide, possible_sides
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.exit_codes import ExitCode
@@ -47,7 +47,7 @@ def split_of(plan: Plan) -> Split:
 
 
 def plan_heal(
-    health: Health, sides: Sequence[Side], proposal: Proposal, inventory: Inventory, request: HealRequest
+    health: Health, sides: Sequence[SplitSide], proposal: Proposal, inventory: Inventory, request: HealRequest
 ) -> Plan | Refusal:
     """Plan the repair. `health` must be checked for `Purpose.LOOK`, by the same survey as `sides`."""
     kept = _choose_side(health.topology.survey, sides, proposal, request)
@@ -60,7 +60,7 @@ def plan_heal(
     return planner.refusal or planner.plan(proposal)
 
 
-def _refuse_unknown_configuration(kept: Side, sides: Sequence[Side]) -> Refusal:
+def _refuse_unknown_configuration(kept: SplitSide, sides: Sequence[SplitSide]) -> Refusal:
     readable = [side for side in sides if side.members is not None and side.members.servers]
     return Refusal(
         Rule.ASK_EVERY_SERVER,
@@ -74,7 +74,9 @@ def _refuse_unknown_configuration(kept: Side, sides: Sequence[Side]) -> Refusal:
     )
 
 
-def _choose_side(survey: Survey, sides: Sequence[Side], proposal: Proposal, request: HealRequest) -> Side | Refusal:
+def _choose_side(
+    survey: Survey, sides: Sequence[SplitSide], proposal: Proposal, request: HealRequest
+) -> SplitSide | Refusal:
     """The side that the request names, or else the proposed one. Without a side in the request, the plan is only shown."""
     if request.keep:
         return _find_named_side(request.keep, sides, survey)
@@ -82,7 +84,7 @@ def _choose_side(survey: Survey, sides: Sequence[Side], proposal: Proposal, requ
     return proposed or refuse_without_side(sides, proposal, survey)
 
 
-def _find_named_side(name: str, sides: Sequence[Side], survey: Survey) -> Side | Refusal:
+def _find_named_side(name: str, sides: Sequence[SplitSide], survey: Survey) -> SplitSide | Refusal:
     """`name`: the letter of a side, or a server."""
     for side in sides:
         if name.upper() == side.name or name in side.servers:
@@ -108,7 +110,7 @@ def _find_named_side(name: str, sides: Sequence[Side], survey: Survey) -> Side |
     )
 
 
-def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
+def _why_on_no_side(facts: ServerFacts, possible: Sequence[SplitSide]) -> str:
     if facts.serving:
         return "it serves, but neither its leader nor its data shows its side"
     if possible:
@@ -121,13 +123,13 @@ def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
     return "it does not serve, and its configuration and epoch fit no side"
 
 
-def _suggest_keeping(side: Side, remark: str = "") -> Suggestion:
+def _suggest_keeping(side: SplitSide, remark: str = "") -> Suggestion:
     if side.why_data_unknown:
         remark = ", whose data is unknown"
     return Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{remark}")
 
 
-def refuse_without_side(sides: Sequence[Side], proposal: Proposal, survey: Survey | None = None) -> Refusal:
+def refuse_without_side(sides: Sequence[SplitSide], proposal: Proposal, survey: Survey | None = None) -> Refusal:
     """Refuse because the operator has not chosen a side. zkprov never chooses one silently."""
     suggestions = []
     if not proposal.side and survey is not None:
@@ -345,7 +347,7 @@ def _client_notes(split: Split) -> Iterator[str]:
             yield note
 
 
-def why_sides_differ(split: Split, sides: Sequence[Side], topology: Topology, *, begun: bool = False) -> str:
+def why_sides_differ(split: Split, sides: Sequence[SplitSide], topology: Topology, *, begun: bool = False) -> str:
     """Why the sides differ from those of the plan; empty if they do not. Servers may have stopped since.
 
     `begun`: whether a server is fenced already. Then others may have lost their leader and follow the
@@ -354,7 +356,7 @@ def why_sides_differ(split: Split, sides: Sequence[Side], topology: Topology, *,
     return _why_regrouped(split, sides, begun=begun) or _why_kept_side_changed(split.kept, topology.survey)
 
 
-def _why_regrouped(split: Split, sides: Sequence[Side], *, begun: bool) -> str:
+def _why_regrouped(split: Split, sides: Sequence[SplitSide], *, begun: bool) -> str:
     planned_side = {server.name: side.name for side in split.sides for server in side.servers}
     for side in sides:
         if begun and planned_side.get(side.leader) == split.keep:

@@ -12,10 +12,10 @@ from collections.abc import Mapping, Sequence, Set
 import msgspec
 
 from zkprov.checks.health import Health
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.members import Members
 from zkprov.model.repair.split_brain import Weighed
-from zkprov.model.survey.facts import LASTING, Identity
+from zkprov.model.survey.facts import LASTING, HistoryIdentity
 from zkprov.model.text.durations import utc
 
 NEVER_MS = 2**62
@@ -40,13 +40,13 @@ class HealSurvey(msgspec.Struct, frozen=True):
     """What a survey of a split found. `told_by`: what the sides differ in."""
 
     health: Health
-    sides: tuple[Side, ...]
+    sides: tuple[SplitSide, ...]
     proposal: Proposal
     told_by: str
 
 
 def propose(
-    sides: Sequence[Side],
+    sides: Sequence[SplitSide],
     *,
     unread: Set[str] = frozenset(),
     remembered: Set[str] = frozenset(),
@@ -83,7 +83,7 @@ def propose(
     return Proposal(side="", by="", evidence=tuple(evidence))
 
 
-def _may_be_earlier_state(side: Side, other: Side) -> bool:
+def _may_be_earlier_state(side: SplitSide, other: SplitSide) -> bool:
     """Whether `side` may only have missed the later writes of `other`. Then its older identity must not count for it.
 
     A survey shows only the first permanent znode of each side, so `other` may have that of `side` too.
@@ -98,7 +98,7 @@ def _not_for(sides: Set[str], row: Weighed) -> Weighed:
     return msgspec.structs.replace(row, favours="") if row.favours in sides else row
 
 
-def identity_text(identity: Identity | None) -> str:
+def identity_text(identity: HistoryIdentity | None) -> str:
     """The identity in plans and runs: `path@czxid/ctime`, with czxid in hex and ctime in ms."""
     return "" if identity is None else f"{identity.path}@{identity.czxid:x}/{identity.ctime_ms}"
 
@@ -111,13 +111,13 @@ def histories_differ(one: str, other: str) -> bool:
     return is_same_znode and one != other
 
 
-def describe_identity(identity: Identity | None, *, unread: bool = False) -> str:
+def describe_identity(identity: HistoryIdentity | None, *, unread: bool = False) -> str:
     if identity is None:
         return "unknown: not read" if unread else "no permanent znode"
     return f"{identity.path}, created at zxid {identity.czxid:#x}"
 
 
-def _weigh_identity(sides: Sequence[Side], unread: Set[str], remembered: Set[str]) -> Weighed:
+def _weigh_identity(sides: Sequence[SplitSide], unread: Set[str], remembered: Set[str]) -> Weighed:
     """A permanent znode that identifies the ensemble. One that an earlier run of zkprov knew is certain."""
     ranks = {}
     texts = {}
@@ -136,14 +136,14 @@ def _weigh_identity(sides: Sequence[Side], unread: Set[str], remembered: Set[str
     return Weighed("identity", texts, favours=best)
 
 
-def _rank_of(identity: Identity | None) -> int:
+def _rank_of(identity: HistoryIdentity | None) -> int:
     """Higher for a znode that comes earlier in `LASTING`; 0 without a permanent znode."""
     if identity is None or identity.path not in LASTING:
         return 0
     return len(LASTING) - LASTING.index(identity.path)
 
 
-def _weigh_configuration(sides: Sequence[Side], older_side: str) -> Weighed:
+def _weigh_configuration(sides: Sequence[SplitSide], older_side: str) -> Weighed:
     """A configuration that `reconfig` has changed was committed by an ensemble. A static one was only written into a file.
 
     A new server begins with a dynamic one too, so an unchanged one counts only if there is no `older_side`.
@@ -164,7 +164,7 @@ def _describe_configuration(members: Members | None) -> str:
     return f"{members.version:x} {members}" if members.version else f"static {members}"
 
 
-def _weigh_history(sides: Sequence[Side], unread: Set[str]) -> Weighed:
+def _weigh_history(sides: Sequence[SplitSide], unread: Set[str]) -> Weighed:
     """The older data is the original. The other side began later, without it."""
     ages = {}
     texts = {}
@@ -176,7 +176,7 @@ def _weigh_history(sides: Sequence[Side], unread: Set[str]) -> Weighed:
     return Weighed("history", texts, favours="" if unread else _only_highest(ages))
 
 
-def _weigh_quorum(sides: Sequence[Side]) -> Weighed:
+def _weigh_quorum(sides: Sequence[SplitSide]) -> Weighed:
     """The side with a quorum has all acknowledged writes."""
     texts = {}
     with_quorum = []
@@ -188,7 +188,7 @@ def _weigh_quorum(sides: Sequence[Side]) -> Weighed:
     return Weighed("servers", texts, favours=with_quorum[0] if len(with_quorum) == 1 else "")
 
 
-def _weigh_clients(sides: Sequence[Side]) -> Weighed:
+def _weigh_clients(sides: Sequence[SplitSide]) -> Weighed:
     counts = {}
     for side in sides:
         sessions = {session for _server, _address, session in side.clients if session}
@@ -196,7 +196,7 @@ def _weigh_clients(sides: Sequence[Side]) -> Weighed:
     return _weigh_numbers("clients", counts)
 
 
-def _weigh_epoch(sides: Sequence[Side]) -> Weighed:
+def _weigh_epoch(sides: Sequence[SplitSide]) -> Weighed:
     epochs = {side.name: UNKNOWN if side.epoch is None else side.epoch for side in sides}
     return _weigh_numbers("epoch", epochs)
 

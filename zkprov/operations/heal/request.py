@@ -17,7 +17,7 @@ from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.incident import Shape
-from zkprov.checks.incidents.sides import LETTERS, Side, by_data, by_groups, sides_of, unknown_data
+from zkprov.checks.incidents.sides import LETTERS, SplitSide, by_data, by_groups, sides_of, unknown_data
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
@@ -30,7 +30,7 @@ from zkprov.hosts.acts.backup import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.repair.split_brain import BY_DATA
 from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion
-from zkprov.model.survey.facts import Identity, ServerFacts, Survey
+from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
 from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text, propose
@@ -135,7 +135,7 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
     return HealSurvey(health=health, sides=sides, proposal=proposal, told_by=told_by)
 
 
-def _check_leaders_known(sides: Sequence[Side], health: Health, earlier: Survey) -> None:
+def _check_leaders_known(sides: Sequence[SplitSide], health: Health, earlier: Survey) -> None:
     """Raises NotHealthyError if no server leads, or if it is unknown whether several lead at the same time."""
     survey = health.topology.survey
     leaders = [side.leader for side in sides if side.leader]
@@ -150,7 +150,7 @@ def _check_leaders_known(sides: Sequence[Side], health: Health, earlier: Survey)
             raise NotHealthyError(gate.summary, place="one leader", remedy="try again: zkprov heal")
 
 
-def _sides_of_incident(health: Health) -> tuple[Side, ...]:
+def _sides_of_incident(health: Health) -> tuple[SplitSide, ...]:
     """The sides of the first incident that has several to choose from; empty if there is none."""
     for incident in health.incidents:
         if len(incident.sides) > 1 and incident.shape not in (Shape.MERGED, *ONE_SIDED):
@@ -158,7 +158,7 @@ def _sides_of_incident(health: Health) -> tuple[Side, ...]:
     return ()
 
 
-def _sides_by_data(topology: Topology, earlier: Survey) -> tuple[Side, ...]:
+def _sides_by_data(topology: Topology, earlier: Survey) -> tuple[SplitSide, ...]:
     """The groups of serving servers with the same data. Each gets the configuration of the leader."""
     serving = {facts.name for facts in topology.survey.servers if facts.serving}
     sides = tuple(side for side in by_data(topology, earlier) if serving & set(side.servers))
@@ -170,7 +170,7 @@ def _sides_by_data(topology: Topology, earlier: Survey) -> tuple[Side, ...]:
     return tuple(msgspec.structs.replace(side, members=leading.members) for side in sides)
 
 
-def _with_unknown_data(topology: Topology, sides: Sequence[Side]) -> tuple[Side, ...]:
+def _with_unknown_data(topology: Topology, sides: Sequence[SplitSide]) -> tuple[SplitSide, ...]:
     """Adds a side for each member whose data is unknown, so that it is fenced. It could otherwise spread wrong data as a leader."""
     unknown = unknown_data(topology, sides)
     groups = [*(side.servers for side in sides), *((name,) for name in unknown)]
@@ -193,11 +193,11 @@ def _check_data_was_read(topology: Topology, *, has_sides: bool) -> None:
         raise NotHealthyError(problem, place="sides", remedy=(*suggest_reaching(names), HEAL_AGAIN))
 
 
-def _on_sides_without_leader(sides: Sequence[Side]) -> set[str]:
+def _on_sides_without_leader(sides: Sequence[SplitSide]) -> set[str]:
     return {name for side in sides if not side.leader for name in side.servers}
 
 
-def _is_unread(side: Side, disks: Mapping[str, DataHistory]) -> bool:
+def _is_unread(side: SplitSide, disks: Mapping[str, DataHistory]) -> bool:
     """Whether neither a session nor a disk has shown the permanent znodes of the side."""
     return side.is_identity_unread and disks.keys().isdisjoint(side.servers)
 
@@ -264,8 +264,8 @@ def _read_histories(ensemble: Ensemble, names: Set[str]) -> dict[str, DataHistor
 
 
 def with_disks(
-    sides: Sequence[Side], topology: Topology, looking: Set[str], disks: Mapping[str, DataHistory]
-) -> tuple[Side, ...]:
+    sides: Sequence[SplitSide], topology: Topology, looking: Set[str], disks: Mapping[str, DataHistory]
+) -> tuple[SplitSide, ...]:
     """The sides with a leader, those of `looking` servers, and those with another history on disk, with new names.
 
     `disks`: server → the history of its data
@@ -274,7 +274,7 @@ def with_disks(
     electing = [_with_history(side, disks) for side in sides if not side.leader and looking & set(side.servers)]
     on_sides = {name for side in (*led, *electing) for name in side.servers}
 
-    by_identity: dict[Identity, list[str]] = {}
+    by_identity: dict[HistoryIdentity, list[str]] = {}
     for name in sorted(looking - on_sides):
         identity = _identity_of(disks.get(name))
         if identity is not None and _differs_from_any(identity, led):
@@ -285,11 +285,13 @@ def with_disks(
     return tuple(msgspec.structs.replace(side, name=letter) for letter, side in lettered)
 
 
-def _differs_from_any(identity: Identity, sides: Sequence[Side]) -> bool:
+def _differs_from_any(identity: HistoryIdentity, sides: Sequence[SplitSide]) -> bool:
     return any(histories_differ(identity_text(identity), identity_text(side.identity)) for side in sides)
 
 
-def _side_on_disks(identity: Identity, names: Sequence[str], survey: Survey, disks: Mapping[str, DataHistory]) -> Side:
+def _side_on_disks(
+    identity: HistoryIdentity, names: Sequence[str], survey: Survey, disks: Mapping[str, DataHistory]
+) -> SplitSide:
     """The unnamed side of these servers, whose disks have this history."""
     surveyed = [facts for facts in map(survey.by_name, names) if facts is not None]
     ids = frozenset(facts.id for facts in surveyed if facts.id is not None)
@@ -300,10 +302,12 @@ def _side_on_disks(identity: Identity, names: Sequence[str], survey: Survey, dis
             members = members.without(other_id)
 
     zxid = max(disks[name].zxid for name in names)
-    return Side(name="", servers=tuple(names), ids=ids, members=members, epoch=zxid >> 32, zxid=zxid, identity=identity)
+    return SplitSide(
+        name="", servers=tuple(names), ids=ids, members=members, epoch=zxid >> 32, zxid=zxid, identity=identity
+    )
 
 
-def _with_history(side: Side, disks: Mapping[str, DataHistory]) -> Side:
+def _with_history(side: SplitSide, disks: Mapping[str, DataHistory]) -> SplitSide:
     """The side with the newest data on its disks."""
     histories = [disks[name] for name in side.servers if name in disks]
     if not histories:
@@ -312,10 +316,10 @@ def _with_history(side: Side, disks: Mapping[str, DataHistory]) -> Side:
     return msgspec.structs.replace(side, identity=_identity_of(newest), zxid=newest.zxid, epoch=newest.zxid >> 32)
 
 
-def _identity_of(history: DataHistory | None) -> Identity | None:
+def _identity_of(history: DataHistory | None) -> HistoryIdentity | None:
     if history is None or not history.path:
         return None
-    return Identity(history.path, history.czxid, history.ctime_ms)
+    return HistoryIdentity(history.path, history.czxid, history.ctime_ms)
 
 
 def histories_known(journal: Journal, ensemble: str) -> frozenset[str]:

@@ -13,10 +13,10 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Verdict, failed_gate
 from zkprov.engine.admission.write_access import paused_error
 from zkprov.engine.handler import Handler, StepHandler, UndoCause, reject_quorumless_step
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.ending import End, Ending, Stop, aborted, fences_left, report_failure
+from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
 from zkprov.engine.steps.member_records import confirm_on_disks
@@ -74,7 +74,7 @@ class HealRun(HealSteps):
             self.complete_fence()
         return End(State.ABORTED, partial(self._aborted, record, stays_in_ledger=stays_in_ledger))
 
-    def _aborted(self, record: Run, unreached: Sequence[str], *, stays_in_ledger: bool) -> Outcome:
+    def _aborted(self, record: Run, unreached: Sequence[str], *, stays_in_ledger: bool) -> RunOutcome:
         try:
             moved = set_aside_by(record, self.ensemble, self.journal)
         except ZkprovError:
@@ -116,7 +116,7 @@ class HealRun(HealSteps):
         """The run ends here if no server can have been stopped."""
         failure = report_failure(self, error)
         if self.touched or isinstance(error, InterruptedRun) or self.stop.is_set():
-            return Stop(failure._replace(stands=self.stands, next=_how_to_continue(error)))
+            return RunStop(failure._replace(stands=self.stands, next=_how_to_continue(error)))
         outcome = failure._replace(
             exit_code=ExitCode.NOT_HEALTHY if isinstance(error, GateFailed) else error.exit_code,
             stands="no server was stopped",
@@ -133,7 +133,7 @@ class HealRun(HealSteps):
                 raise paused_error(ledger.paused)
 
 
-def _with_ledger_advice(outcome: Outcome, plan: Plan) -> Outcome:
+def _with_ledger_advice(outcome: RunOutcome, plan: Plan) -> RunOutcome:
     """The outcome of an abort that could not be recorded in the ledger."""
     remains = "there is no quorum, so the ledger may still list this run as unfinished"
     suggestions = (

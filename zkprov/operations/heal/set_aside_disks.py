@@ -20,7 +20,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.engine.journal.event_kinds import Acting
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
@@ -327,7 +327,7 @@ def nothing_to_heal(headline: str, ensemble: Ensemble, journal: Journal, run: st
     sides = still_lost(ensemble, journal)
     evidence = tuple(f"data moved to {disk}" for side in sides for disk in side.disks)
     salvages = tuple(Suggestion(side.salvage) for side in sides)
-    return Outcome(ExitCode.DONE, headline, evidence, next=salvages).result_of(run, State.DONE)
+    return RunOutcome(ExitCode.DONE, headline, evidence, next=salvages).result_of(run, State.DONE)
 
 
 # What `salvage from RUN` reads

@@ -380,8 +380,8 @@ class HealSteps(QuorumlessRun):
         configurations = {}
         for name in names:
             disk = survey.disk(name)
-            if disk and disk.acting and not disk.acting.members.same_servers(self.members):
-                configurations[name] = disk.acting.members
+            if disk and disk.start_config and not disk.start_config.members.same_servers(self.members):
+                configurations[name] = disk.start_config.members
         return configurations
 
     def _prove_correction(self, topology: Topology, before: Members) -> None:

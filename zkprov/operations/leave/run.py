@@ -18,12 +18,12 @@ from zkprov.checks.health import Health
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
 from zkprov.engine.admission.staleness import check_unchanged
 from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
-from zkprov.engine.journal.result import Outcome, Result, nothing_to_do
+from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.active_run import StepReport
-from zkprov.engine.run.ending import End, Stop, aborted, fences_left, report_failure
+from zkprov.engine.run.ending import End, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import ExtraGate, GateFailed, GateWaiter
 from zkprov.engine.run.suggestions import RunError, suggestions_then
 from zkprov.engine.run.texts import paused_text
@@ -125,7 +125,7 @@ class LeaveRun(QuorumlessRun):
         self.take_steps(first, self.plan.last_number)
         headline = f"Done: {self.plan.ensemble} runs without zkprov, with the members {self.plan.base}."
         adopt = Suggestion("zkprov adopt", "only to use zkprov again")
-        return End(State.DONE, lambda _: Outcome(ExitCode.DONE, headline, self.plan.notes, next=(adopt,)))
+        return End(State.DONE, lambda _: RunOutcome(ExitCode.DONE, headline, self.plan.notes, next=(adopt,)))
 
     def act(self, step: Step) -> StepReport:
         if step.kind is StepKind.ERASE:
@@ -186,14 +186,14 @@ class LeaveRun(QuorumlessRun):
             raise GateFailed(failed_gate(Gate.NEXT_START, f"{name} {lines[0]}", evidence=evidence, remedy=verdict.next))
         return (*verdict.unknown, *verdict.lines)
 
-    def after_error(self, error: RunError) -> Stop:
+    def after_error(self, error: RunError) -> RunStop:
         exit_code = ExitCode.UNSAFE if error.exit_code == ExitCode.UNSAFE else ExitCode.INTERRUPTED
         suggestions = suggestions_then(error, RESUME, ABORT)
         failure = report_failure(self, error)
-        return Stop(failure._replace(exit_code=exit_code, stands="no server was stopped", next=suggestions))
+        return RunStop(failure._replace(exit_code=exit_code, stands="no server was stopped", next=suggestions))
 
     def end_for_abort(self, record: Run) -> End:
-        def describe(unreached: Sequence[str]) -> Outcome:
+        def describe(unreached: Sequence[str]) -> RunOutcome:
             suggestions = (Suggestion(COMMAND, "removes the rest"), Suggestion("zkprov adopt", "or, to keep zkprov"))
             outcome = aborted(self.plan).with_evidence(*fences_left(unreached))
             return outcome._replace(stands="completed steps remain", next=suggestions)

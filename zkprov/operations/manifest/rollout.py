@@ -8,7 +8,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from zkprov.checks.manifest.rollout import Acceptance, PlannedPod, PodStart, Rollout
+from zkprov.checks.manifest.rollout import ManifestAcceptance, PlannedPod, PodStart, Rollout
 from zkprov.containers.new_start import NewStart, new_start
 from zkprov.containers.pods.applied import applied, may_keep_rolling_update
 from zkprov.containers.pods.kept_files import KeptFiles, files_for, start_with_kept_files
@@ -96,11 +96,11 @@ def _changes_template(manifest: Manifest, cluster: LiveObjects) -> bool:
     return manifest.statefulset is not None and not has_same_template(applied(manifest.statefulset, live), live)
 
 
-def _acceptance(manifest: Manifest, cluster: LiveObjects, used: set[Reference]) -> Acceptance:
+def _acceptance(manifest: Manifest, cluster: LiveObjects, used: set[Reference]) -> ManifestAcceptance:
     """`used`: the objects of the present pods and of new ones."""
     changed = sorted(used & _changed_objects(manifest, cluster))
     deciding = {f"{STATEFULSET} {cluster.name.name}", *map(str, changed)}
-    acceptance = Acceptance(
+    acceptance = ManifestAcceptance(
         immutable_objects=tuple(each for each in changed if (cluster.objects.get(each) or {}).get("immutable")),
         used_hooks=tuple(hook for hook in manifest.hooks if hook in deciding),
         other_hooks=tuple(hook for hook in manifest.hooks if hook not in deciding),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.engine.journal.events import Events
-from zkprov.engine.journal.result import Outcome, Result
+from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.run.ending import end_without_steps
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError
@@ -39,7 +39,7 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
         raise _too_late_error(begun, survey)
 
     remaining_fences = RecoverRun(runner, begun, say=lambda _: None).give_up()
-    outcome = Outcome(
+    outcome = RunOutcome(
         exit_code=ExitCode.NOT_HEALTHY if remaining_fences else ExitCode.DONE,
         headline=f"Aborted {recovery.noun} {begun.id}.",
         evidence=tuple(remaining_fences),

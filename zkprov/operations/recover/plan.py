@@ -46,7 +46,7 @@ from zkprov.plan.rules.refusals import AGAIN, refuse_for_state
 from zkprov.plan.rules.server_lines import lost_address_notes
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
-from zkprov.proof.prove import Proof
+from zkprov.proof.prove import ProofResult
 
 STATUS = Suggestion("zkprov status", "shows all servers")
 RECOVER = Suggestion("zkprov recover", AGAIN)
@@ -343,7 +343,7 @@ def _newest_configuration(survey: Survey, inventory: Inventory) -> Members | Non
 
 def newest_on(disk: Disk) -> Members | None:
     """The newest configuration on the disk, committed or not."""
-    files = [disk.acting, disk.next] if disk.reconfig_enabled else [disk.acting]
+    files = [disk.start_config, disk.next] if disk.reconfig_enabled else [disk.start_config]
     candidates = [file.members for file in files if file is not None and file.members.servers]
     return max(candidates, key=lambda members: members.version, default=None)
 
@@ -442,7 +442,7 @@ def _data_folders(host: InventoryHost) -> str:
     return " and ".join(dict.fromkeys((host.data_dir, host.data_log_dir)))
 
 
-def refuse_second_leader(proof: Proof, *suggestions: Suggestion) -> Refusal:
+def refuse_second_leader(proof: ProofResult, *suggestions: Suggestion) -> Refusal:
     """Refuse to start the first server, because the `proof` of one quorum has failed."""
     evidence = tuple(proof.witness.lines()) if proof.witness else (proof.reason,)
     return Refusal(Rule.ONE_QUORUM, "other servers could elect a second leader.", evidence=evidence, next=suggestions)

@@ -18,9 +18,9 @@ from zkprov.model.survey.facts import FactOutcome, Survey
 def has_unfinished_copy(recovery: Recovery, survey: Survey) -> bool:
     """Whether the first server already has its new configuration, so that its data is not the original."""
     disk = survey.disk(recovery.host)
-    if disk is None or disk.acting is None:
+    if disk is None or disk.start_config is None:
         return False
-    return disk.acting.members.same_list(Members.of(recovery.founder))
+    return disk.start_config.members.same_list(Members.of(recovery.founder))
 
 
 def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
@@ -36,7 +36,7 @@ def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
             return facts.disk.outcome is FactOutcome.ABSENT
         is_copy = name == recovery.host and has_unfinished_copy(recovery, survey)
         # the folders are moved one after the other, so a kill can leave some of them
-        is_whole = disk.has_data and disk.my_id is not None and disk.acting is not None
+        is_whole = disk.has_data and disk.my_id is not None and disk.start_config is not None
         return is_copy or (name in with_data and not is_whole)
 
     return tuple(filter(was_moved, recovery.hosts))

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from zkprov import __version__
 from zkprov.engine.journal.event_kinds import Acting, RecoveryBegun, RunResumed
 from zkprov.engine.journal.events import Events
-from zkprov.engine.journal.result import Outcome
+from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.ending import end_without_steps
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
@@ -36,7 +36,7 @@ def recorded(
     def end(state: State, exit_code: ExitCode, headline: str = "") -> None:
         commands = () if exit_code == ExitCode.DONE else (Suggestion(recovery.command),)
         with contextlib.suppress(ZkprovError):
-            end_without_steps(runner.journal, events, state, Outcome(exit_code, headline, next=commands))
+            end_without_steps(runner.journal, events, state, RunOutcome(exit_code, headline, next=commands))
 
     try:
         yield announce

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.checks.changes.leader_handover import why_may_stall
-from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import (
+    NamedServer,
     Reason,
     in_removal_order,
     last_voter,

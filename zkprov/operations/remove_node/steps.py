@@ -372,7 +372,7 @@ def _reason(run: ActiveRun) -> str:
 
 def _config_on(disk: Disk | None) -> Members | None:
     """The configuration that a server would use after a start; None if that is unknown, or may be one of two."""
-    return disk.acting.members if disk and disk.acting and disk.next is None else None
+    return disk.start_config.members if disk and disk.start_config and disk.next is None else None
 
 
 def _host_of(run: ActiveRun, leaver: Leaver, facts: ServerFacts | None) -> Host | None:

@@ -31,7 +31,7 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
     """
     host = run.ensemble.inventory_host(step.host)
     disk = health.topology.survey.disk(step.host)
-    on_disk = disk.acting.members if disk is not None and disk.acting is not None else None
+    on_disk = disk.start_config.members if disk is not None and disk.start_config is not None else None
     live = health.topology.live
     # a leader that was stopped while it handed over may not have written the latest configuration
     if on_disk is None or live is None or on_disk.version > live.version:

@@ -88,7 +88,7 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
                 outcome = giving_back.result()
 
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
-    if outcome.answer is reconfig.Answer.APPLIED:
+    if outcome.answer is reconfig.ReconfigAnswer.APPLIED:
         run.server_state = f"{step.host} was stopped"
     _check_no_signal(run)
 
@@ -107,9 +107,9 @@ def _take_vote(run: ActiveRun, step: Step, observer: Server, live: Members, stop
     outcome = run.reconfigurer.join(observer, live, patience_s=BACK_S)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     # the host stops the leader only after the reconfig, whose answer is often lost
-    applied = outcome.answer is reconfig.Answer.APPLIED or _has_stopped(stopping)
+    applied = outcome.answer is reconfig.ReconfigAnswer.APPLIED or _has_stopped(stopping)
     _check_no_signal(run)
-    if outcome.answer is reconfig.Answer.REFUSED and not applied:
+    if outcome.answer is reconfig.ReconfigAnswer.REFUSED and not applied:
         run.server_state = ""
         raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
     return applied
@@ -166,7 +166,7 @@ def _others_run(run: ActiveRun, step: Step, health: Health) -> bool:
 def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: Seat | None) -> reconfig.ReconfigReply:
     """Make the server a voter again as soon as ZooKeeper allows it, but only from the configuration `as_observer`. Raises nothing."""
     deadline = Deadline(BACK_S, run.clock)
-    last = reconfig.ReconfigReply(reconfig.Answer.UNKNOWN, "no answer yet")
+    last = reconfig.ReconfigReply(reconfig.ReconfigAnswer.UNKNOWN, "no answer yet")
     while (left_s := deadline.left_s) > 0 and not run.stop.is_set():
         # errors do not matter: the server is started in any case, and the others may need it to answer at all
         with contextlib.suppress(ZkprovError), run.ledger.patient_for(left_s):
@@ -174,11 +174,13 @@ def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: S
             run.ledger.now_ms()
             now = run.ledger.live()
             if now.get(meant.id) == meant:
-                return reconfig.ReconfigReply(reconfig.Answer.APPLIED, f"config {now.version_hex}")
+                return reconfig.ReconfigReply(reconfig.ReconfigAnswer.APPLIED, f"config {now.version_hex}")
             if not now.same_list(as_observer):
-                return reconfig.ReconfigReply(reconfig.Answer.REFUSED, f"another client changed the members: {now}")
+                return reconfig.ReconfigReply(
+                    reconfig.ReconfigAnswer.REFUSED, f"another client changed the members: {now}"
+                )
             left_s = max(0.1, deadline.left_s)
             last = run.reconfigurer.join(meant, now, seat=seat, patience_s=left_s)
-        if last.answer is not reconfig.Answer.APPLIED:
+        if last.answer is not reconfig.ReconfigAnswer.APPLIED:
             run.clock.wait(run.stop, PROBE_INTERVAL_S)
     return last

@@ -27,7 +27,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.proved_steps import make_step
-from zkprov.operations.restart.start_rule import SHOW_STATUS, Extent, Start, refuse_data_loss
+from zkprov.operations.restart.start_rule import SHOW_STATUS, Extent, MembersStart, refuse_data_loss
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
@@ -75,7 +75,7 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     if unfit := sorted(wanted - ids_with(parts, MemberState.STARTABLE)):
         return _refuse_unfit(topology, live, unfit[0], parts[unfit[0]])
 
-    start = Start(topology, live, wanted, request.reached)
+    start = MembersStart(topology, live, wanted, request.reached)
     if refusal := refuse_data_loss(start, request.options.accepted):
         return refusal
     order = start.order
@@ -170,7 +170,7 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
     return steps
 
 
-def _notes(start: Start) -> Iterator[str]:
+def _notes(start: MembersStart) -> Iterator[str]:
     names_of = start.topology.names_of
     yield "there is no quorum; no server is stopped, and the newest data starts first"
     for name in map(start.topology.name_of, sorted(start.wanted)):

@@ -40,7 +40,7 @@ class Extent(NamedTuple):
         return cls(epoch=history.current or 0, zxid=history.end or 0)
 
 
-class Start:
+class MembersStart:
     """A start of the members `wanted`, which are down.
 
     `reached`: id → the extent of its data, for each member whose data was read
@@ -112,7 +112,7 @@ def _runs(topology: Topology, server_id: int) -> bool:
     return facts is not None and facts.up
 
 
-def refuse_data_loss(start: Start, accepted: Sequence[str]) -> Refusal | None:
+def refuse_data_loss(start: MembersStart, accepted: Sequence[str]) -> Refusal | None:
     """The first reason why the start could lose acknowledged writes. `accepted`: the words of `--accept`."""
     if not start.is_quorum(start.together | start.empty):
         return None
@@ -124,7 +124,7 @@ def refuse_data_loss(start: Start, accepted: Sequence[str]) -> Refusal | None:
 
 
 def refuse_data_loss_in_step(
-    start: Start, server_id: int, earlier: Set[int], accepted: Sequence[str]
+    start: MembersStart, server_id: int, earlier: Set[int], accepted: Sequence[str]
 ) -> Refusal | None:
     """Like `refuse_data_loss`, before `server_id` is started.
 
@@ -147,7 +147,7 @@ def refuse_data_loss_in_step(
     return refuse_data_loss(start, accepted)
 
 
-def _empty_completes_quorum(start: Start) -> Refusal | None:
+def _empty_completes_quorum(start: MembersStart) -> Refusal | None:
     if start.is_quorum(start.together):
         return None
     names_of = start.topology.names_of
@@ -158,7 +158,7 @@ def _empty_completes_quorum(start: Start) -> Refusal | None:
     )
 
 
-def _empty_wins_election(start: Start) -> Refusal | None:
+def _empty_wins_election(start: MembersStart) -> Refusal | None:
     """An election compares the epochs first, and a server can have kept its epoch without its data."""
     topology = start.topology
     best_epoch, _ = start.newest_of(start.together & start.live.voters)
@@ -173,7 +173,7 @@ def _empty_wins_election(start: Start) -> Refusal | None:
     return None
 
 
-def _data_in_doubt(start: Start) -> Refusal | None:
+def _data_in_doubt(start: MembersStart) -> Refusal | None:
     topology = start.topology
     risky = start.risky
     if not risky:
@@ -197,7 +197,7 @@ def _data_in_doubt(start: Start) -> Refusal | None:
     )
 
 
-def _newer_stays_down(start: Start) -> Refusal | None:
+def _newer_stays_down(start: MembersStart) -> Refusal | None:
     topology = start.topology
     newer = start.newer
     if not newer:

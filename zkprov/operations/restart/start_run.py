@@ -20,11 +20,11 @@ from zkprov.checks.verdict import Evidence, failed_gate
 from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, is_rebuild
 from zkprov.engine.admission.open_run import idle_run_on
 from zkprov.engine.journal.event_kinds import Acting
-from zkprov.engine.journal.result import Outcome, Result, nothing_to_do
+from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
-from zkprov.engine.run.ending import End, Ending, Stop, aborted, fences_left, report_failure
+from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.suggestions import RunError, suggestions_for
@@ -40,7 +40,7 @@ from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.restart.start_plan import gate_against_start
 from zkprov.operations.restart.start_request import extents_in, observe_for_restart, request_start
-from zkprov.operations.restart.start_rule import Start, refuse_data_loss_in_step
+from zkprov.operations.restart.start_rule import MembersStart, refuse_data_loss_in_step
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import State
@@ -95,7 +95,7 @@ class StartRun(QuorumlessRun):
             self._fence_host(name)
         self.take_steps(first, plan.last_number)
         self._await_all()
-        return self._end(State.DONE, Outcome(ExitCode.DONE, f"Done: started {', '.join(plan.hosts)}."))
+        return self._end(State.DONE, RunOutcome(ExitCode.DONE, f"Done: started {', '.join(plan.hosts)}."))
 
     def _fence_host(self, name: str) -> Host:
         """Fences the host, and returns it.
@@ -141,7 +141,7 @@ class StartRun(QuorumlessRun):
 
         live = topology.live or plan.base
         extents = extents_in(topology)
-        remaining_start = Start(topology, live, wanted=still_to_start, reached=extents)
+        remaining_start = MembersStart(topology, live, wanted=still_to_start, reached=extents)
         if refusal := refuse_data_loss_in_step(remaining_start, step.server, earlier, plan.options.accepted):
             evidence = tuple(Evidence("", line) for line in refusal.evidence)
             summary = refusal.headline.rstrip(".")
@@ -163,7 +163,7 @@ class StartRun(QuorumlessRun):
     def after_error(self, error: RunError) -> Ending:
         failure = report_failure(self, error)._replace(exit_code=error.exit_code, next=suggestions_for(error))
         if isinstance(error, InterruptedRun):
-            return Stop(failure)
+            return RunStop(failure)
 
         step = self.current_step
         is_about_others = isinstance(error, GateFailed) and error.gate.gate == Gate.DATA
@@ -173,10 +173,10 @@ class StartRun(QuorumlessRun):
             failure = failure._replace(next=(*failure.next, start_others))
         return self._end(State.ABORTED, failure)
 
-    def _end(self, state: State, outcome: Outcome) -> End:
+    def _end(self, state: State, outcome: RunOutcome) -> End:
         return End(state, partial(self._with_ensemble_state, state, outcome))
 
-    def _with_ensemble_state(self, state: State, outcome: Outcome, unreached: Sequence[str]) -> Outcome:
+    def _with_ensemble_state(self, state: State, outcome: RunOutcome, unreached: Sequence[str]) -> RunOutcome:
         topology = topology_of(self.ensemble.survey(clients=False))
         if state is State.DONE and not any(facts.serving for facts in topology.members):
             headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."

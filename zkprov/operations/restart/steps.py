@@ -60,7 +60,7 @@ from zkprov.operations.restart.turns import reordered_plan
 from zkprov.operations.start_checks import check_start, read_planned_start
 from zkprov.plan.rules.start_checks import PlannedStart, start_of_step
 from zkprov.plan.step import Step
-from zkprov.proof.prove import Proof
+from zkprov.proof.prove import ProofResult
 
 
 class _Outage(NamedTuple):
@@ -498,7 +498,7 @@ def _check_will_start(health: Health, step: Step, meant: Server) -> None:
         raise GateFailed(blocker.as_gate(step.host))
 
 
-def check_proofs(proofs: Iterable[tuple[str, Proof]]) -> None:
+def check_proofs(proofs: Iterable[tuple[str, ProofResult]]) -> None:
     """Raises `GateFailed` unless one quorum is proved in all these states (R1)."""
     for label, proof in proofs:
         if not proof.safe:

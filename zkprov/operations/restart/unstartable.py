@@ -34,7 +34,7 @@ def _refuse_before_repair(topology: Topology, name: str) -> Refusal | None:
     The gates do not see that the others have lost theirs, because they leave out a member that is to be started.
     """
     disk = topology.survey.disk(name)
-    is_dynamic = disk is not None and disk.acting is not None and bool(disk.acting.members.version)
+    is_dynamic = disk is not None and disk.start_config is not None and bool(disk.start_config.members.version)
     lost = overwritten(topology)
     if not (is_dynamic and lost and has_static_leader(topology)):
         return None

@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.model.repair.backup import BackupContent
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Identity
+from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
@@ -34,7 +34,7 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     other_history: bool = False
     data_of: str = ""
     replaces: UnfinishedRecovery | None = None
-    histories: Mapping[str, Identity] = {}
+    histories: Mapping[str, HistoryIdentity] = {}
     releases: Mapping[str, str] = {}
     free: Mapping[str, int] = {}
 

@@ -26,7 +26,7 @@ from zkprov.model.repair.backup import BackupContent
 from zkprov.model.repair.recovery import Recovery, Restore
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Identity, Survey
+from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.plan import absent_notes, first_server_under_proof, proof_text, refuse_second_leader
@@ -285,7 +285,7 @@ def _order_of_start(holder: DataHolder) -> tuple[bool, int]:
     return not holder.server.votes, holder.server.id
 
 
-def _comparable_histories(request: RestoreRequest) -> dict[str, Identity]:
+def _comparable_histories(request: RestoreRequest) -> dict[str, HistoryIdentity]:
     """The present identities that can be compared with the backup's. Only a znode that is never deleted proves anything."""
     saved = request.content.identity
     if saved is None or not saved.lasting:

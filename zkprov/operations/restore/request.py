@@ -20,7 +20,7 @@ from zkprov.hosts import backups
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Identity, Survey
+from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.recover.data_settings import overridden, with_data_settings
 from zkprov.operations.recover.release import with_release
@@ -101,7 +101,7 @@ def check_replaceable(begun: UnfinishedRecovery, health: Health, fences: dict[st
         raise BusyError("its restore is unfinished, and the ensemble serves", place=recovery.ensemble, remedy=remedy)
 
 
-def _read_histories(ensemble: Ensemble, health: Health) -> dict[str, Identity]:
+def _read_histories(ensemble: Ensemble, health: Health) -> dict[str, HistoryIdentity]:
     """The identity of each member's data: what it reports while the ensemble serves, otherwise what its disk has."""
     members = health.topology.members
     if serves(health):
@@ -113,7 +113,7 @@ def _read_histories(ensemble: Ensemble, health: Health) -> dict[str, Identity]:
         # damaged data is the reason for many restores; the plan says if nothing could be compared
         with contextlib.suppress(ZkprovError):
             history = backups.history(ensemble.host(facts.name))
-            identities[facts.name] = Identity(history.path, history.czxid, history.ctime_ms)
+            identities[facts.name] = HistoryIdentity(history.path, history.czxid, history.ctime_ms)
     return identities
 
 

@@ -39,7 +39,7 @@ class PathHistory(msgspec.Struct, frozen=True):
     blocked: bool = False
 
 
-class Decision(msgspec.Struct, frozen=True):
+class ReplayDecision(msgspec.Struct, frozen=True):
     """`replay`: whether to replay the write. Otherwise it gets `fate`, for the `reason`."""
 
     replay: bool
@@ -47,8 +47,8 @@ class Decision(msgspec.Struct, frozen=True):
     reason: str = ""
 
 
-REPLAY = Decision(replay=True)
-_REPLAYED_ALREADY = Decision(replay=False, fate=Fate.REPLAYED, reason="it was replayed already")
+REPLAY = ReplayDecision(replay=True)
+_REPLAYED_ALREADY = ReplayDecision(replay=False, fate=Fate.REPLAYED, reason="it was replayed already")
 CREATING = (Kind.CREATE, Kind.STOOD)
 """The kinds of writes that may create a znode."""
 SEQUENCE = re.compile(r".*?(\d{10})", re.DOTALL)
@@ -56,18 +56,18 @@ SEQUENCE = re.compile(r".*?(\d{10})", re.DOTALL)
 
 def decide(
     letter: DeadLetter, outcome: ReplayOutcome, live: LiveZnode | None, parent: LiveZnode | None, history: PathHistory
-) -> Decision:
+) -> ReplayDecision:
     """Decide about one stranded write. `outcome`: what happened to it so far.
 
     It is replayed only if the znode still has the version that the write changed. Otherwise the
     operator must decide.
     """
     if letter.ephemeral:
-        return Decision(replay=False, fate=Fate.NEVER, reason="ephemeral: its session has ended")
+        return ReplayDecision(replay=False, fate=Fate.NEVER, reason="ephemeral: its session has ended")
     if outcome.fate is Fate.BEGUN:
         return _decide_begun(letter, outcome, live)
     if is_replayed_already(letter, live, acl_follows=history.acl_follows):
-        return Decision(replay=False, fate=Fate.THERE)
+        return ReplayDecision(replay=False, fate=Fate.THERE)
     if reason := _why_left_to_operator(letter, history):
         return conflict(reason)
 
@@ -100,7 +100,7 @@ def _why_left_to_operator(letter: DeadLetter, history: PathHistory) -> str:
     return ""
 
 
-def _decide_create(letter: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None) -> Decision:
+def _decide_create(letter: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None) -> ReplayDecision:
     if live is not None:
         return conflict("the znode exists now")
     if parent is None:
@@ -111,7 +111,7 @@ def _decide_create(letter: DeadLetter, live: LiveZnode | None, parent: LiveZnode
     return REPLAY
 
 
-def _decide_change(letter: DeadLetter, live: LiveZnode | None, previous: ReplayOutcome | None) -> Decision:
+def _decide_change(letter: DeadLetter, live: LiveZnode | None, previous: ReplayOutcome | None) -> ReplayDecision:
     """The znode must be as the previous write left it, or as it was when the writes were extracted."""
     if live is None:
         return conflict("the znode does not exist")
@@ -123,7 +123,7 @@ def _decide_change(letter: DeadLetter, live: LiveZnode | None, previous: ReplayO
     return REPLAY if live.mzxid == mzxid else conflict("it was changed since")
 
 
-def _decide_begun(letter: DeadLetter, before: ReplayOutcome, live: LiveZnode | None) -> Decision:
+def _decide_begun(letter: DeadLetter, before: ReplayOutcome, live: LiveZnode | None) -> ReplayDecision:
     """Whether an interrupted replay succeeded. `before` has the znode's versions from before it."""
     if live is None:
         if letter.kind is Kind.DELETE:
@@ -149,6 +149,6 @@ def _shows_only_this_write(letter: DeadLetter, before: ReplayOutcome, live: Live
             return False
 
 
-def conflict(reason: str) -> Decision:
+def conflict(reason: str) -> ReplayDecision:
     """The decision to leave a write to the operator."""
-    return Decision(replay=False, fate=Fate.CONFLICT, reason=reason)
+    return ReplayDecision(replay=False, fate=Fate.CONFLICT, reason=reason)

@@ -19,7 +19,7 @@ from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
 from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, ReplayOutcome
 from zkprov.model.suggestion import STATUS, NarrowSuggestion
-from zkprov.operations.salvage.conflicts import CREATING, Decision, LiveZnode, PathHistory, conflict, decide
+from zkprov.operations.salvage.conflicts import CREATING, LiveZnode, PathHistory, ReplayDecision, conflict, decide
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.storage.acls import acl_of, vector_of
 from zkprov.storage.data_tree import sum_of
@@ -157,10 +157,10 @@ class Replayer:
         """A signal ends the pause early. One more attempt follows, which may still settle the write."""
         self._clock.wait(self._stop, seconds)
 
-    def _write_and_verify(self, letter: DeadLetter, begun: ReplayOutcome, live: LiveZnode | None) -> Decision:
+    def _write_and_verify(self, letter: DeadLetter, begun: ReplayOutcome, live: LiveZnode | None) -> ReplayDecision:
         refusal = self._write(letter, live)
         if refusal is None:
-            return Decision(replay=False, fate=Fate.REPLAYED)
+            return ReplayDecision(replay=False, fate=Fate.REPLAYED)
         # an earlier attempt may have succeeded after all, which the znode shows
         live, parent = self._read_znode_and_parent(letter)
         decision = decide(letter, begun, live, parent, PathHistory())
@@ -243,7 +243,7 @@ class Replayer:
             acl_version = live.aversion if live else _NO_VERSION
             acls.write(client, letter.path, acl_of(letter.acl), acl_version)
 
-    def _settle(self, letter: DeadLetter, decision: Decision) -> ReplayOutcome:
+    def _settle(self, letter: DeadLetter, decision: ReplayDecision) -> ReplayOutcome:
         live = self._read_znode(letter.path) if decision.fate in SETTLED else None
         if self._dry_run:
             return _outcome(decision.fate, live, decision.reason)

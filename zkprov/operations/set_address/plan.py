@@ -445,9 +445,9 @@ def member_on_disk(disk: Disk, host: InventoryHost, live: Members, *, is_up: boo
 
 def line_on_disk(disk: Disk | None, server_id: int) -> Server | None:
     """The server's line in the configuration that it would start with; None if there is none, or if that is unknown."""
-    if disk is None or disk.acting is None:
+    if disk is None or disk.start_config is None:
         return None
-    return disk.acting.members.get(server_id)
+    return disk.start_config.members.get(server_id)
 
 
 def _set_address(plan: Plan) -> list[str]:

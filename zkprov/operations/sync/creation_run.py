@@ -11,7 +11,7 @@ from zkprov.engine.journal.result import Result, nothing_to_do
 from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
-from zkprov.engine.run.ending import End, Stop, aborted, report_failure
+from zkprov.engine.run.ending import End, RunStop, aborted, report_failure
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotHealthyError, StaleError
@@ -88,9 +88,9 @@ class CreationRun(QuorumlessRun):
         sync = msgspec.structs.replace(self.whole_plan, kind=PlanKind.SYNC.value)
         return self.runner.continue_with_quorum(sync, FIRST_STEP_WITH_QUORUM, self.attempt)
 
-    def after_error(self, error: RunError) -> Stop:
+    def after_error(self, error: RunError) -> RunStop:
         state = f"{self._first_host} may run as the first server; no other host has a server"
-        return Stop(report_failure(self, error)._replace(stands=state, next=each_once(*_advice_after(error))))
+        return RunStop(report_failure(self, error)._replace(stands=state, next=each_once(*_advice_after(error))))
 
     def end_for_abort(self, record: Run) -> End:
         outcome = aborted(self.plan)._replace(

@@ -12,7 +12,7 @@ from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.handler import StepHandler, Summary, nothing_to_undo
 from zkprov.engine.journal.event_kinds import Acting
-from zkprov.engine.journal.result import Outcome
+from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.suggestions import each_once, suggestions_for
 from zkprov.engine.run.texts import server_names
@@ -147,7 +147,7 @@ class UpgradeHandler(RollingHandler):
         running = _running_releases(run, step)
         return _releases_text(run.plan, running, sorted(set(running.values())))
 
-    def aborted(self, run: ActiveRun, abort: Abort) -> Outcome:
+    def aborted(self, run: ActiveRun, abort: Abort) -> RunOutcome:
         """Adds the release of each member, and how to complete or roll back an upgrade."""
         outcome = super().aborted(run, abort)
         running = present_releases(run.ensemble, run.plan, abort.step)

@@ -260,7 +260,7 @@ def _configured_voters(facts: ServerFacts) -> Iterator[Sighting]:
 def _configurations_of(facts: ServerFacts) -> Iterator[tuple[str, Members]]:
     """Each configuration that the server has on disk or in memory, after the name of its source."""
     if disk := facts.disk.value:
-        for on_disk in (disk.acting, disk.next):
+        for on_disk in (disk.start_config, disk.next):
             if on_disk is not None:
                 yield on_disk.source, on_disk.members
 
@@ -453,7 +453,7 @@ def _leftovers(disk: Disk, host: InventoryHost) -> Iterator[str]:
         yield f"{host.data_dir}/version-2 contains data"
     if disk.initialize:
         yield "an `initialize` file would let it vote while empty"
-    for config in (disk.acting, disk.next):
+    for config in (disk.start_config, disk.next):
         if config is not None and config.members.servers:
             yield f"{config.source} has the configuration {config.members}"
 

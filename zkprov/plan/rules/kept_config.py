@@ -104,7 +104,7 @@ def _needed_lines(forgetful: Mapping[str, Recreation]) -> Iterator[str]:
 def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Refusal | None:
     evidence = []
     for name, disk in disks.items():
-        line = disk.acting.as_written.get(disk.my_id) if disk.acting and disk.my_id is not None else None
+        line = disk.start_config.as_written.get(disk.my_id) if disk.start_config and disk.my_id is not None else None
         published = {} if _is_reached_in_project(disk) else disk.published or {}
         renumbered = [port for port in (_peer_ports(line) if line else ()) if published.get(port, port) != port]
         evidence += [f"{name}: port {port} is published as {published[port]}" for port in renumbered]
@@ -120,7 +120,7 @@ def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Refus
 
 def _is_reached_in_project(disk: Disk) -> bool:
     project = disk.recreation.project if disk.recreation else None
-    addresses = [server.address.host for server in disk.acting.members.servers] if disk.acting else []
+    addresses = [server.address.host for server in disk.start_config.members.servers] if disk.start_config else []
     return project is not None and bool(project.inner_addresses(addresses))
 
 

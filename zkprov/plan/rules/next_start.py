@@ -49,7 +49,7 @@ def next_start(
     `written`: the files that the plan writes there, by their names
     """
     known = seen or HostCapacity()
-    own_start = bool(host.start_command) or known.own_unit
+    own_start = bool(host.start_command) or known.has_operator_unit
 
     settings = disk.settings if disk is not None else {}
     if ZOO_CFG in written:

@@ -41,7 +41,7 @@ def capacity_of_container(request: Dict[str, Any]) -> Dict[str, Any]:
     room = disk_space_at(request["folders"][0])
     return {
         "running": None if java.flags is None else heap_flags(java.flags),
-        "own_unit": True,
+        "has_operator_unit": True,
         "memory_kb": java.memory_kb,
         "free": room[0] if room else None,
     }
@@ -61,7 +61,7 @@ def capacity(request: Dict[str, Any]) -> Dict[str, Any]:
         "reads_file": server is not None and "@" + flags_file in server.arguments,
         "in_file": heap_flags(["@" + flags_file]) if os.path.isfile(flags_file) else None,
         "in_unit": flags_in_unit(unit),
-        "own_unit": bool(unit_file) and OURS not in unit,
+        "has_operator_unit": bool(unit_file) and OURS not in unit,
         "default_heap": heap_of(memory_kb()),
         "memory_kb": memory_kb(),
         "free": room[0] if room else None,

@@ -59,9 +59,9 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
         from ..container.java import java_in
 
         java = java_in(request["container"])
-        return {**describe_flags(java.flags), "memory_kb": java.memory_kb, "own_unit": True}
+        return {**describe_flags(java.flags), "memory_kb": java.memory_kb, "has_operator_unit": True}
     flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
-    return {**describe_flags(flags), "memory_kb": memory_kb(), "own_unit": keeps_operator_unit(request)}
+    return {**describe_flags(flags), "memory_kb": memory_kb(), "has_operator_unit": keeps_operator_unit(request)}
 
 
 if "ARGUMENTS" in globals():

@@ -11,7 +11,7 @@ import time
 from functools import lru_cache
 
 from ..files.safe_files import open_file, status_of
-from ..stores.content import NO_PASSWORD, WRONG_FLAG, WRONG_PASSWORD, NotOpened, Unanswered
+from ..stores.content import NO_PASSWORD, WRONG_FLAG, WRONG_PASSWORD, NotOpened, StoreUndecided
 from ..stores.opening import PBES2, check_key_pair, cipher_of, open_store
 from ..stores.pem import certificates_text
 from ..stores.settings import STORES, StoreSettings
@@ -84,7 +84,7 @@ def describe_store(store: StoreSettings, data: bytes) -> "dict[str, Any]":
         return {error.field: str(error)}
     try:
         record = describe_content(data, store.type, password, store.has_keys)
-    except Unanswered as reason:
+    except StoreUndecided as reason:
         return {"errno": errno.EAGAIN, "refused": str(reason)}
     if record.get("lock") == WRONG_PASSWORD and store.has_password_flag:
         return {"lock": WRONG_FLAG if password else NO_PASSWORD}

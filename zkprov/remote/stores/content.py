@@ -50,7 +50,7 @@ class Unchecked(NotOpened):
     field = "unchecked"
 
 
-class Unanswered(Exception):
+class StoreUndecided(Exception):
     """The attempt to open the store gave no result. That says nothing about the store, so it is never cached."""
 
 

@@ -5,7 +5,7 @@ import hmac
 import re
 import subprocess
 
-from .content import SEVERAL_KEYS, WRONG_PASSWORD, Content, Damaged, Locked, Unanswered, Unchecked
+from .content import SEVERAL_KEYS, WRONG_PASSWORD, Content, Damaged, Locked, StoreUndecided, Unchecked
 from .der import ISSUER, SUBJECT, name_in, sequence_in
 from .memory_file import memory_file
 from .pem import read_pem
@@ -40,7 +40,7 @@ class Bag:
 
 
 def open_pkcs12(data: bytes, password: str, has_keys: bool) -> Content:
-    """Raises `NotOpened` and `Unanswered`."""
+    """Raises `NotOpened` and `StoreUndecided`."""
     try:
         text = run_openssl(data, password, has_keys)
     except Unchecked:
@@ -53,7 +53,7 @@ def open_pkcs12(data: bytes, password: str, has_keys: bool) -> Content:
 
 
 def run_openssl(data: bytes, password: str, has_keys: bool) -> str:
-    """Raises `Unchecked` and `Unanswered`."""
+    """Raises `Unchecked` and `StoreUndecided`."""
     command = ["openssl", "pkcs12", "-nodes" if has_keys else "-nokeys"]
     # OpenSSL 3 needs the option for the ciphers of Java 8, and older releases reject it
     for options in ([], ["-legacy"]):
@@ -73,11 +73,11 @@ def run_openssl(data: bytes, password: str, has_keys: bool) -> str:
         except PermissionError:
             break
         except OSError as error:
-            raise Unanswered("openssl cannot be run: %s" % error.strerror) from None
+            raise StoreUndecided("openssl cannot be run: %s" % error.strerror) from None
         except subprocess.TimeoutExpired:
-            raise Unanswered("openssl did not end within %.0f s" % OPENSSL_S) from None
+            raise StoreUndecided("openssl did not end within %.0f s" % OPENSSL_S) from None
         if done.returncode < 0:
-            raise Unanswered("openssl was ended by a signal")
+            raise StoreUndecided("openssl was ended by a signal")
         if done.returncode == 0:
             return done.stdout.decode("latin-1")
     raise Unchecked("openssl cannot open it")

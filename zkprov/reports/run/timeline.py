@@ -37,7 +37,7 @@ def ending_text(ending: str) -> str:
     return ENDINGS.get(str(ending), str(ending))
 
 
-class Part(NamedTuple):
+class AxisPart(NamedTuple):
     """A part of the axis, and the text in it."""
 
     begin: float
@@ -48,7 +48,7 @@ class Part(NamedTuple):
 class Bar(NamedTuple):
     """One try at a step."""
 
-    part: Part
+    part: AxisPart
     tried: Try
 
 
@@ -59,7 +59,7 @@ class Row(NamedTuple):
     name: str
     ending: Ending
     bars: list[Bar]
-    reboots: list[Part]
+    reboots: list[AxisPart]
 
 
 class Lane(NamedTuple):
@@ -70,9 +70,9 @@ class Lane(NamedTuple):
 
     name: str
     changes: str
-    seen: list[Part]
-    rooms: list[Part]
-    unseen: list[Part]
+    seen: list[AxisPart]
+    rooms: list[AxisPart]
+    unseen: list[AxisPart]
 
 
 class Level(NamedTuple):
@@ -85,18 +85,18 @@ class Level(NamedTuple):
 class Pauses(NamedTuple):
     """`placed`: each with its height. `unplaced`: only its step is known, not its moment. `longest`: of those that are placed."""
 
-    placed: list[tuple[Part, float]]
-    unplaced: list[tuple[Part, float]]
+    placed: list[tuple[AxisPart, float]]
+    unplaced: list[tuple[AxisPart, float]]
     levels: list[Level]
-    longest: Part | None
+    longest: AxisPart | None
 
 
 class Timeline(NamedTuple):
     """`ticks`: times of day. `gaps`: shortened parts; `gap_notes`: how long each was, and the room for that text."""
 
-    ticks: list[Part]
-    gaps: list[Part]
-    gap_notes: list[Part]
+    ticks: list[AxisPart]
+    gaps: list[AxisPart]
+    gap_notes: list[AxisPart]
     steps: list[Row]
     lanes: list[Lane]
     pauses: Pauses
@@ -128,20 +128,20 @@ def _legend(report: RunReport) -> str:
     return " ".join(sentences)
 
 
-def _part(axis: Axis, begin: float, end: float, text: str = "") -> Part:
+def _part(axis: Axis, begin: float, end: float, text: str = "") -> AxisPart:
     """From one place on the axis to another."""
     percent = 100 / axis.length
-    return Part(round(begin * percent, 3), round(max(0.0, end - begin) * percent, 3), text)
+    return AxisPart(round(begin * percent, 3), round(max(0.0, end - begin) * percent, 3), text)
 
 
-def _between(axis: Axis, began: str, ended: str) -> Part:
+def _between(axis: Axis, began: str, ended: str) -> AxisPart:
     return _part(axis, axis.place(timestamp_of(began)), axis.place(timestamp_of(ended)))
 
 
-def _gap_notes(axis: Axis) -> list[Part]:
+def _gap_notes(axis: Axis) -> list[AxisPart]:
     """Around the middle of each gap, up to halfway to the next gap or to the end of the axis."""
     middles = [(gap.begin + gap.end) / 2 for gap in axis.gaps]
-    notes: list[Part] = []
+    notes: list[AxisPart] = []
     for gap, middle, before, after in zip(axis.gaps, middles, [None, *middles], [*middles[1:], None], strict=False):
         left = middle if before is None else (middle - before) / 2
         right = axis.length - middle if after is None else (after - middle) / 2
@@ -265,7 +265,7 @@ def _pauses(report: RunReport, axis: Axis) -> Pauses:
     )
 
 
-def _pause(pause: Pause, axis: Axis) -> Part:
+def _pause(pause: Pause, axis: Axis) -> AxisPart:
     began = timestamp_of(pause.began)
     return _part(axis, axis.place(began), axis.place(began + pause.lasted_s), milliseconds(pause.lasted_s))
 

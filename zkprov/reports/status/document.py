@@ -14,7 +14,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import label_of
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import Incident, Shape
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.overall import Overall, Severity
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.journal.events import rfc3339
@@ -244,7 +244,7 @@ def _incident(incident: Incident) -> IncidentRow:
     )
 
 
-def _side(side: Side) -> SideRow:
+def _side(side: SplitSide) -> SideRow:
     return SideRow(
         name=side.name,
         ids=sorted(side.ids),

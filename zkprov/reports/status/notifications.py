@@ -11,7 +11,7 @@ from zkprov.engine.journal.events import rfc3339
 from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.text.printable import printable
 from zkprov.reports.status.changes import Notification
-from zkprov.system.notify.message import Level, Message, Summary
+from zkprov.system.notify.message import Level, Message, NotificationText
 
 LEVELS = {
     Severity.OK: Level.SUCCESS,
@@ -37,7 +37,7 @@ def watch_message(notification: Notification, complete: Callable[[str], str]) ->
 
     is_clear = notification.severity is Severity.OK
     problem = Condition.UNSAFE if notification.verdict == Condition.UNSAFE else notification.severity
-    summary = Summary(
+    summary = NotificationText(
         printable(title),
         tuple(map(printable, lines)),
         LEVELS[notification.severity],
@@ -62,5 +62,5 @@ def trial_message(who: str, now: float) -> Message:
     body = {"why": "test", "format": 1, "time": rfc3339(now), "headline": headline}
     lines = (f"{rfc3339(now)}: this receiver works. No action is needed.",)
     # each test is a new problem, so that it pages although an earlier one is still open
-    summary = Summary(printable(headline), lines, Level.INFO, subject="test", opens=f"test-{now:.0f}")
+    summary = NotificationText(printable(headline), lines, Level.INFO, subject="test", opens=f"test-{now:.0f}")
     return Message(msgspec.json.encode(body) + b"\n", summary)

@@ -95,6 +95,9 @@ def _changes_config(topology: Topology, plan: Plan, number: int) -> bool:
         return False
     disks = [(topology.member_id(facts), facts.disk.value) for facts in topology.members if facts.disk.value]
     return all(
-        disk.my_id == member_id and disk.acting and not has_static_file(disk) and disk.config_writable is not False
+        disk.my_id == member_id
+        and disk.start_config
+        and not has_static_file(disk)
+        and disk.config_writable is not False
         for member_id, disk in disks
     )

@@ -10,7 +10,7 @@ import msgspec
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.statefulset_commands import possible_with_statefulset, suggests_other_command
 from zkprov.model.inventory.statefulset_source import StatefulSetName
@@ -117,7 +117,7 @@ def _stop_rollout(workload: Workload) -> Iterator[Suggestion]:
         yield workload.kubectl(patch, "at once: keeps Kubernetes from replacing more pods")
 
 
-def _repair_of_split(sides: Sequence[Side], health: Health, workload: Workload) -> Iterator[Suggestion]:
+def _repair_of_split(sides: Sequence[SplitSide], health: Health, workload: Workload) -> Iterator[Suggestion]:
     yield from _stop_rollout(workload)
     for side in sides:
         yield from _save_data(side.leader or side.servers[0], health, workload)
@@ -130,7 +130,7 @@ def _repair_of_split(sides: Sequence[Side], health: Health, workload: Workload) 
     yield from _return_to(kept, len(kept.members.servers), sides, workload)
 
 
-def _return_to(kept: Side, size: int, sides: Sequence[Side], workload: Workload) -> Iterator[Suggestion]:
+def _return_to(kept: SplitSide, size: int, sides: Sequence[SplitSide], workload: Workload) -> Iterator[Suggestion]:
     """`size`: the number of members in the configuration of `kept`."""
     statefulset = workload.statefulset
     staying = [statefulset.pod_name(statefulset.first_ordinal + number) for number in range(size)]
@@ -150,7 +150,7 @@ def _return_to(kept: Side, size: int, sides: Sequence[Side], workload: Workload)
         yield manual_step(f"delete the claims of {', '.join(beyond)} before you add a server again")
 
 
-def _side_with_oldest_data(sides: Sequence[Side]) -> Side | None:
+def _side_with_oldest_data(sides: Sequence[SplitSide]) -> SplitSide | None:
     """None if the sides have the same history. Only the operator knows then whose writes matter."""
     created = sorted((side.identity.ctime_ms, side.name) for side in sides if side.identity is not None)
     if not created or (len(created) > 1 and created[0][0] == created[1][0]):

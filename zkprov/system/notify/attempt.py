@@ -10,7 +10,7 @@ import msgspec
 from zkprov.debug_log import Exchange, Shown
 from zkprov.system.environment import for_others
 from zkprov.system.notify.failure import NO_ANSWER, Failure, FailureKind
-from zkprov.system.notify.message import Message, Summary
+from zkprov.system.notify.message import Message, NotificationText
 from zkprov.system.notify.receiver import Receiver
 from zkprov.system.subprocesses import run
 
@@ -47,7 +47,7 @@ def _to_command(command: tuple[str, ...], body: bytes, stop: threading.Event, ti
     return None
 
 
-def _to_service(address: str, summary: Summary, stop: threading.Event, timeout_s: float) -> Failure | None:
+def _to_service(address: str, summary: NotificationText, stop: threading.Event, timeout_s: float) -> Failure | None:
     from zkprov.system.notify import service
     from zkprov.system.this_zkprov import this_zkprov
 

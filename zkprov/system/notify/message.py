@@ -16,7 +16,7 @@ class Level(StrEnum):
     FAILURE = "failure"
 
 
-class Summary(msgspec.Struct, frozen=True):
+class NotificationText(msgspec.Struct, frozen=True):
     """A notification as people read it.
 
     `subject`: the ensemble or the runbook that it is about; equal in all notifications about that.
@@ -36,4 +36,4 @@ class Message(msgspec.Struct, frozen=True):
     """`body`: the JSON document, for commands and webhooks. `summary`: for services."""
 
     body: bytes
-    summary: Summary
+    summary: NotificationText

@@ -22,7 +22,7 @@ from zkprov.limited_read import read_stream
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import CHILD_OUTPUT
 from zkprov.system.notify.failure import Failure, FailureKind, network_failure, status_failure
-from zkprov.system.notify.message import Level, Summary
+from zkprov.system.notify.message import Level, NotificationText
 
 MOST_MEMORY = 1024**3
 LONGEST_S = 60
@@ -49,7 +49,7 @@ class Order(msgspec.Struct, frozen=True):
     """What `main` reads."""
 
     address: str
-    summary: Summary
+    summary: NotificationText
 
 
 def check_address(address: str, scheme: str, place: str) -> None:
@@ -127,7 +127,7 @@ def _send(order: Order) -> Failure | None:
     return _notify(plugin, summary.title, separator.join(summary.lines) or summary.title, summary.level)
 
 
-def _page(plugin: Any, summary: Summary, *, has_action: bool) -> Failure | None:
+def _page(plugin: Any, summary: NotificationText, *, has_action: bool) -> Failure | None:
     """Open an alert in PagerDuty for the problem that the summary reports, and resolve those that are over.
 
     Each problem has a key of its own. With one key for an ensemble, a second leader would join the acknowledged alert about

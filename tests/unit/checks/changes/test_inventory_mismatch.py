@@ -102,7 +102,7 @@ def test_a_joiner_with_other_settings_than_the_members() -> None:
 
 
 def test_members_that_run_on_other_files_are_unknown_and_not_called_static() -> None:
-    health = with_disks(healthy(3), settings={}, acting=None, problems=(RUNS,), server_elsewhere=RUNS).health(
+    health = with_disks(healthy(3), settings={}, start_config=None, problems=(RUNS,), server_elsewhere=RUNS).health(
         Purpose.CHANGE
     )
     for gate in ("same config", "dynamic"):

@@ -27,7 +27,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import History, Recreation
-from zkprov.model.survey.facts import Conf, FactOutcome, Identity
+from zkprov.model.survey.facts import Conf, FactOutcome, HistoryIdentity
 from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, Retired
 
 DAY_S = 86_400
@@ -229,7 +229,7 @@ class TestAddedWithoutZkprov:
     ) -> FakeSurvey:
         """One server for each age. A client made the first znode an hour ago."""
         live = members(range(1, len(ages_s) + 1), observers, version)
-        made = ensemble(live, leader=1, identity=Identity("/app", 2, NOW_MS - 3_600_000))
+        made = ensemble(live, leader=1, identity=HistoryIdentity("/app", 2, NOW_MS - 3_600_000))
         for number, age_s in enumerate(ages_s, 1):
             history = History(oldest_s=made.began - age_s, snapshots=(0,) if first_snapshot else ())
             disk = disk_of(number, live, history=history, recreation=Recreation("compose.yml"))

@@ -10,7 +10,7 @@ from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import AVOID_BALANCER, Fact, FactOutcome, Identity, ServerFacts
+from zkprov.model.survey.facts import AVOID_BALANCER, Fact, FactOutcome, HistoryIdentity, ServerFacts
 from zkprov.observe.aliases import Backend, merge_aliases, separate_shared
 from zkprov.observe.unlisted_servers import behind_balancer
 from zkprov.reports.status.document import status_document
@@ -23,7 +23,7 @@ def session_of(server_id: int, *, started: int = 0) -> int:
     return (server_id << 56) + (started << 32)
 
 
-def backend(server_id: int, identity: Identity = OURS, *, started: int = 0) -> Backend:
+def backend(server_id: int, identity: HistoryIdentity = OURS, *, started: int = 0) -> Backend:
     facts = ServerFacts(
         f"server {server_id}",
         None,

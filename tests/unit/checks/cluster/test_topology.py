@@ -26,7 +26,7 @@ from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import FactOutcome, Identity, LeaderView, Mode, ServerFacts, Srvr
+from zkprov.model.survey.facts import FactOutcome, HistoryIdentity, LeaderView, Mode, ServerFacts, Srvr
 
 MEMBER = ServerStanding.MEMBER
 JOINER = ServerStanding.JOINER
@@ -65,7 +65,7 @@ class TestLiveList:
 
     def test_never_anothers_for_one_host_of_ours(self) -> None:
         """zk9 runs another ensemble's server, which has a ledger; ours has none yet."""
-        made = healthy(3, identity=Identity("/cluster/id", 0x100000003, 1_790_000_000_000))
+        made = healthy(3, identity=HistoryIdentity("/cluster/id", 0x100000003, 1_790_000_000_000))
         others = members((7, 8, 9))
         at_zk9 = serving(9, others, 9, identity=OURS)
         named = [serving(i, others, 9, identity=OURS, known_as=("named by 9",)) for i in (7, 8)]

@@ -126,7 +126,7 @@ class TestSameConfig:
 
     def test_a_disk_without_a_configuration_is_reported(self) -> None:
         made = healthy(3)
-        disk = msgspec.structs.replace(disk_of(2, made.live), acting=None, problems=("/etc/kafka: not a file",))
+        disk = msgspec.structs.replace(disk_of(2, made.live), start_config=None, problems=("/etc/kafka: not a file",))
         result = of(configuration_gates.same_config, made.having(2, disk=disk))
         assert "no configuration on its disk: /etc/kafka: not a file" in told(result)
 

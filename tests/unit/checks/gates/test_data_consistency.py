@@ -24,7 +24,7 @@ from zkprov.checks.gates.members_to_check import Restarts
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
-from zkprov.model.survey.facts import Digests, FactOutcome, Identity, TopLevel, ZabState
+from zkprov.model.survey.facts import Digests, FactOutcome, HistoryIdentity, TopLevel, ZabState
 
 PASS = Verdict.PASS
 FAIL = Verdict.FAIL
@@ -138,27 +138,27 @@ class TestSameHistory:
     def test_a_joiner_with_another_history_does_not_pass(self) -> None:
         """Told from its own followers' word, whatever else it says."""
         made = healthy(3)
-        joiner = serving(4, made.live, 3, identity=Identity("/cluster/id", 9, 9))
+        joiner = serving(4, made.live, 3, identity=HistoryIdentity("/cluster/id", 9, 9))
         assert of(data_consistency.same_history, made.also(joiner)).verdict is not PASS
 
-    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, Identity("/app", 0x100000001, 5)])
-    def test_it_lacks_the_znode_though_past_its_creation(self, shown: Identity | FactOutcome) -> None:
+    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, HistoryIdentity("/app", 0x100000001, 5)])
+    def test_it_lacks_the_znode_though_past_its_creation(self, shown: HistoryIdentity | FactOutcome) -> None:
         result = of(data_consistency.same_history, healthy(3).having(2, identity=shown))
         assert (result.verdict, result.unsafe) == (FAIL, True)
         assert told(result) == "zk2: has no /zkprov/ensemble, although it has later transactions"
 
-    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, Identity("/app", 0x100000001, 5)])
-    def test_it_does_not_show_the_znode_yet(self, shown: Identity | FactOutcome) -> None:
+    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, HistoryIdentity("/app", 0x100000001, 5)])
+    def test_it_does_not_show_the_znode_yet(self, shown: HistoryIdentity | FactOutcome) -> None:
         """While the ledger's first entry is written, a follower is a moment behind: no danger, and no pass."""
-        young = Identity("/zkprov/ensemble", ZXID + 1, 7)
+        young = HistoryIdentity("/zkprov/ensemble", ZXID + 1, 7)
         made = healthy(3).having(1, identity=young).having(3, identity=young).having(2, identity=shown)
         result = of(data_consistency.same_history, made)
         assert (result.verdict, result.unsafe, told(result)) == (UNKNOWN, False, "zk2: has no /zkprov/ensemble yet")
 
     @pytest.mark.parametrize(("srvr_at", "asked", "surely"), [(0.1, 0.2, True), (0.2, 0.1, False), (0.4, 0.1, False)])
-    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, Identity("/app", 0x100000001, 5)])
+    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, HistoryIdentity("/app", 0x100000001, 5)])
     def test_past_its_creation_when_it_was_asked(
-        self, shown: Identity | FactOutcome, srvr_at: float, asked: float, surely: bool
+        self, shown: HistoryIdentity | FactOutcome, srvr_at: float, asked: float, surely: bool
     ) -> None:
         """An answer that was whole after `srvr`'s may have been asked for, and given, before it."""
         answer = msgspec.structs.replace(found("identity", shown, 0.3), asked=asked)
@@ -168,7 +168,9 @@ class TestSameHistory:
 
     def test_a_znode_that_was_made_anew_proves_nothing(self) -> None:
         """An application deleted its znode and created it again: a server that is a moment behind shows the former creation."""
-        made = healthy(3, identity=Identity("/app", ZXID, 9)).having(2, identity=Identity("/app", 0x100000001, 5))
+        made = healthy(3, identity=HistoryIdentity("/app", ZXID, 9)).having(
+            2, identity=HistoryIdentity("/app", 0x100000001, 5)
+        )
         behind = made.reading(2, zxid=ZXID - 1)
         result = of(data_consistency.same_history, behind, LOOK)
         assert (result.verdict, result.unsafe, result.stops) == (UNKNOWN, False, True)
@@ -179,24 +181,28 @@ class TestSameHistory:
         assert str(behind.health().condition) == "unknown"
 
     def test_the_former_creation_on_a_server_past_the_later_one_does(self) -> None:
-        made = healthy(3, identity=Identity("/app", ZXID, 9)).having(2, identity=Identity("/app", 0x100000001, 5))
+        made = healthy(3, identity=HistoryIdentity("/app", ZXID, 9)).having(
+            2, identity=HistoryIdentity("/app", 0x100000001, 5)
+        )
         assert of(data_consistency.same_history, made, LOOK).unsafe
 
     def test_two_creations_at_one_zxid_prove_two_histories(self) -> None:
-        made = healthy(3, identity=Identity("/app", 0x100000001, 9)).having(
-            2, identity=Identity("/app", 0x100000001, 5)
+        made = healthy(3, identity=HistoryIdentity("/app", 0x100000001, 9)).having(
+            2, identity=HistoryIdentity("/app", 0x100000001, 5)
         )
         assert of(data_consistency.same_history, made.having(2, srvr=FactOutcome.CLOSED), LOOK).unsafe
 
     @pytest.mark.parametrize("path", ["/zkprov/ensemble", "/cluster/id"])
     def test_two_creations_of_a_lasting_znode_prove_two_histories(self, path: str) -> None:
-        made = healthy(3, identity=Identity(path, 0x700000400, 9)).having(2, identity=Identity(path, 0x100000001, 5))
+        made = healthy(3, identity=HistoryIdentity(path, 0x700000400, 9)).having(
+            2, identity=HistoryIdentity(path, 0x100000001, 5)
+        )
         assert of(data_consistency.same_history, made.reading(2, zxid=0x100000005), LOOK).unsafe
 
     def test_znodes_that_may_be_deleted_prove_nothing(self) -> None:
-        made = healthy(3).having(2, identity=Identity("/aaa", 0x700000001, 5))
+        made = healthy(3).having(2, identity=HistoryIdentity("/aaa", 0x700000001, 5))
         for i in (1, 3):
-            made = made.having(i, identity=Identity("/bbb", 0x100000001, 5))
+            made = made.having(i, identity=HistoryIdentity("/bbb", 0x100000001, 5))
         assert of(data_consistency.same_history, made).verdict is UNKNOWN
 
     def test_an_empty_tree_passes(self) -> None:
@@ -238,7 +244,7 @@ class TestClosedZnodes:
         assert result.verdict is PASS and result.summary.startswith("ACLs hide the top-level znodes")
 
     def test_a_member_that_knows_the_super_user_already_is_compared_with_the_others(self) -> None:
-        showing = {"identity": Identity("/hbase", 0x100000004, 5)}
+        showing = {"identity": HistoryIdentity("/hbase", 0x100000004, 5)}
         assert of(data_consistency.same_history, closed().having(2, **showing)).verdict is PASS
         assert of(data_consistency.same_history, closed(TopLevel(7, 1, 2)).having(2, **showing)).is_danger
 

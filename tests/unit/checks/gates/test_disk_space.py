@@ -13,7 +13,7 @@ from tests.support.host_readers import real_machines
 from tests.support.surveys import disk_of, healthy, members
 from zkprov.checks.gates.disk_space import SOON, nearly_full
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.host.disk_facts import DiskSpace, FailedWrite
+from zkprov.model.host.disk_facts import DiskSpace, FullDiskWrite
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.files.disk_space import BEGINS, OVER_S, TAIL, disk_space_at, failed_write_in, last_failed_write
 
@@ -54,7 +54,7 @@ def test_what_is_none(text: str, why: str) -> None:
 
 @pytest.mark.parametrize(("ago_s", "count"), [(25.0, 0), (5.0, 1), (-1.0, 1)])
 def test_a_disk_that_had_no_space_some_time_ago_is_only_suspected_in_an_election(ago_s: float, count: int) -> None:
-    failed = FailedWrite("java.io.IOException: File too large", "zookeeper.log", ago_s)
+    failed = FullDiskWrite("java.io.IOException: File too large", "zookeeper.log", ago_s)
     disk = msgspec.structs.replace(disk_of(2, members((1, 2, 3))), active=True, unwritten=failed)
     electing = healthy(3).looking(1, 2, 3).having(2, disk=disk)
     health = electing.health()
@@ -62,7 +62,7 @@ def test_a_disk_that_had_no_space_some_time_ago_is_only_suspected_in_an_election
 
 
 def test_a_member_that_does_not_return_is_named_without_stopping_its_repair() -> None:
-    failed = FailedWrite("java.io.IOException: File too large", "zookeeper.log", 900.0)
+    failed = FullDiskWrite("java.io.IOException: File too large", "zookeeper.log", 900.0)
     disk = msgspec.structs.replace(disk_of(2, members((1, 2, 3))), active=True, unwritten=failed)
     health = healthy(3).looking(2).having(2, disk=disk).health(Purpose.CHANGE)
     (incident,) = health.incidents
@@ -110,7 +110,7 @@ def test_a_look_at_this_machine_tells_both(tmp_path: Path) -> None:
     )
     (tmp_path / "log/zookeeper.log").write_text(BEGUN + logged())
     disk = real_machines(one).reader(one).disk().value
-    assert disk is not None and [r.path for r in disk.rooms] == [f"{tmp_path}/data", f"{tmp_path}/logs"]
+    assert disk is not None and [r.path for r in disk.spaces] == [f"{tmp_path}/data", f"{tmp_path}/logs"]
     assert disk.unwritten is not None and disk.unwritten.said == "java.io.IOException: No space left on device"
 
 
@@ -122,6 +122,6 @@ def test_nearly_full_is_a_gigabyte_and_less_on_a_small_disk() -> None:
 def test_a_room_that_is_not_told_is_unknown_and_stops_nothing() -> None:
     gate = healthy(3).telling("srvr").health().gate("room")
     assert (str(gate.verdict), gate.stops, gate.warnings) == ("unknown", False, ())
-    untold = healthy(3).having(2, disk=disk_of(2, members((1, 2, 3)), rooms=()))
+    untold = healthy(3).having(2, disk=disk_of(2, members((1, 2, 3)), spaces=()))
     gate = untold.health().gate("room")
     assert (str(gate.verdict), [str(e) for e in gate.evidence]) == ("unknown", ["zk2: its free disk space is unknown"])

@@ -24,7 +24,7 @@ from zkprov.checks.gates.leaders import deposed_limit_s, leaders_of, one_leader
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Conf, FactOutcome, Identity, LeaderView, Mode, Srvr
+from zkprov.model.survey.facts import Conf, FactOutcome, HistoryIdentity, LeaderView, Mode, Srvr
 
 PASS = Verdict.PASS
 FAIL = Verdict.FAIL
@@ -196,14 +196,14 @@ class TestTwo:
     @pytest.mark.parametrize("path", ["/app", "/cluster/id"])
     def test_two_creations_of_what_may_be_made_anew(self, path: str) -> None:
         """A deposed leader shows the znode that an application has deleted and created again under the new one."""
-        made = woken().having(3, identity=Identity(path, 0x100000001, 5))
+        made = woken().having(3, identity=HistoryIdentity(path, 0x100000001, 5))
         for i in (1, 2):
-            made = made.having(i, identity=Identity(path, 0x800000001, 9))
+            made = made.having(i, identity=HistoryIdentity(path, 0x800000001, 9))
         found = gate(made, LOOK)
         assert (found.verdict, found.unsafe) == ((FAIL, True) if path == "/cluster/id" else (UNKNOWN, False))
 
     def test_identities_at_different_paths_prove_nothing(self) -> None:
-        made = outage(Identity("/cluster/id", 0x100000009, 5)).down(4, 5, 6).having(7, mntr=FactOutcome.CLOSED)
+        made = outage(HistoryIdentity("/cluster/id", 0x100000009, 5)).down(4, 5, 6).having(7, mntr=FactOutcome.CLOSED)
         assert gate(made, LOOK).verdict is UNKNOWN
 
     def test_a_leader_whose_followers_cannot_be_asked(self) -> None:

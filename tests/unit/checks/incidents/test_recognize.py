@@ -22,7 +22,7 @@ from zkprov.ensemble.surveys import watch
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import FactOutcome, Identity, Survey
+from zkprov.model.survey.facts import FactOutcome, HistoryIdentity, Survey
 
 PAGE = (Path(__file__).parents[4] / "docs/incidents.md").read_text()
 
@@ -166,7 +166,7 @@ class TestAWatch:
         assert incident.shape is Shape.WIPED and "the ensemble was at 0x7000004a1 before" in str(incident.evidence)
 
     def test_sees_a_znode_that_nobody_deletes_made_anew(self) -> None:
-        other = Identity("/zkprov/ensemble", 0x700000300, 1_790_000_000_000)
+        other = HistoryIdentity("/zkprov/ensemble", 0x700000300, 1_790_000_000_000)
         look = watcher(FakeWorld(healthy(3), ensemble(members((1, 2, 3)), 3, identity=other)))
         look.once()
         assert [i.shape for i in look.once().incidents] == [Shape.WIPED]

@@ -29,7 +29,7 @@ def told(made: FakeSurvey) -> AwaitedVote | str:
     return awaited_vote(made.topology, BEFORE, AFTER, "zk2")
 
 
-@pytest.mark.parametrize("first", [disk_of(1, BEFORE, AFTER), disk_of(1, AFTER)], ids=["next", "acting"])
+@pytest.mark.parametrize("first", [disk_of(1, BEFORE, AFTER), disk_of(1, AFTER)], ids=["next", "start_config"])
 def test_the_second_is_to_get_the_list_that_the_first_waits_with(first: Disk) -> None:
     found = told(scene(first))
     assert found == AwaitedVote("zk1", "zk2", AFTER, PATH)
@@ -38,7 +38,7 @@ def test_the_second_is_to_get_the_list_that_the_first_waits_with(first: Disk) ->
 
 
 def test_once_it_is_laid_only_the_start_is_missing() -> None:
-    mine = msgspec.structs.replace(disk_of(2, BEFORE, active=False), acting=ConfigOnDisk(AFTER, PATH))
+    mine = msgspec.structs.replace(disk_of(2, BEFORE, active=False), start_config=ConfigOnDisk(AFTER, PATH))
     found = told(scene(second=mine))
     assert isinstance(found, AwaitedVote) and found.is_written
 
@@ -66,7 +66,7 @@ CASES = {
     "2 has another list": (scene(second=disk_of(2, OTHER)), "zk2: its configuration is {1,2,3}, neither {1} nor {1,2}"),
     "2 has another .next": (scene(second=disk_of(2, BEFORE, OTHER)), "has {1,2,3}, not {1,2}"),
     "2 has its list in zoo.cfg": (
-        scene(second=msgspec.structs.replace(disk_of(2, BEFORE), acting=ConfigOnDisk(BEFORE, "/etc/zookeeper/zoo.cfg:9"))),
+        scene(second=msgspec.structs.replace(disk_of(2, BEFORE), start_config=ConfigOnDisk(BEFORE, "/etc/zookeeper/zoo.cfg:9"))),
         "its configuration is in /etc/zookeeper/zoo.cfg:9, not in a zoo.cfg.dynamic",
     ),
     "2 is not there": (scene().without(2), "zk2 was not found"),

@@ -8,10 +8,10 @@ import msgspec
 import pytest
 
 from tests.support.surveys import SETTINGS, disk_of, host, members, server
-from zkprov.checks.readiness.links import Peer, better_result, judge_links, link_tests, needed_links
+from zkprov.checks.readiness.links import LinkEnd, better_result, judge_links, link_tests, needed_links
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.server import Role, ServerAddress
-from zkprov.model.host.links import LinkReport, ListenerReport, ListenerState, Outcome, PortKind, Protocol
+from zkprov.model.host.links import LinkOutcome, LinkReport, ListenerReport, ListenerState, PortKind, Protocol
 from zkprov.observe.host import links
 
 LIVE = members([1, 2, 3])
@@ -20,7 +20,7 @@ LISTENED = ListenerReport(ListenerState.LISTENED, "10.0.0.2")
 
 def peer(number, role=Role.PARTICIPANT, settings=None, **disk):
     files = disk_of(number, LIVE, settings=SETTINGS | (settings or {}), **disk)
-    return Peer(f"zk{number}", server(number, role), host(number), disk=files)
+    return LinkEnd(f"zk{number}", server(number, role), host(number), disk=files)
 
 
 def judged(source, target, port, outcome, listener=LISTENED):
@@ -30,7 +30,7 @@ def judged(source, target, port, outcome, listener=LISTENED):
     reports = {
         test.host.name: LinkReport(
             tuple(
-                outcome if (at.target, at.port, at.at.host) == (target.name, port, "10.0.0.2") else Outcome.OPEN
+                outcome if (at.target, at.port, at.at.host) == (target.name, port, "10.0.0.2") else LinkOutcome.OPEN
                 for at in test.attempts
             ),
             listener=listener if test.host.name == target.name else LISTENED,
@@ -52,13 +52,13 @@ def test_observers_need_the_voters_and_only_a_higher_id_calls_them_back():
 @pytest.mark.parametrize(
     ("outcome", "state", "leads", "verdict"),
     [
-        (Outcome.OPEN, ListenerState.LISTENED, False, Verdict.PASS),
-        (Outcome.REFUSED, ListenerState.LISTENED, False, Verdict.FAIL),
-        (Outcome.REFUSED, ListenerState.GIVEN_UP, False, Verdict.UNKNOWN),
-        (Outcome.REFUSED, ListenerState.IN_USE, False, Verdict.UNKNOWN),
-        (Outcome.REFUSED, ListenerState.IN_USE, True, Verdict.FAIL),
-        (Outcome.NO_ANSWER, ListenerState.FAILED, False, Verdict.FAIL),
-        (Outcome.OPEN, ListenerState.NO_SUCH_ADDRESS, True, Verdict.FAIL),
+        (LinkOutcome.OPEN, ListenerState.LISTENED, False, Verdict.PASS),
+        (LinkOutcome.REFUSED, ListenerState.LISTENED, False, Verdict.FAIL),
+        (LinkOutcome.REFUSED, ListenerState.GIVEN_UP, False, Verdict.UNKNOWN),
+        (LinkOutcome.REFUSED, ListenerState.IN_USE, False, Verdict.UNKNOWN),
+        (LinkOutcome.REFUSED, ListenerState.IN_USE, True, Verdict.FAIL),
+        (LinkOutcome.NO_ANSWER, ListenerState.FAILED, False, Verdict.FAIL),
+        (LinkOutcome.OPEN, ListenerState.NO_SUCH_ADDRESS, True, Verdict.FAIL),
     ],
 )
 def test_a_refusal_counts_only_if_something_listened(outcome, state, leads, verdict):
@@ -69,10 +69,12 @@ def test_a_refusal_counts_only_if_something_listened(outcome, state, leads, verd
 def test_a_new_port_that_another_program_has_is_a_failure_with_its_cause():
     moving = peer(2)._replace(former=server(2))
     in_use = ListenerReport(ListenerState.IN_USE, "10.0.0.2:3999: address already in use")
-    link = judged(peer(1), moving, PortKind.QUORUM, Outcome.REFUSED, in_use)
+    link = judged(peer(1), moving, PortKind.QUORUM, LinkOutcome.REFUSED, in_use)
     assert (link.verdict, link.is_about_address) == (Verdict.FAIL, True)
     assert link.why == "zk2 cannot listen at its address 10.0.0.2:3999: address already in use"
-    assert judged(peer(1), moving._replace(leads=True), PortKind.QUORUM, Outcome.OPEN, in_use).verdict is Verdict.PASS
+    assert (
+        judged(peer(1), moving._replace(leads=True), PortKind.QUORUM, LinkOutcome.OPEN, in_use).verdict is Verdict.PASS
+    )
 
 
 @pytest.mark.parametrize(
@@ -84,23 +86,23 @@ def test_a_leader_that_moves_is_tried_only_at_its_new_ports(former_ports, listen
     leader = peer(2)._replace(leads=True, former=former)
     assert set(link_tests([peer(1), leader])[1].listens) == listens
     in_use = ListenerReport(ListenerState.IN_USE, "10.0.0.2:3888: address already in use")
-    link = judged(peer(1), leader, PortKind.ELECTION, Outcome.REFUSED, in_use)
+    link = judged(peer(1), leader, PortKind.ELECTION, LinkOutcome.REFUSED, in_use)
     assert (link.verdict, link.is_about_address) == (Verdict.FAIL, True)
 
 
 def test_a_joiners_port_that_another_program_has_is_a_failure_and_not_a_silent_host():
     joiner = peer(2)._replace(runs=False, disk=None)
     in_use = ListenerReport(ListenerState.IN_USE, "*:3888: address already in use")
-    link = judged(peer(1), joiner, PortKind.QUORUM, Outcome.REFUSED, in_use)
+    link = judged(peer(1), joiner, PortKind.QUORUM, LinkOutcome.REFUSED, in_use)
     assert (link.verdict, link.is_about_address, link.is_unanswered) == (Verdict.FAIL, True, False)
     assert link.why == "zk2 cannot listen at its address *:3888: address already in use"
-    assert judged(peer(1), joiner, PortKind.ELECTION, Outcome.OPEN, in_use).verdict is Verdict.PASS
+    assert judged(peer(1), joiner, PortKind.ELECTION, LinkOutcome.OPEN, in_use).verdict is Verdict.PASS
 
 
 def test_a_listener_that_has_given_up_leaves_the_link_unanswered_and_hides_no_failure():
-    given_up = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED, ListenerReport(ListenerState.GIVEN_UP))
-    failed = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED)
-    passed = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.OPEN)
+    given_up = judged(peer(1), peer(2), PortKind.QUORUM, LinkOutcome.REFUSED, ListenerReport(ListenerState.GIVEN_UP))
+    failed = judged(peer(1), peer(2), PortKind.QUORUM, LinkOutcome.REFUSED)
+    passed = judged(peer(1), peer(2), PortKind.QUORUM, LinkOutcome.OPEN)
     assert given_up.is_unanswered
     assert better_result(given_up, failed) == better_result(failed, given_up) == failed
     assert better_result(failed, passed) == better_result(passed, given_up) == passed
@@ -111,7 +113,7 @@ def test_the_listeners_stay_longer_on_hosts_that_start_programs_slowly(monkeypat
         def ask(self, call, kind):
             if kind is LinkReport:
                 now[0] += 4
-                return LinkReport(tuple(Outcome.REFUSED for _ in call.arguments["attempts"]))
+                return LinkReport(tuple(LinkOutcome.REFUSED for _ in call.arguments["attempts"]))
             call.ready.set()
             return LISTENED
 
@@ -123,7 +125,7 @@ def test_the_listeners_stay_longer_on_hosts_that_start_programs_slowly(monkeypat
 
 def test_a_name_that_means_loopback_on_its_own_host_is_named():
     link = judged(
-        peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED, ListenerReport(ListenerState.LISTENED, "127.0.1.1")
+        peer(1), peer(2), PortKind.QUORUM, LinkOutcome.REFUSED, ListenerReport(ListenerState.LISTENED, "127.0.1.1")
     )
     assert link.is_about_address
     assert link.why == "zk2 would listen only at 127.0.1.1, because 10.0.0.2 resolves to that on its host"
@@ -131,8 +133,8 @@ def test_a_name_that_means_loopback_on_its_own_host_is_named():
 
 def test_one_of_several_addresses_is_enough():
     addresses = (ServerAddress("10.0.0.2", 2888, 3888), ServerAddress("10.1.0.2", 2888, 3888))
-    target = Peer("zk2", msgspec.structs.replace(server(2), addresses=addresses), host(2), runs=False)
-    assert judged(peer(1), target, PortKind.ELECTION, Outcome.NO_ANSWER).verdict is Verdict.PASS
+    target = LinkEnd("zk2", msgspec.structs.replace(server(2), addresses=addresses), host(2), runs=False)
+    assert judged(peer(1), target, PortKind.ELECTION, LinkOutcome.NO_ANSWER).verdict is Verdict.PASS
 
 
 def test_a_host_that_cannot_be_used_leaves_its_links_unknown():
@@ -144,7 +146,7 @@ def test_a_host_that_cannot_be_used_leaves_its_links_unknown():
 
 def test_a_joiner_listens_at_both_ports_and_a_member_as_its_files_say():
     everywhere = peer(2, settings={"quorumListenOnAllIPs": "true"})
-    first, second, joiner = link_tests([peer(1), everywhere, Peer("zk4", server(4), host(4), runs=False)])
+    first, second, joiner = link_tests([peer(1), everywhere, LinkEnd("zk4", server(4), host(4), runs=False)])
     assert first.listens == {"quorum": (("10.0.0.1", 2888),)}
     assert second.listens == {"quorum": (("", 2888),)}
     assert set(joiner.listens) == {"quorum", "election"}

@@ -9,7 +9,7 @@ import pytest
 
 from zkprov.ensemble.canary import dead_letter_file
 from zkprov.ensemble.canary.dead_letter_file import (
-    DeadLetterFile,
+    CanaryFile,
     FailedWrite,
     Leftover,
     Origin,
@@ -28,7 +28,7 @@ def write(number: int) -> FailedWrite:
 
 def left_by_a_crash(folder: Path, *numbers: int) -> Path:
     """A file with these writes, of which the first one was settled, and without its process."""
-    file = DeadLetterFile(folder, ORIGIN, "0a")
+    file = CanaryFile(folder, ORIGIN, "0a")
     for number in numbers:
         file.append(write(number))
     file.append(Settled(numbers[0]))
@@ -51,7 +51,7 @@ def test_the_next_canary_gets_what_was_not_settled(tmp_path: Path) -> None:
 
 
 def test_the_file_of_a_canary_that_runs_or_of_another_ensemble_is_left_alone(tmp_path: Path) -> None:
-    running = DeadLetterFile(tmp_path, ORIGIN, "0b")
+    running = CanaryFile(tmp_path, ORIGIN, "0b")
     assert take_leftovers(tmp_path, ORIGIN.ensemble) == []
     running.close(remove=False)
     assert take_leftovers(tmp_path, "kafka") == [] and take_leftovers(tmp_path / "none", "kafka") == []
@@ -82,7 +82,7 @@ def test_a_changed_record_does_not_count(tmp_path: Path) -> None:
 
 
 def test_a_full_disk_leaves_whole_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    file = DeadLetterFile(tmp_path, ORIGIN, "0a")
+    file = CanaryFile(tmp_path, ORIGIN, "0a")
     room = 30
     file.append(write(3))
     real = os.write
@@ -109,4 +109,4 @@ def test_a_full_disk_leaves_whole_records(tmp_path: Path, monkeypatch: pytest.Mo
 def test_a_folder_that_cannot_be_written_is_one_clear_error(tmp_path: Path) -> None:
     (tmp_path / "canary").write_text("a file")
     with pytest.raises(NotHealthyError, match="failed writes cannot be stored: "):
-        DeadLetterFile(tmp_path / "canary", ORIGIN, "0a")
+        CanaryFile(tmp_path / "canary", ORIGIN, "0a")

@@ -474,7 +474,7 @@ def test_half_written_files_of_a_starting_container_are_ignored(zk: FakeStateful
     container.write("conf/zoo.cfg", "dataDir=/data\n")
     disk = disk_of("zk-0")
     assert disk.active
-    assert disk.acting.members.ids == {1, 2, 3}
+    assert disk.start_config.members.ids == {1, 2, 3}
 
 
 def test_no_quorum_counts_on_a_pod_that_is_being_deleted(zk: FakeStatefulSet, zkprov: Commands) -> None:

@@ -9,7 +9,7 @@ from kazoo.handlers.threading import SequentialThreadingHandler
 from tests.support.surveys import members, server
 from zkprov import debug_log
 from zkprov.ensemble.write import reconfig
-from zkprov.ensemble.write.reconfig import Answer, ReconfigBlocker, ReconfigReply, Reconfigurer, Rejection
+from zkprov.ensemble.write.reconfig import ReconfigAnswer, ReconfigBlocker, ReconfigReply, Reconfigurer, Rejection
 from zkprov.model.cluster.members import Members, Seat
 
 VERSION = 0x10000001A
@@ -83,7 +83,7 @@ def complete(config):
 )
 def test_a_change_names_the_version_that_was_checked(change, sent):
     leader = Leader(takes_s=1)
-    assert CHANGES[change](leader, clock=leader) == ReconfigReply(Answer.APPLIED)
+    assert CHANGES[change](leader, clock=leader) == ReconfigReply(ReconfigAnswer.APPLIED)
     assert leader.requests == [(*sent, VERSION)]
     assert leader.waited_s == pytest.approx(1, abs=0.05)
 
@@ -91,7 +91,7 @@ def test_a_change_names_the_version_that_was_checked(change, sent):
 @pytest.mark.parametrize("change", CHANGES)
 def test_without_an_answer_the_outcome_is_unknown_and_the_request_is_not_repeated(change):
     leader = Leader(takes_s=60)
-    assert CHANGES[change](leader, clock=leader, stop=threading.Event()).answer is Answer.UNKNOWN
+    assert CHANGES[change](leader, clock=leader, stop=threading.Event()).answer is ReconfigAnswer.UNKNOWN
     assert leader.waited_s == pytest.approx(30, abs=0.05)
     assert len(leader.requests) == 1
 
@@ -101,7 +101,7 @@ def test_a_signal_ends_the_wait_for_the_answer(change):
     leader = Leader(takes_s=60)
     stop = threading.Event()
     stop.set()
-    assert CHANGES[change](leader, clock=leader, stop=stop).answer is Answer.UNKNOWN
+    assert CHANGES[change](leader, clock=leader, stop=stop).answer is ReconfigAnswer.UNKNOWN
     assert leader.waited_s == 0
 
 
@@ -115,7 +115,7 @@ def test_a_signal_ends_the_wait_for_the_answer(change):
     ],
 )
 def test_after_a_lost_connection_the_outcome_is_unknown(error):
-    assert CHANGES["join"](Leader(error())) == ReconfigReply(Answer.UNKNOWN, error.__name__)
+    assert CHANGES["join"](Leader(error())) == ReconfigReply(ReconfigAnswer.UNKNOWN, error.__name__)
 
 
 @pytest.mark.parametrize(
@@ -132,7 +132,7 @@ def test_after_a_lost_connection_the_outcome_is_unknown(error):
     ],
 )
 def test_a_refusal_names_its_reason(error, why, rejection):
-    assert CHANGES["join"](Leader(error)) == ReconfigReply(Answer.REFUSED, why, rejection)
+    assert CHANGES["join"](Leader(error)) == ReconfigReply(ReconfigAnswer.REFUSED, why, rejection)
 
 
 def test_a_static_configuration_is_never_changed():

@@ -185,7 +185,7 @@ def test_a_server_without_a_client_part_joins_by_a_complete_configuration() -> N
     live = Members.of(*(secure_server(i, None) for i in (1, 2, 3)), version=0x500000002)
     joining = secure_server(4, None).with_role(Role.OBSERVER)
     client = RecordingClient()
-    assert reconfig.Reconfigurer(client).join(joining, live).answer is reconfig.Answer.APPLIED
+    assert reconfig.Reconfigurer(client).join(joining, live).answer is reconfig.ReconfigAnswer.APPLIED
     lines = "\n".join(s.line for s in (*live.servers, joining))
     assert client.asked == [(None, None, lines, 0x500000002)]
 

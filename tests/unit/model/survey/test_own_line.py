@@ -46,8 +46,8 @@ def test_one_configuration_whatever_the_own_lines_say(host, leaders, ids, client
     servers = with_own_addresses(each_with(host, live, leaders=leaders and max(ids)))
     for facts in servers:
         assert facts.conf.value.members.same_list(live)
-        assert facts.disk.value.acting.members.same_list(live)
-        assert not facts.disk.value.acting.as_written.same_list(live)
+        assert facts.disk.value.start_config.members.same_list(live)
+        assert not facts.disk.value.start_config.as_written.same_list(live)
         assert facts.config.value.same_list(live) or (leaders and not host.startswith(("0", ":", "1", "l")))
     health = check_health(Survey("web", 0.0, 0.3, servers), Purpose.LOOK)
     assert [x.id for x in health.leaders] == [max(ids)]
@@ -77,7 +77,7 @@ def test_an_own_line_has_the_ports_that_its_container_publishes() -> None:
     first, *others = each_with("0.0.0.0", live)
     disk = msgspec.structs.replace(first.disk.value, published={2888: 12888, 3888: 13888})
     first = msgspec.structs.replace(first, disk=msgspec.structs.replace(first.disk, value=disk))
-    assert with_own_addresses([first, *others])[0].disk.value.acting.members.same_list(live)
+    assert with_own_addresses([first, *others])[0].disk.value.start_config.members.same_list(live)
 
 
 def test_a_local_line_of_the_leader_is_not_that_of_its_followers() -> None:

@@ -47,10 +47,10 @@ def test_only_files_with_a_version_count_as_written_by_the_server(tmp_path: Path
 def test_a_static_configuration_is_read(tmp_path: Path) -> None:
     disk = read(tmp_path, {"zoo.cfg": STATIC, "myid": "1\n"})
     assert disk.my_id == 1
-    assert disk.acting
-    assert disk.acting.source == "zk1/zoo.cfg:4"
-    assert disk.acting.members.version == 0
-    assert disk.acting.members.voters == {1, 2, 3}
+    assert disk.start_config
+    assert disk.start_config.source == "zk1/zoo.cfg:4"
+    assert disk.start_config.members.version == 0
+    assert disk.start_config.members.voters == {1, 2, 3}
     assert disk.next is None
     assert disk.problems == ()
     assert disk.has_data  # config files only: it may have data
@@ -70,10 +70,10 @@ def test_only_the_dynamic_file_that_is_pointed_at_counts(tmp_path: Path) -> None
             "zoo.cfg.dynamic.next": other + "version=100000007\n",
         },
     )
-    assert disk.acting
-    assert disk.acting.source == "zk1/zoo.cfg.dynamic.100000000"
-    assert disk.acting.members.version == 0x100000000
-    assert disk.acting.members.voters == {1, 2, 3}
+    assert disk.start_config
+    assert disk.start_config.source == "zk1/zoo.cfg.dynamic.100000000"
+    assert disk.start_config.members.version == 0x100000000
+    assert disk.start_config.members.voters == {1, 2, 3}
     assert disk.next
     assert disk.next.source == "zk1/zoo.cfg.dynamic.next"
     assert disk.next.members == Members.of(Server(9, (ServerAddress("zk9", 2888, 3888),)), version=0x100000007)
@@ -86,22 +86,22 @@ def test_only_the_dynamic_file_that_is_pointed_at_counts(tmp_path: Path) -> None
 )
 def test_a_dynamic_file_is_found_beside_zoo_cfg_wherever_it_was(tmp_path: Path, written: str) -> None:
     disk = read(tmp_path, {"zoo.cfg": f"dataDir=/d\ndynamicConfigFile={written}\n", "zoo.cfg.dynamic": THREE})
-    assert disk.acting
-    assert disk.acting.source == "zk1/zoo.cfg.dynamic"
+    assert disk.start_config
+    assert disk.start_config.source == "zk1/zoo.cfg.dynamic"
     assert disk.problems == ()
 
 
 def test_a_zoo_cfg_with_another_name_is_used_if_it_is_the_only_one(tmp_path: Path) -> None:
     logging = {"log4j.properties": "log4j.rootLogger=INFO\n", "zoo_sample.cfg": "dataDir=/tmp/zookeeper\n"}
     disk = read(tmp_path, {"zookeeper.properties": STATIC, "myid": "1", **logging})
-    assert disk.acting
-    assert disk.acting.source == "zk1/zookeeper.properties:4"
+    assert disk.start_config
+    assert disk.start_config.source == "zk1/zookeeper.properties:4"
     two = read(tmp_path, {"zoo2.cfg": STATIC})
-    assert two.acting is None
+    assert two.start_config is None
     assert two.problems[0] == "zk1: zoo2.cfg and zookeeper.properties could each be its zoo.cfg; keep one of them"
     both = read(tmp_path, {"zoo.cfg": STATIC.replace("server.3", "server.4")})
-    assert both.acting
-    assert both.acting.members.ids == {1, 2, 4}
+    assert both.start_config
+    assert both.start_config.members.ids == {1, 2, 4}
 
 
 def test_a_next_file_beside_a_static_configuration_is_ignored(tmp_path: Path) -> None:
@@ -110,9 +110,9 @@ def test_a_next_file_beside_a_static_configuration_is_ignored(tmp_path: Path) ->
 
 def test_no_server_lines_mean_a_standalone_server(tmp_path: Path) -> None:
     disk = read(tmp_path, {"zoo.cfg": "dataDir=/d\nclientPort=2181\n"})
-    assert disk.acting
-    assert disk.acting.members == Members(())
-    assert disk.acting.source == "zk1/zoo.cfg"
+    assert disk.start_config
+    assert disk.start_config.members == Members(())
+    assert disk.start_config.source == "zk1/zoo.cfg"
     assert disk.problems == ()
 
 
@@ -152,7 +152,7 @@ def test_an_unreadable_configuration_is_a_problem_with_its_place(
     tmp_path: Path, files: dict[str, str | bytes], problem: str
 ) -> None:
     disk = read(tmp_path, files)
-    assert disk.acting is None
+    assert disk.start_config is None
     assert disk.problems[0].startswith(problem)
 
 
@@ -190,15 +190,15 @@ def test_problems_beside_a_readable_configuration_are_reported(
     tmp_path: Path, files: dict[str, str | bytes], problem: str
 ) -> None:
     disk = read(tmp_path, files)
-    assert disk.acting
+    assert disk.start_config
     assert disk.problems
     assert disk.problems[0].startswith(problem)
 
 
 def test_a_junk_version_is_the_version_that_zookeeper_takes(tmp_path: Path) -> None:
     disk = read(tmp_path, {"zoo.cfg": DYNAMIC.replace("00\n", "0x\n"), "zoo.cfg.dynamic.10000000x": THREE})
-    assert disk.acting
-    assert disk.acting.members.version == 0
+    assert disk.start_config
+    assert disk.start_config.members.version == 0
 
 
 def test_a_folder_without_files_is_absent(tmp_path: Path) -> None:
@@ -265,9 +265,9 @@ def test_the_files_of_a_host_are_read_from_the_folders_of_its_inventory(tmp_path
     lay(tmp_path, {"data/myid": "3\n", "data/.zkprov-disk": "0123456789abcdef\n", "log/initialize": ""})
     disk = read_host(host(tmp_path)).value
     assert disk
-    assert disk.acting
-    assert disk.acting.source == f"{conf}/zoo.cfg.dynamic.1a"
-    assert (disk.my_id, disk.acting.members.version, disk.disk_id) == (3, 0x1A, "0123456789abcdef")
+    assert disk.start_config
+    assert disk.start_config.source == f"{conf}/zoo.cfg.dynamic.1a"
+    assert (disk.my_id, disk.start_config.members.version, disk.disk_id) == (3, 0x1A, "0123456789abcdef")
     assert disk.initialize
     assert not disk.has_data
     assert disk.problems == ()

@@ -49,11 +49,11 @@ def pod(tmp_path: Path) -> Pod:
 def test_one_exec_reads_all(pod: Pod) -> None:
     pod.start("conf/../conf/zoo.cfg", flags=("-Dzookeeper.4lw.commands.whitelist=*",))
     disk = pod.disk()
-    assert (disk.my_id, disk.acting.members.ids, disk.problems) == (1, {1, 2, 3}, ())
+    assert (disk.my_id, disk.start_config.members.ids, disk.problems) == (1, {1, 2, 3}, ())
     assert disk.effective["4lw.commands.whitelist"] == "*"
     assert (disk.has_data, disk.history.current, disk.history.logs) == (True, 1, (0x100000001,))
     assert disk.history.oldest_s > 0
-    assert disk.rooms[0].size >= disk.rooms[0].free
+    assert disk.spaces[0].size >= disk.spaces[0].free
     assert disk.written_since is False
     assert len(pod.outputs) == 1
 
@@ -61,7 +61,7 @@ def test_one_exec_reads_all(pod: Pod) -> None:
 def test_asks_again_for_a_path_that_the_script_does_not_understand(pod: Pod) -> None:
     dynamic = pod.write("with blank/zoo.cfg.dynamic.100000000", "\n".join(server_lines(5)))
     pod.install(1, [f"dynamicConfigFile : {dynamic}"])
-    assert pod.disk().acting.members.ids == {1, 2, 3, 4, 5}
+    assert pod.disk().start_config.members.ids == {1, 2, 3, 4, 5}
     assert len(pod.outputs) == 2
 
 

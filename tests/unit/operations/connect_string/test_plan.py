@@ -12,7 +12,7 @@ from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, S
 from zkprov.model.errors import NotHealthyError, Unsafe
 from zkprov.model.survey.facts import Conf
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.operations.connect_string.plan import LastRun, Servers, WantedServers, choose_servers, why_no_string
+from zkprov.operations.connect_string.plan import ChosenServers, LastRun, WantedServers, choose_servers, why_no_string
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -20,11 +20,11 @@ from zkprov.plan.step_kinds import StepKind
 PLAIN = WantedServers()
 
 
-def chosen(made: FakeSurvey, run: LastRun | None = None, wanted: WantedServers = PLAIN) -> Servers:
+def chosen(made: FakeSurvey, run: LastRun | None = None, wanted: WantedServers = PLAIN) -> ChosenServers:
     return choose_servers(made.health(), run, wanted)
 
 
-def ids(found: Servers) -> list[int]:
+def ids(found: ChosenServers) -> list[int]:
     return [s.id for s in found.listed]
 
 
@@ -139,7 +139,7 @@ def line(number: int, host: str, client: ClientAddress | None, secure: ClientAdd
     return Server(number, (ServerAddress(host, 2888, 3888),), Role.PARTICIPANT, client, secure)
 
 
-def only(server: Server, wanted: WantedServers = PLAIN, **settings: str) -> Servers:
+def only(server: Server, wanted: WantedServers = PLAIN, **settings: str) -> ChosenServers:
     live = Members.of(server, version=VERSION)
     conf = Conf({"serverId": "1", **settings}, live)
     return chosen(ensemble(live, 1).having(1, conf=conf), wanted=wanted)

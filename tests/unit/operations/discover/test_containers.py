@@ -77,7 +77,7 @@ def test_containers_of_one_host_are_told_apart_by_id_and_published_port() -> Non
 
 def in_project(number: int, project: str, port: int) -> ServerSetup:
     container = replace(BY_COMPOSE, project=project, published=((2181, port),))
-    return contained(setup(number), container, acting=ConfigOnDisk(LIVE, "zoo.cfg"))
+    return contained(setup(number), container, start_config=ConfigOnDisk(LIVE, "zoo.cfg"))
 
 
 def test_two_ensembles_of_one_host_are_told_apart_by_the_port_that_answered() -> None:
@@ -106,7 +106,7 @@ def test_a_client_port_that_is_not_published_is_reported() -> None:
 
 
 def test_containers_that_were_not_reached_get_their_port_or_the_missing_line() -> None:
-    files = {"settings": {"clientPort": "2181"}, "acting": None}
+    files = {"settings": {"clientPort": "2181"}, "start_config": None}
     closed = contained(setup(2), replace(BY_COMPOSE, published=()), **files)
     published, unpublished = map(str, ways_to_reach([closed, contained(setup(1), BY_COMPOSE, **files)]))
     assert "serves clients at port 12181" in published

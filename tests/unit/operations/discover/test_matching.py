@@ -16,7 +16,7 @@ from zkprov.model.host.server_setup import HostSetup, ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Reach
 from zkprov.operations.discover import host_reader
-from zkprov.operations.discover.host_reader import HostReader, only_server
+from zkprov.operations.discover.host_reader import SetupReader, only_server
 
 LINE = server(1, host="zk1")
 OWN = {"zk1": ("10.0.0.1",)}
@@ -57,7 +57,7 @@ class MachinesWithOwnDns(FakeMachines):
         return [Reach(host.name, names={name: (f"10.0.0.{name[-1]}",) for name in names}) for host, _ in asked]
 
 
-def reader(monkeypatch: pytest.MonkeyPatch, reachable: set[str], resolves: dict[str, str]) -> HostReader:
+def reader(monkeypatch: pytest.MonkeyPatch, reachable: set[str], resolves: dict[str, str]) -> SetupReader:
     """SSH reaches only `reachable`. This machine resolves only `resolves`. Neither has a seam in `Machines`."""
 
     def read_hosts(_ensemble: Any, wanted: Any) -> dict[str, HostSetup]:
@@ -70,7 +70,7 @@ def reader(monkeypatch: pytest.MonkeyPatch, reachable: set[str], resolves: dict[
     monkeypatch.setattr(host_reader, "addresses_of", addresses)
     monkeypatch.setattr(host_reader, "_ssh_hosts", lambda names, _: [InventoryHost(name, name) for name in names])
     ensemble = Ensemble(inventory_of(), machines=MachinesWithOwnDns(), servers=FixedServers())
-    return HostReader(ensemble, ACCESS)
+    return SetupReader(ensemble, ACCESS)
 
 
 def test_a_name_is_replaced_only_if_ssh_does_not_reach_it(monkeypatch: pytest.MonkeyPatch) -> None:

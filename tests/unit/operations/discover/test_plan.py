@@ -18,7 +18,7 @@ from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.security.sasl import PROVIDER
 from zkprov.operations.discover.inventory_text import inventory_text
 from zkprov.operations.discover.matching import server_on
-from zkprov.operations.discover.plan import Draft, Wish, draft_of, wrong_values
+from zkprov.operations.discover.plan import InventoryDraft, Wish, draft_of, wrong_values
 from zkprov.operations.discover.releases import ARCHIVE
 from zkprov.operations.discover.request import USUAL, unfit
 from zkprov.operations.discover.values import GivenAccess, Member, line_by_others, line_of, members_on_disks, with_names
@@ -59,11 +59,11 @@ def three(change: Callable[[ServerSetup], ServerSetup] = lambda one: one) -> tup
     return tuple(Member(f"zk{n}", LIVE.get(n), facts[n - 1], f"10.0.0.{n}", setup=change(setup(n))) for n in (1, 2, 3))
 
 
-def drafted(found: Sequence[Member], live: Members | None = LIVE, **wish: Any) -> Draft:
+def drafted(found: Sequence[Member], live: Members | None = LIVE, **wish: Any) -> InventoryDraft:
     return draft_of(found, live, Wish("kafka_zk", access=ACCESS, usual=USUAL, **wish), unfit)
 
 
-def document(draft: Draft) -> tuple[dict[str, Any], dict[str, Any]]:
+def document(draft: InventoryDraft) -> tuple[dict[str, Any], dict[str, Any]]:
     """The hosts and the group's variables, as YAML has them."""
     group = yaml.safe_load(inventory_text(draft, "hosts.yml"))["all"]["children"][draft.group]
     return group["hosts"], group["vars"]
@@ -119,7 +119,7 @@ def test_kafka_s_file_and_unit_are_not_for_new_servers():
 def test_a_member_has_the_address_that_the_others_know(own):
     def with_file(one):
         first = Server(1, (ServerAddress(own if one.my_id == 1 else "zk1.internal", 2888, 3888),))
-        return msgspec.structs.replace(one, acting=ConfigOnDisk(LIVE.with_server(first), "zoo.cfg"))
+        return msgspec.structs.replace(one, start_config=ConfigOnDisk(LIVE.with_server(first), "zoo.cfg"))
 
     found = three(with_file)
     assert [line_by_others(m, found).address.host for m in found] == ["zk1.internal", "10.0.0.2", "10.0.0.3"]
@@ -230,8 +230,8 @@ def test_of_several_servers_on_a_host_the_one_with_the_member_s_ports_is_meant()
 
 
 def test_ports_that_cannot_be_seen_are_replaced_by_the_files() -> None:
-    mine = setup(2, ports=None, acting=ConfigOnDisk(LIVE, "zoo.cfg"))
-    others = setup(1, ports=None, acting=ConfigOnDisk(members((1, 2), host="10.9.9.9"), "zoo.cfg"))
+    mine = setup(2, ports=None, start_config=ConfigOnDisk(LIVE, "zoo.cfg"))
+    others = setup(1, ports=None, start_config=ConfigOnDisk(members((1, 2), host="10.9.9.9"), "zoo.cfg"))
     assert server_on(HostSetup((others, mine)), server(2), None) == mine
     assert members_on_disks([None, mine]) == LIVE
 
@@ -366,7 +366,7 @@ def test_a_link_to_the_configuration_is_right() -> None:
 
 def test_a_host_with_wrong_ports_and_address_is_still_found() -> None:
     lost = InventoryHost("zk2", "old-name", client_port=1, quorum_port=2)
-    there = HostSetup((setup(2, acting=ConfigOnDisk(LIVE, "zoo.cfg")),), (OtherServer("/x/zoo.cfg", (1,)),))
+    there = HostSetup((setup(2, start_config=ConfigOnDisk(LIVE, "zoo.cfg")),), (OtherServer("/x/zoo.cfg", (1,)),))
     assert line_of(lost, LIVE, there, None) == LIVE.get(2)
     assert line_of(lost, LIVE, HostSetup(), None) is None
     assert line_of(lost, LIVE, HostSetup(), 3) == LIVE.get(3)

@@ -6,20 +6,20 @@ import msgspec
 import pytest
 
 from tests.support.surveys import OTHERS, OURS, members
-from zkprov.checks.incidents.sides import Side
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Identity
+from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.operations.heal.proposal import Proposal, identity_text, propose
 
-APP = Identity("/app", 0x100000002, 1_772_323_200_000)
-LATER = Identity("/app", 0x200000002, 1_790_000_000_000)
+APP = HistoryIdentity("/app", 0x100000002, 1_772_323_200_000)
+LATER = HistoryIdentity("/app", 0x200000002, 1_790_000_000_000)
 NONE: tuple[tuple[str, HostPort, str], ...] = ()
 
 
-def side(name: str, **more: object) -> Side:
+def side(name: str, **more: object) -> SplitSide:
     ids = more.pop("ids", (1, 2, 3) if name == "A" else (4, 5, 6, 7))
     assert isinstance(ids, tuple)
-    made = Side(name, tuple(f"zk{i}" for i in ids), frozenset(ids), members=members(ids, version=0), epoch=1)
+    made = SplitSide(name, tuple(f"zk{i}" for i in ids), frozenset(ids), members=members(ids, version=0), epoch=1)
     return msgspec.structs.replace(made, **more)
 
 
@@ -27,7 +27,7 @@ def sessions(server: str, *ids: str) -> tuple[tuple[str, HostPort, str], ...]:
     return tuple((server, HostPort("10.1.0.1", 4000), i) for i in ids)
 
 
-def decided(*sides: Side, **more: object) -> tuple[str, str]:
+def decided(*sides: SplitSide, **more: object) -> tuple[str, str]:
     made: Proposal = propose(sides, **more)  # type: ignore[arg-type]
     return made.side, made.by
 
@@ -45,8 +45,12 @@ def test_two_sides_of_the_same_size_and_age_are_a_tie() -> None:
         ({"clients": sessions("zk1", "0x1", "0x2")}, {"clients": sessions("zk4", "0x3")}, ("A", "clients")),
         ({"clients": sessions("zk1", "0x1", "0x1", "")}, {"clients": sessions("zk4", "0x3")}, ("", "")),
         # B may be an earlier state of A; but not if A would then show /app too
-        ({"identity": Identity("/a", 2 << 32, 1_790_000_000_000), "epoch": 2}, {"identity": APP}, ("", "")),
-        ({"identity": Identity("/b", 2 << 32, 1_790_000_000_000), "epoch": 2}, {"identity": APP}, ("B", "history")),
+        ({"identity": HistoryIdentity("/a", 2 << 32, 1_790_000_000_000), "epoch": 2}, {"identity": APP}, ("", "")),
+        (
+            {"identity": HistoryIdentity("/b", 2 << 32, 1_790_000_000_000), "epoch": 2},
+            {"identity": APP},
+            ("B", "history"),
+        ),
         ({"epoch": 2}, {"epoch": 3}, ("B", "epoch")),
         # a new server alone has a dynamic configuration, and the members have a static one
         ({"identity": APP}, {"identity": LATER, "members": members((4,), version=1 << 32)}, ("A", "history")),

@@ -18,7 +18,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.ensemble.server_files import as_static
 from zkprov.hosts.acts.backup import DataHistory
 from zkprov.model.cluster.server import Server, ServerAddress
-from zkprov.model.survey.facts import FactOutcome, Identity
+from zkprov.model.survey.facts import FactOutcome, HistoryIdentity
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal, why_sides_differ
 from zkprov.operations.heal.proposal import propose
@@ -63,15 +63,15 @@ def test_recognizes_the_planned_sides_and_reports_changed_ones() -> None:
 
     assert why(outage()) == ""
     assert why(outage().down(6, disk=True)) == "", "who has gone since is no other side"
-    later = Identity("/zkprov/ensemble", 0x900000002, 1_790_000_000_001)
+    later = HistoryIdentity("/zkprov/ensemble", 0x900000002, 1_790_000_000_001)
     assert "another history" in why(outage().having(2, identity=later))
 
 
 def test_a_leaderless_server_with_another_history_is_a_side() -> None:
     """The loop of epochs: the files of 1 to 3 say seven by now, and what they hold is older than what 4 to 7 have."""
     seven = members(range(1, 8), version=0)
-    old = Identity("/app", 0x100000002, 1_772_323_200_000)
-    young = Identity("/app", 0x100000002, 1_790_000_000_000)
+    old = HistoryIdentity("/app", 0x100000002, 1_772_323_200_000)
+    young = HistoryIdentity("/app", 0x100000002, 1_790_000_000_000)
     made = outage(identity=young)
     for i in (1, 2, 3):
         made = made.looking(i).having(

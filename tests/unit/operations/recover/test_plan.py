@@ -157,7 +157,7 @@ def test_a_disk_that_cannot_be_read_to_its_end_is_refused() -> None:
 
 @pytest.mark.parametrize("my_id", [None, 4])
 def test_a_disk_with_only_part_of_its_files_is_refused(my_id: int | None) -> None:
-    made = lost(1, 2, 3).having(3, disk=msgspec.structs.replace(disk_of(3, FIVE), my_id=my_id, acting=None))
+    made = lost(1, 2, 3).having(3, disk=msgspec.structs.replace(disk_of(3, FIVE), my_id=my_id, start_config=None))
     refused = planned(made, {1: FAR, 2: FAR}, ALL_DEAD)
     assert isinstance(refused, Refusal) and refused.headline.startswith("zk3 has data of another server")
     assert refused.next[-1] == RECOVER

@@ -15,7 +15,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import History
 from zkprov.model.repair.backup import Backup, BackupContent
 from zkprov.model.repair.recovery import Recovery
-from zkprov.model.survey.facts import FactOutcome, Identity
+from zkprov.model.survey.facts import FactOutcome, HistoryIdentity
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import joins_of
@@ -25,8 +25,8 @@ from zkprov.operations.restore.plan import plan_restore
 from zkprov.plan.plan import Refusal
 
 NAME = "20260301T000000Z-4f1c2a"
-OURS = Identity("/zkprov/ensemble", 5, 1000)
-OTHER = Identity("/zkprov/ensemble", 5, 9000)
+OURS = HistoryIdentity("/zkprov/ensemble", 5, 1000)
+OTHER = HistoryIdentity("/zkprov/ensemble", 5, 9000)
 BACKUP = Backup(NAME, 50_000_000, zxid=0x200000009, ensemble="kafka-zk", host="zk2", release="3.9.5", data=True)
 CONTENT = BackupContent(BACKUP, members=members((1, 2, 3), version=0x100000000), identity=OURS, epoch=2)
 NAMES = [f"zk{n}" for n in range(1, 6)]

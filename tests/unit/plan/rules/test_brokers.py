@@ -12,7 +12,7 @@ from zkprov.checks.dependents.kafka import brokers_know_members, controllers_kno
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState
-from zkprov.model.inventory.kafka import Broker, BrokerFacts, Controller, ControllerFacts, KafkaCluster, Mode
+from zkprov.model.inventory.kafka import Broker, BrokerFacts, Controller, ControllerFacts, KafkaCluster, MigrationMode
 from zkprov.model.repair.split_brain import SideSeen, SideServer, Split
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.remove_node.plan import RemoveRequest, plan_remove
@@ -122,10 +122,10 @@ def test_brokers_that_know_too_few_members_fail_the_check() -> None:
     assert "1 partition is offline" in brokers_know_members([cluster("234", offline=("t-0",))], [five], hosts).summary
 
 
-def migrating(*known: str | None, mode: Mode = Mode.MIGRATING) -> KafkaCluster:
+def migrating(*known: str | None, mode: MigrationMode = MigrationMode.MIGRATING) -> KafkaCluster:
     """Two brokers under the KRaft controllers 30 and 31, each of which knows these members. None: it does not answer."""
     voters = {30: "c30:9093", 31: "c31:9093"}
-    changed = {"connect": ""} if mode is Mode.KRAFT else {}
+    changed = {"connect": ""} if mode is MigrationMode.KRAFT else {}
     brokers = cluster("345", "345", mode=mode, voters=voters, **changed).brokers
     other = Broker(brokers[1].at, msgspec.structs.replace(brokers[1].facts, controller=2))
     controllers = []
@@ -136,7 +136,7 @@ def migrating(*known: str | None, mode: Mode = Mode.MIGRATING) -> KafkaCluster:
     return KafkaCluster("kafka at /kafka", "/kafka", (brokers[0], other), controllers=tuple(controllers))
 
 
-@pytest.mark.parametrize("mode", [Mode.MIGRATING, Mode.KRAFT])
+@pytest.mark.parametrize("mode", [MigrationMode.MIGRATING, MigrationMode.KRAFT])
 @pytest.mark.parametrize(
     ("known", "exit_code", "evidence", "check_stops"),
     [

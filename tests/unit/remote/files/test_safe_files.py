@@ -162,7 +162,7 @@ def test_links_that_root_made_are_followed(host: InventoryHost, server: Server, 
     mark = host_actions.answer({"act": "mark_disk", "data_folders": [host.data_dir]})["ok"]
     found = read_host(host).value
     assert found is not None and (found.disk_id, found.my_id, found.has_data) == (mark, 1, True)
-    assert found.acting is not None and found.acting.members.servers
+    assert found.start_config is not None and found.start_config.members.servers
 
 
 def test_the_id_may_be_a_link_to_a_file_that_everybody_may_read(
@@ -241,7 +241,7 @@ def test_a_link_is_followed_that_only_root_can_have_put_there(
     server.config.rename(tmp_path / "real")
     server.config.symlink_to(tmp_path / "real")
     another.gets(server.config)
-    assert (found := read_host(host).value) is not None and found.acting is not None
+    assert (found := read_host(host).value) is not None and found.start_config is not None
     another.gets(server.config.parent)
     assert "it is a link that root did not make" in str(read_host(host))
 

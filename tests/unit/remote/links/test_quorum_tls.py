@@ -16,7 +16,7 @@ from tests.support.surveys import healthy
 from zkprov.checks.readiness.links import ABOUT_FILES, Link
 from zkprov.checks.readiness.risks import Readiness, risks_of_stop
 from zkprov.checks.verdict import Verdict
-from zkprov.model.host.links import Outcome, PortKind
+from zkprov.model.host.links import LinkOutcome, PortKind
 from zkprov.remote.links.quorum_tls import contexts_of, provoke_alert, try_tls
 
 NOW = dt.datetime.now(dt.UTC)
@@ -56,11 +56,11 @@ def outcome_against(chain: str, folder: Path, version: ssl.TLSVersion) -> str:
 @pytest.mark.parametrize(
     ("outcome", "chain"),
     [
-        (Outcome.OPEN, CA.certificate_of("zk2")),
-        (Outcome.EXPIRED, CA.certificate_of("zk2", ends=NOW - DAY)),
-        (Outcome.NOT_YET_VALID, CA.certificate_of("zk2", begins=NOW + DAY)),
-        (Outcome.CA_NOT_VALID, LATE.certificate_of("zk2") + LATE.pem),
-        (Outcome.NOT_TRUSTED, Authority("another", now=NOW).certificate_of("zk2")),
+        (LinkOutcome.OPEN, CA.certificate_of("zk2")),
+        (LinkOutcome.EXPIRED, CA.certificate_of("zk2", ends=NOW - DAY)),
+        (LinkOutcome.NOT_YET_VALID, CA.certificate_of("zk2", begins=NOW + DAY)),
+        (LinkOutcome.CA_NOT_VALID, LATE.certificate_of("zk2") + LATE.pem),
+        (LinkOutcome.NOT_TRUSTED, Authority("another", now=NOW).certificate_of("zk2")),
     ],
     ids=["valid", "expired", "early", "expired CA", "foreign CA"],
 )
@@ -71,11 +71,11 @@ def test_handshake_names_what_is_wrong_with_the_running_certificate(tmp_path, ou
 @pytest.mark.parametrize(
     ("outcome", "targets", "advice"),
     [
-        (Outcome.EXPIRED, [3], "zkprov restart --only zk3"),
-        (Outcome.EXPIRED, [2, 3], "zk2, zk3, then restart these servers manually, all at once"),
-        (Outcome.NOT_YET_VALID, [3], "correct the clocks"),
-        (Outcome.CA_NOT_VALID, [3], "add a valid certificate of that CA"),
-        (Outcome.NOT_TRUSTED, [3], "stage 2 of a CA change"),
+        (LinkOutcome.EXPIRED, [3], "zkprov restart --only zk3"),
+        (LinkOutcome.EXPIRED, [2, 3], "zk2, zk3, then restart these servers manually, all at once"),
+        (LinkOutcome.NOT_YET_VALID, [3], "correct the clocks"),
+        (LinkOutcome.CA_NOT_VALID, [3], "add a valid certificate of that CA"),
+        (LinkOutcome.NOT_TRUSTED, [3], "stage 2 of a CA change"),
     ],
 )
 def test_advice_fits_the_outcome(outcome, targets, advice):

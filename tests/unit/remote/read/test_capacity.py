@@ -31,7 +31,7 @@ def test_the_program_runs_alone_and_prints_only_flags_of_the_heap(tmp_path: Path
     text = f"ARGUMENTS = {wanted!r}\n{program('capacity')}"
     done = subprocess.run([sys.executable, "-I", "-"], input=text, capture_output=True, text=True, check=True)
     found = msgspec.convert(json.loads(done.stdout), HostCapacity)
-    assert (found.running, found.in_file, found.own_unit) == (None, ("-Xmx2g",), False)
+    assert (found.running, found.in_file, found.has_operator_unit) == (None, ("-Xmx2g",), False)
     assert found.free and found.memory_kb and "c4nary" not in done.stdout
 
 

@@ -19,7 +19,7 @@ from tests.support.surveys import healthy
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_pythons
 from zkprov.hosts.ssh.supported_pythons import pythons_of, supported_pythons
-from zkprov.hosts.ssh.variables import Interpreter, variables_of
+from zkprov.hosts.ssh.variables import HostPython, variables_of
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
 from zkprov.resources import program
@@ -80,7 +80,7 @@ class Told:
 
 def variables(told: Told, python: str) -> dict[str, Any]:
     host = InventoryHost("zk1", "10.0.0.1", access=Access("10.0.0.1", python=python))
-    return variables_of(host, "/var/lib/zkprov/zk1", Interpreter(host, told))
+    return variables_of(host, "/var/lib/zkprov/zk1", HostPython(host, told))
 
 
 def test_plays_get_the_python_that_was_found() -> None:

@@ -61,7 +61,7 @@ def test_describes_a_server_from_its_files_and_its_process(zoo_cfg: Path, proces
     assert found is not None
     assert (found.pid, found.my_id, found.heap, found.same) == (process, 3, "64m", (str(zoo_cfg),))
     assert found.data_dir == found.data_log_dir == str(zoo_cfg.parent.parent / "data")
-    assert found.acting is not None and found.acting.members.ids == {3}
+    assert found.start_config is not None and found.start_config.members.ids == {3}
     assert found.managed == "This file is managed by Puppet. DO NOT EDIT."
     assert found.super_digest and "c4nary" not in str(found)
 

@@ -11,7 +11,7 @@ from tests.unit.runbooks.test_runs import Hand
 from zkprov.system.notify import lane as policy
 from zkprov.system.notify.failure import NO_ANSWER, Failure, FailureKind
 from zkprov.system.notify.lane import pause_after
-from zkprov.system.notify.message import Message, Summary
+from zkprov.system.notify.message import Message, NotificationText
 from zkprov.system.notify.outbox import Outbox
 from zkprov.system.notify.receiver import Receiver
 from zkprov.system.notify.sender import KEPT_S, MOST, Sender
@@ -45,7 +45,7 @@ class Scene:
         return failure
 
     def add(self, body, to=TO, subject="kafka"):
-        self.sender.add(to, Message(body.encode(), Summary(f"title {body}", subject=subject)))
+        self.sender.add(to, Message(body.encode(), NotificationText(f"title {body}", subject=subject)))
 
     def send(self, after_s=0.0):
         self.clock.at += after_s

@@ -17,7 +17,7 @@ from zkprov.reports.status.notifications import watch_message
 from zkprov.system.notify import service
 from zkprov.system.notify.attempt import deliver
 from zkprov.system.notify.failure import FailureKind
-from zkprov.system.notify.message import Level, Message, Summary
+from zkprov.system.notify.message import Level, Message, NotificationText
 from zkprov.system.notify.receiver import receiver_of
 
 pytestmark = pytest.mark.slow
@@ -26,7 +26,7 @@ SLACK = "slack://TSECRET/BSECRET/secret"
 PAGERDUTY = "pagerduty://routing-secret@api-secret"
 TEAMS = "workflows://teams.example/secret-workflow/secret-signature"
 COMMAND = "cd /srv/zk_ops && zkprov heal --plan -i 'a b.yml'"
-SUMMARY = Summary("kafka is UNSAFE", ("two leaders", COMMAND), Level.FAILURE, "kafka", "unsafe")
+SUMMARY = NotificationText("kafka is UNSAFE", ("two leaders", COMMAND), Level.FAILURE, "kafka", "unsafe")
 
 
 @pytest.fixture(autouse=True)
@@ -84,7 +84,7 @@ def test_pagerduty_pages_for_each_worse_state_and_resolves_all_at_the_all_clear(
 
 
 def test_pagerduty_keeps_an_action_of_the_address(hook):
-    send(f"{PAGERDUTY}?action=trigger", Summary("safe", level=Level.SUCCESS, closes=("a", "b")))
+    send(f"{PAGERDUTY}?action=trigger", NotificationText("safe", level=Level.SUCCESS, closes=("a", "b")))
     assert [one["event_action"] for one in hook.heard] == ["trigger"]
 
 

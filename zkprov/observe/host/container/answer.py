@@ -13,7 +13,7 @@ MountPairs = tuple[tuple[str, str], ...]
 """The path in the container and the path on the host of each mount. The latter is empty if the host has none."""
 
 
-class Questions(msgspec.Struct, frozen=True):
+class ContainerQuestions(msgspec.Struct, frozen=True):
     """What depends on the definition. Only zkprov can interpret that, so a host may be asked several times.
 
     `stamp`: of the Compose files that zkprov has resolved already

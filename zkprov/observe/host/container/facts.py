@@ -12,7 +12,7 @@ from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart
 from zkprov.model.inventory.container import MOVE_COMPOSE_FILE, HostContainer
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.container.answer import ContainerAnswer, HostWithContainer, Written
-from zkprov.observe.host.container.new_container import NewContainer, recreation_of, unknown_recreation
+from zkprov.observe.host.container.new_container import ContainerSource, recreation_of, unknown_recreation
 from zkprov.observe.host.host_facts import HostFacts, interpret_answer
 from zkprov.remote.container.other_starters import DROP_DEPENDENCY, LET_IT_DETACH, describe_attached, describe_requiring
 from zkprov.remote.container.paths import path_in_container
@@ -24,7 +24,7 @@ class Reading(NamedTuple):
 
     container: HostContainer
     of_host: HostWithContainer
-    new: NewContainer | None
+    new: ContainerSource | None
     why_unknown: str = ""
 
     @property
@@ -108,7 +108,7 @@ def _as_in_new_container(disk: Disk, recreation: Recreation) -> Disk:
         return disk
     return replace(
         disk,
-        acting=recreation.config,
+        start_config=recreation.config,
         settings=recreation.settings,
         problems=disk.unexpected_problems,
         missing_zoo_cfg="",

@@ -24,11 +24,11 @@ from zkprov.model.host.disk_facts import ConfigOnDisk, Recreation
 from zkprov.model.inventory.container import HostContainer
 from zkprov.model.limits import TooLarge
 from zkprov.model.text.shell import shell_command
-from zkprov.observe.host.container.answer import ContainerAnswer, MountPairs, Questions, Written
+from zkprov.observe.host.container.answer import ContainerAnswer, ContainerQuestions, MountPairs, Written
 from zkprov.remote.container.paths import PATH_KEY
 
 
-class NewContainer(NamedTuple):
+class ContainerSource(NamedTuple):
     """`spec`: without the image's own variables and command if `image` is None, because the host lacks it.
 
     `is_created_by_start`: whether each start makes a new container, as `run` does
@@ -48,14 +48,14 @@ class NewContainer(NamedTuple):
 class NeedsAnswer(Exception):
     """The host must be asked again."""
 
-    def __init__(self, questions: Questions) -> None:
+    def __init__(self, questions: ContainerQuestions) -> None:
         super().__init__()
         self.questions = questions
 
 
 def new_container(
-    container: HostContainer, written: Written, answer: ContainerAnswer, asked: Questions
-) -> NewContainer:
+    container: HostContainer, written: Written, answer: ContainerAnswer, asked: ContainerQuestions
+) -> ContainerSource:
     """Raises `UnknownDefinition`, or `NeedsAnswer` if the answer lacks something that the definition names."""
     definition = _definition_of(container, written, answer)
     questions = replace(asked, image=definition.image, volumes=definition.volume_names, env_files=definition.env_files)
@@ -95,7 +95,7 @@ def new_container(
 
     is_created_by_start = written.words is not None or answer.present is None
     project = _compose_files(written, container.service)[1] if written.text is not None else None
-    return NewContainer(
+    return ContainerSource(
         definition, image, spec, start, is_outdated, is_created_by_start, written.replaces_others, project
     )
 
@@ -186,7 +186,7 @@ def unknown_recreation(container: HostContainer, why: str, answer: ContainerAnsw
     )
 
 
-def recreation_of(container: HostContainer, new: NewContainer, answer: ContainerAnswer) -> Recreation:
+def recreation_of(container: HostContainer, new: ContainerSource, answer: ContainerAnswer) -> Recreation:
     """Its settings have the paths of the host."""
     spec = new.spec
     start = new.start

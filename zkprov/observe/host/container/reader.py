@@ -16,7 +16,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.container import HostContainer
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.observe.host.container.answer import AnswerOrProblem, HostWithContainer, Questions, Written
+from zkprov.observe.host.container.answer import AnswerOrProblem, ContainerQuestions, HostWithContainer, Written
 from zkprov.observe.host.container.facts import Reading, facts_of, start_facts_of
 from zkprov.observe.host.container.new_container import NeedsAnswer, new_container
 from zkprov.observe.host.host_facts import HostFacts, arguments_of
@@ -36,7 +36,7 @@ DEFAULT_CONFIG_DIR = InventoryHost("", "").config_dir
 class _Known(NamedTuple):
     """What the last reading of a host has found. With it, one round trip is enough while nothing changes."""
 
-    questions: Questions = Questions()
+    questions: ContainerQuestions = ContainerQuestions()
     written: Written | None = None
     reading: Reading | None = None
     read_at: float = 0.0
@@ -116,7 +116,7 @@ class ContainerReader(HostReader):
             return reading
         raise self._junk("its definition changes each time it is read")
 
-    def _ask_host(self, questions: Questions, more: dict[str, list[str]] | None) -> HostWithContainer:
+    def _ask_host(self, questions: ContainerQuestions, more: dict[str, list[str]] | None) -> HostWithContainer:
         host = self.host
         arguments = arguments_of(host, more) | {
             "container": self._container.arguments,

@@ -22,12 +22,12 @@ from zkprov.observe.host.files import (
     NotFetched,
     StoreFile,
 )
-from zkprov.observe.host.pod.script import Part, Section
+from zkprov.observe.host.pod.script import AnswerPart, Section
 from zkprov.remote.files.history import MOST_FILES
 from zkprov.remote.stores.pem import certificates_text, read_pem
 
-_OF_PATHS = (Part.FILE, Part.FOLDER, Part.MISSING, Part.CLOSED, Part.SPECIAL)
-_ERRNO = {Part.MISSING: errno.ENOENT, Part.CLOSED: errno.EACCES}
+_OF_PATHS = (AnswerPart.FILE, AnswerPart.FOLDER, AnswerPart.MISSING, AnswerPart.CLOSED, AnswerPart.SPECIAL)
+_ERRNO = {AnswerPart.MISSING: errno.ENOENT, AnswerPart.CLOSED: errno.EACCES}
 _TIME = re.compile(r"^([0-9]{1,12}) ([0-9]{1,19}) (/.*)$", re.MULTILINE)
 
 
@@ -37,8 +37,8 @@ class PodFiles(FetchedFiles):
     def __init__(self, sections: Sequence[Section]) -> None:
         super().__init__(paths={}, stores=FetchedStores())
         self._sections = {section.name: section for section in sections if section.part in _OF_PATHS}
-        self._store_texts = {section.name: section.text for section in sections if section.part is Part.STORE}
-        listed = "".join(section.text for section in sections if section.part is Part.TIMES)
+        self._store_texts = {section.name: section.text for section in sections if section.part is AnswerPart.STORE}
+        listed = "".join(section.text for section in sections if section.part is AnswerPart.TIMES)
         found = _TIME.findall(listed)
         self._written = {posixpath.normpath(path): float(written) for written, _, path in found}
         self._sizes = {posixpath.normpath(path): int(size) for _, size, path in found}
@@ -49,7 +49,7 @@ class PodFiles(FetchedFiles):
 
     def _section(self, path: Path) -> Section:
         if "\0" in str(path):
-            return Section(Part.MISSING, "", b"")
+            return Section(AnswerPart.MISSING, "", b"")
         section = self._sections.get(posixpath.normpath(path))
         if section is None:
             raise NotFetched(path, "more")
@@ -57,9 +57,9 @@ class PodFiles(FetchedFiles):
 
     def _at(self, path: Path) -> FetchedPath:
         section = self._section(path)
-        if section.part is Part.FOLDER:
+        if section.part is AnswerPart.FOLDER:
             return FetchedPath(kind="folder", filled=any(name != disk_mark.COPY for name in section.text.splitlines()))
-        if section.part is not Part.FILE:
+        if section.part is not AnswerPart.FILE:
             return FetchedPath(errno=_ERRNO.get(section.part), kind="other")
         if len(section.content) > MAX_BYTES:
             return FetchedPath(kind="file")
@@ -77,7 +77,7 @@ class PodFiles(FetchedFiles):
         name = posixpath.normpath(path)
         if name not in self._store_texts:
             unread = self._sections.get(name)
-            if unread is None or unread.part is Part.FILE:
+            if unread is None or unread.part is AnswerPart.FILE:
                 raise NotFetched(path, "key_stores")
             return StoreFile(errno=_ERRNO[unread.part]) if unread.part in _ERRNO else StoreFile(kind="other")
 
@@ -113,11 +113,11 @@ class PodFiles(FetchedFiles):
 
     def _epoch_text(self, path: Path) -> str | None:
         section = self._section(path)
-        return section.text[:64].strip() if section.part is Part.FILE else None
+        return section.text[:64].strip() if section.part is AnswerPart.FILE else None
 
     def _data_files(self, folder: Path, kind: str) -> list[tuple[int, Path]]:
         """The zxid and the path of each snapshot or log, the lowest zxid first."""
         section = self._section(folder)
-        names = section.text.splitlines() if section.part is Part.FOLDER else []
+        names = section.text.splitlines() if section.part is AnswerPart.FOLDER else []
         matches = [re.fullmatch(rf"{kind}\.([0-9a-fA-F]{{1,16}})(\..*)?", name) for name in names]
         return sorted((int(match[1], 16), folder / match[0]) for match in matches if match)

@@ -22,7 +22,7 @@ from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host, with_write_times
 from zkprov.observe.host.files import NotFetched, NotRead
 from zkprov.observe.host.pod.files import PodFiles
-from zkprov.observe.host.pod.script import STORE, Part, Section, run_script
+from zkprov.observe.host.pod.script import STORE, AnswerPart, Section, run_script
 from zkprov.remote.process.java_options import with_variables
 
 _ROUNDS = 24
@@ -91,24 +91,24 @@ def interpret_answer(pod: str, sections: Sequence[Section], expected: Expected) 
     files = PodFiles(sections)
     by_part = {section.part: section for section in sections}
     search_domains = _search_domains(files)
-    server = by_part.get(Part.SERVER)
+    server = by_part.get(AnswerPart.SERVER)
     if server is None:
         return PodReading(search_domains=search_domains)
 
     host = _host_with_folders(pod, server.name, files)
-    options = with_variables(server.text.split("\0"), by_part[Part.ENVIRONMENT].text)
+    options = with_variables(server.text.split("\0"), by_part[AnswerPart.ENVIRONMENT].text)
     disk = read_host(host, files, flags_of(options))
-    started_s, java_started_s = _latest_starts_s(by_part[Part.STARTED].text)
+    started_s, java_started_s = _latest_starts_s(by_part[AnswerPart.STARTED].text)
     if disk.value is not None:
         value = msgspec.structs.replace(
             with_write_times(disk.value, server.name, files.written_s, java_started_s),
             active=True,
-            config_writable=Part.WRITABLE in by_part,
-            rooms=tuple(filter(None, map(_disk_space, sections))),
+            config_writable=AnswerPart.WRITABLE in by_part,
+            spaces=tuple(filter(None, map(_disk_space, sections))),
         )
         disk = msgspec.structs.replace(disk, value=value)
 
-    has_old_variables = _has_other_variables(by_part[Part.ENVIRONMENT].text, expected.variables)
+    has_old_variables = _has_other_variables(by_part[AnswerPart.ENVIRONMENT].text, expected.variables)
     has_old_files = any(
         _is_old(Path(path), text, files, None if path in expected.untimed else started_s)
         for path, text in expected.files.items()
@@ -174,7 +174,7 @@ def _latest_starts_s(text: str) -> tuple[float | None, float | None]:
 
 def _disk_space(section: Section) -> DiskSpace | None:
     """The space in an answer of `df -Pk`."""
-    if section.part is not Part.SPACE:
+    if section.part is not AnswerPart.SPACE:
         return None
     match = re.search(r"\s([0-9]{1,19})\s+[0-9]+\s+([0-9]{1,19})\s+[0-9]+%\s", section.text)
     if match is None:

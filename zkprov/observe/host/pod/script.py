@@ -109,7 +109,7 @@ STORE = "store:"
 """Precedes a path that is asked for as a key store. Only its certificates leave the pod, and the kind of its key."""
 
 
-class Part(StrEnum):
+class AnswerPart(StrEnum):
     """What a part of the script's answer is about."""
 
     FILE = "file"
@@ -131,7 +131,7 @@ class Part(StrEnum):
 class Section(NamedTuple):
     """A part of the answer. `name`: mostly a path. `content` may have secrets."""
 
-    part: Part
+    part: AnswerPart
     name: str
     content: bytes
 
@@ -153,10 +153,10 @@ def run_script(api: KubernetesApi, pod: str, container: str, more: Sequence[str]
             raise ApiError(Failure.NO_PROGRAM, "the image has no shell") from None
         raise
     sections = split_answer(executed.output, mark)
-    if not sections or sections[-1].part is not Part.END:
+    if not sections or sections[-1].part is not AnswerPart.END:
         why = short_text(executed.errors) or f"exit code {executed.exit_code}"
         raise ApiError(Failure.OTHER, f"sh ended before it had read the files: {why}")
-    if sections[0].part is Part.LACKS:
+    if sections[0].part is AnswerPart.LACKS:
         raise ApiError(Failure.NO_PROGRAM, f"the image has no program {sections[0].name}")
     return sections
 
@@ -167,6 +167,6 @@ def split_answer(output: bytes, mark: str) -> list[Section]:
     for piece in output.split(f"\n{mark} ".encode())[1:]:
         head, _, content = piece.partition(b"\n")
         part, _, name = head.decode(errors="replace").partition(" ")
-        if part in set(Part):
-            sections.append(Section(Part(part), posixpath.normpath(name) if name else "", content))
+        if part in set(AnswerPart):
+            sections.append(Section(AnswerPart(part), posixpath.normpath(name) if name else "", content))
     return sections

@@ -115,7 +115,7 @@ def plan_conversion(survey: Survey, inventory: Inventory, request: ConversionReq
 
 def _written_line(disk: Disk) -> Server | None:
     """The server line in zoo.cfg. With only one participant, ZooKeeper ignores it and runs standalone."""
-    servers = disk.acting.as_written.servers if disk.acting is not None else ()
+    servers = disk.start_config.as_written.servers if disk.start_config is not None else ()
     return servers[0] if servers else None
 
 
@@ -161,7 +161,7 @@ def _as_member(survey: Survey, facts: ServerFacts, disk: Disk, host: InventoryHo
     converted = msgspec.structs.replace(
         disk,
         my_id=server.id,
-        acting=ConfigOnDisk(live, host.zoo_cfg),
+        start_config=ConfigOnDisk(live, host.zoo_cfg),
         # their line numbers are not those of the file
         start_problems=tuple(msgspec.structs.replace(problem, place=host.zoo_cfg) for problem in problems),
     )
@@ -259,7 +259,7 @@ def _problems_in_files(health: Health, host: InventoryHost, disk: Disk, server: 
         yield disk.data_elsewhere or f"{host.data_dir} has no data", remedy
     if POINTER in disk.settings:
         yield f"zoo.cfg has a {POINTER}", "remove that line; zkprov writes the server line"
-    if disk.acting is not None and len(disk.acting.members.servers) > 1:
+    if disk.start_config is not None and len(disk.start_config.members.servers) > 1:
         yield "zoo.cfg has several server lines", "remove the lines of other servers"
     elif host.id not in (None, server.id):
         yield f"zoo.cfg has server.{server.id}, but zkprov_id is {host.id}", "correct one of them"

@@ -9,10 +9,10 @@ import msgspec
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.handler import Handler, Summary
 from zkprov.engine.journal.event_kinds import RunStopped
-from zkprov.engine.journal.result import Outcome, Result, nothing_to_do
+from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.ending import End, Ending, Stop, aborted, describe_failure, report_failure
+from zkprov.engine.run.ending import End, Ending, RunStop, aborted, describe_failure, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
 from zkprov.model.errors import InterruptedRun, ZkprovError
@@ -55,19 +55,19 @@ class ConversionRun(ConversionSteps):
             return self._not_aborted(error)
         return End(State.ABORTED, lambda _: outcome, instead=self._not_aborted)
 
-    def _keep_member(self, record: Run) -> Outcome:
+    def _keep_member(self, record: Run) -> RunOutcome:
         self.runner.end_in_ledger(self.plan, record.head, self.attempt)
         check = NarrowSuggestion(COMMAND, "checks it")
         return aborted(self.plan)._replace(stands=f"{self.name} leads an ensemble of one", next=(check,))
 
-    def _roll_back_for_abort(self) -> Outcome:
+    def _roll_back_for_abort(self) -> RunOutcome:
         outcome = aborted(self.plan)._replace(undone=self.roll_back(), stands=self._unchanged)
         if self.current_step.number == self.plan.last_number:
             # only the last step writes to the ledger, and zkprov changes no znode of a standalone server
             return outcome.with_evidence(*STAYS_IN_LEDGER)
         return outcome
 
-    def _not_aborted(self, error: RunError) -> Stop:
+    def _not_aborted(self, error: RunError) -> RunStop:
         return self._stop_outside_step(error, then=(ABORT, RESUME))
 
     def release_hosts(self, state: State) -> list[str]:
@@ -100,7 +100,7 @@ class ConversionRun(ConversionSteps):
         if isinstance(error, InterruptedRun) or self.stop.is_set():
             return self._stop(failure, error)
 
-        def stop_after(problem: str, later_error: RunError) -> Stop:
+        def stop_after(problem: str, later_error: RunError) -> RunStop:
             return self._stop(failure.with_evidence(f"{problem}: {later_error}"), error)
 
         try:
@@ -112,17 +112,17 @@ class ConversionRun(ConversionSteps):
         unrecorded = partial(stop_after, "it was rolled back, but the end of the run could not be recorded")
         return End(State.ABORTED, lambda _: outcome, instead=unrecorded)
 
-    def _stop_outside_step(self, error: RunError, then: Suggestions = (RESUME, ABORT)) -> Stop:
+    def _stop_outside_step(self, error: RunError, then: Suggestions = (RESUME, ABORT)) -> RunStop:
         self.move_to(self.current_step)
         self.events.try_emit(RunStopped(why=str(error)))
         return self._stop(describe_failure(self, error), error, then)
 
-    def _stop(self, failure: Outcome, error: RunError, then: Suggestions = (RESUME, ABORT)) -> Stop:
+    def _stop(self, failure: RunOutcome, error: RunError, then: Suggestions = (RESUME, ABORT)) -> RunStop:
         """`then`: what follows the error's own suggestions."""
         state = self._unchanged
         if self.plan.begun_step(self.restart.number):
             state = f"the conversion of {self.name} is unfinished; it may be down"
-        return Stop(failure._replace(stands=state, next=each_once(*suggestions_for(error), *then)))
+        return RunStop(failure._replace(stands=state, next=each_once(*suggestions_for(error), *then)))
 
 
 class ConversionHandler(Handler):

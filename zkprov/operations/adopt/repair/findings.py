@@ -120,7 +120,7 @@ def is_unconfirmed(topology: Topology, config: Members) -> bool:
 
 def lacks_config(disk: Disk, config: Members) -> bool:
     """Whether the server would start with neither this dynamic configuration nor a newer one."""
-    return disk.acting is None or disk.acting.members.version < config.version
+    return disk.start_config is None or disk.start_config.members.version < config.version
 
 
 def with_outdated(topology: Topology, config: Members, members: Sequence[Damage]) -> list[Damage]:

@@ -13,9 +13,9 @@ from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.health import Condition, check_health
 from zkprov.engine.admission.write_access import paused_error
-from zkprov.engine.journal.result import Outcome, Result, nothing_to_do
+from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
-from zkprov.engine.run.ending import End, Stop, aborted, fences_left, report_failure
+from zkprov.engine.run.ending import End, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
@@ -66,7 +66,7 @@ class RepairRun(RepairSteps):
                 evidence.append(f"the members were not restarted: {error}")
         return End(State.ABORTED, partial(self._aborted, evidence))
 
-    def _aborted(self, problems: Sequence[str], unreached: Sequence[str]) -> Outcome:
+    def _aborted(self, problems: Sequence[str], unreached: Sequence[str]) -> RunOutcome:
         evidence = [*problems, *fences_left(unreached)]
         survey = self.ensemble.survey(clients=False)
         if not evidence and check_health(survey).condition is Condition.SAFE:
@@ -114,12 +114,12 @@ class RepairRun(RepairSteps):
     def take_all_steps(self, first: int) -> End:
         plan = self.plan
         self.take_steps(first, plan.last_number)
-        outcome = Outcome(ExitCode.DONE, f"Done: {plan.ensemble} has the members {plan.base}; zoo.cfg is repaired.")
+        outcome = RunOutcome(ExitCode.DONE, f"Done: {plan.ensemble} has the members {plan.base}; zoo.cfg is repaired.")
         return End(State.DONE, lambda _: outcome, instead=self.after_error)
 
-    def after_error(self, error: RunError) -> Stop:
+    def after_error(self, error: RunError) -> RunStop:
         failure = report_failure(self, error)
-        return Stop(
+        return RunStop(
             failure._replace(stands="the repair is incomplete; restart no server", next=_suggestions_after(error))
         )
 

@@ -122,9 +122,9 @@ def test_an_unchanged_definition_raises_no_alarm(name: str, keeps_config: bool, 
     assert (disk.problems, disk.start_problems, disk.has_data) == ((), (), True)
     assert disk.active is (name != "compose_stopped")
     assert disk.settings["dataDir"] == recreation.settings["dataDir"] == host.host.data_dir
-    assert disk.acting is not None
+    assert disk.start_config is not None
     assert recreation.config is not None
-    assert recreation.config.members == disk.acting.members
+    assert recreation.config.members == disk.start_config.members
     assert (recreation.my_id, recreation.keeps_data, recreation.is_outdated) == (disk.my_id, True, False)
     assert (recreation.keeps_config, recreation.is_on_restart) == (keeps_config, is_on_restart)
     assert recreation.rewrites_config is (name == "confluent_run")
@@ -183,8 +183,8 @@ def test_a_removed_container_has_the_configuration_of_the_next_one() -> None:
     host.document["paths"] |= {"/etc/kafka": {"errno": 2}, "/etc/kafka/zookeeper.properties": {"errno": 2}}
     disk = host.disk
     assert (disk.active, disk.problems) == (False, ())
-    assert disk.acting is not None
-    assert disk.acting.members.ids == {1, 2, 3}
+    assert disk.start_config is not None
+    assert disk.start_config.members.ids == {1, 2, 3}
 
 
 @pytest.mark.parametrize(

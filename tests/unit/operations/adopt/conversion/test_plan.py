@@ -73,7 +73,12 @@ def test_one_restart_brings_all_that_a_member_needs() -> None:
         (5, {"my_id": 7}, 5, True),
         (None, {"my_id": 0}, 1, True),
         (None, {"my_id": 2}, 1, True),
-        (None, {"my_id": 7, "acting": ConfigOnDisk(members([3], version=0, host="localhost"), "zoo.cfg")}, 3, True),
+        (
+            None,
+            {"my_id": 7, "start_config": ConfigOnDisk(members([3], version=0, host="localhost"), "zoo.cfg")},
+            3,
+            True,
+        ),
     ],
 )
 def test_myid_is_written_only_if_it_lacks_the_chosen_id(

@@ -50,18 +50,17 @@ nav:
       - Resume, abort or pause a run: runs.md
       - Many ensembles: fleet.md
       - Look at an ensemble: watching.md
-      - Prometheus, Grafana and Nagios: monitoring.md
-      - Notifications: notifications.md
+      - Monitoring and notifications: monitoring.md
       - For application developers: applications.md
   - Problems:
       - Troubleshooting: troubleshooting.md
-      - Refusals: refusals.md
+      - Rules and refusals: rules.md
       - Incidents: incidents.md
       - Repair a split: heal.md
       - Rebuild after quorum loss: recover.md
   - Security:
       - TLS, SASL and permissions: security.md
-      - Kerberos and closed ACLs: kerberos.md
+      - Kerberos: kerberos.md
       - Renew certificates: certificates.md
   - Reference:
       - Commands: commands/
@@ -71,8 +70,7 @@ nav:
       - ZooKeeper releases: releases.md
       - ZooKeeper's settings: settings.md
       - Exit codes, JSON, reports, formats: reference.md
-      - Rules and evidence: rules.md
-      - Measurements and tested setups: measurements.md
+      - Measurements: measurements.md
       - Design, for developers: design.md
       - How zkprov is tested: testing.md
 validation:

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class Gate(StrEnum):
-    # `zkprov check` shows these. docs/refusals.md explains each one.
+    # `zkprov check` shows these. docs/rules.md explains each one.
     BROKERS = "brokers"
     CERTIFICATES = "certificates"
     CLIENTS_ON_MEMBERS = "clients on members"

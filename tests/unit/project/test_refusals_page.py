@@ -1,4 +1,4 @@
-"""docs/refusals.md explains each gate, and says which rules can be overridden. Each refusal names its own way on."""
+"""docs/rules.md explains each gate, and says which rules can be overridden. Each refusal names its own way on."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.plan.options import OVERRIDABLE
 
 ROOT = Path(__file__).resolve().parents[3]
-TEXT = (ROOT / "docs/refusals.md").read_text()
+TEXT = (ROOT / "docs/rules.md").read_text()
 _NEXT_IS_ADDED_LATER = {"zkprov/plan/rules/quorum_groups.py", "zkprov/runbooks/preview.py"}
 
 

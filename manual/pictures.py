@@ -1,4 +1,4 @@
-"""`make pictures` makes the pictures of the README from real servers: the terminal and the HTML report of one `add-node`,
+"""`make pictures` makes the pictures of the docs from real servers: the terminal and the HTML report of one `add-node`,
 `status` with a dead member, and the live page during a split.
 
 The terminal is an SVG with text only. Each word has its own position and width, so the columns line up in any font.

@@ -1,4 +1,4 @@
-"""The pictures of the README: a git host can show them, and they have nothing of the machine that made them."""
+"""The pictures of the docs: a git host can show them, and they have nothing of the machine that made them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Estimates how long the run of a plan takes. docs/plans.md has the method, and how it compares with real runs.
+"""Estimates how long the run of a plan takes. docs/plans.md has the method.
 
 This is the usual time. `time_window.py` needs the longest one instead, because a run must not outlast its window.
 """

@@ -106,7 +106,7 @@ def _acts(stage: SimulatedStage, before: Members | None) -> Iterator[str]:
 
 
 class Excuse(Enum):
-    """Why a part of the promise cannot hold. docs/testing.md lists them too."""
+    """Why a part of the promise cannot hold."""
 
     ACCEPTED = auto()
     """The operator has accepted what is unknown."""

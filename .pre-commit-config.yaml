@@ -14,7 +14,7 @@ repos:
         types_or: [python, pyi]
       - id: mypy
         name: mypy --strict
-        entry: .venv/bin/mypy --strict zkprov manual playbooks
+        entry: .venv/bin/mypy --strict zkprov tools playbooks
         language: system
         files: ^((zkprov|manual|playbooks)/.*\.py|pyproject\.toml)$
         pass_filenames: false

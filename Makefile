@@ -77,19 +77,19 @@ outcomes: $(STAMP)
 
 # Copies the screens in README.md and docs/ from real runs, in a few minutes. For one page: PAGES=docs/first.md.
 screens: $(STAMP)
-	@$(PY) -m manual.screens $(PAGES)
+	@$(PY) -m tools.docs_generator.screens $(PAGES)
 
 # The pictures in docs/pictures/, from real servers. It needs Debian's chromium and chromium-driver.
 pictures: $(STAMP)
-	@$(PY) -m manual.pictures
+	@$(PY) -m tools.docs_generator.pictures
 
 # The pages that are made from the code: commands, variables, releases, copies of examples and the manual page.
 pages: $(STAMP)
-	@$(PY) -m manual
+	@$(PY) -m tools.docs_generator
 
 # Compiles the Java program that tries a start on the hosts. It needs a JDK.
 trial: $(STAMP)
-	@$(PY) trial/build.py
+	@$(PY) tools/trial_java/build.py
 
 lint: $(STAMP)
 	@.ci/lint

@@ -14,7 +14,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 class MoreFiles(BuildHookInterface):  # type: ignore[type-arg]
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        page = Path(self.root, "manual/zkprov.1").read_text(encoding="utf-8")
+        page = Path(self.root, "tools/docs_generator/zkprov.1").read_text(encoding="utf-8")
         # Deleted with this object, after the build.
         self.file = tempfile.NamedTemporaryFile("w", encoding="utf-8")  # noqa: SIM115
         self.file.write(page.replace("@VERSION@", self.metadata.version))

@@ -16,7 +16,7 @@ theme:
       toggle: {icon: material/weather-sunny, name: Light}
 plugins:
   - search # its index lies beside the pages
-hooks: [manual/navigation.py]
+hooks: [tools/docs_generator/navigation.py]
 extra:
   generator: false
 extra_css: [pages.css]

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from manual import variables
-from manual.commands import shared_options
 from tests.support.surveys import healthy
+from tools.docs_generator import variables
+from tools.docs_generator.commands import shared_options
 from zkprov.cli import man_page, zkprov
 from zkprov.inventory.host_variables import VARIABLES
 from zkprov.model.release.release import TABLE, Release

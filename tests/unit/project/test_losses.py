@@ -12,7 +12,7 @@ import pytest
 from kazoo.exceptions import ConnectionLoss, NodeExistsError
 from kazoo.retry import RetryFailedError
 
-from manual import losses
+from tools.docs_generator import losses
 
 
 class Answer(NamedTuple):

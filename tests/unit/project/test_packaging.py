@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from manual.__main__ import PAGE
 from tests.unit.project.repository import committed_files
+from tools.docs_generator.__main__ import PAGE
 from zkprov import __version__
 from zkprov.cli.man_page import commands, man_page
 

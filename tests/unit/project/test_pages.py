@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from manual import commands, pages
-from manual.__main__ import check
+from tools.docs_generator import commands, pages
+from tools.docs_generator.__main__ import check
 from zkprov.cli import man_page
 
 WRITTEN = "Before.\n\n<!-- make pages: example.yml -->\n<!-- end -->\n\nAfter.\n"

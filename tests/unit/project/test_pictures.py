@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pyte
 
-from manual.pictures import COLOURS, FOLDER, REPORT_BYTES, private_words, terminal_svg
+from tools.docs_generator.pictures import COLOURS, FOLDER, REPORT_BYTES, private_words, terminal_svg
 
 
 def test_words_keep_their_columns_colours_and_characters() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from manual.screens import SCREEN, commands, masked, renamed, renew
+from tools.docs_generator.screens import SCREEN, commands, masked, renamed, renew
 
 STATUS = """\
 kafka_zk  SAFE  one leader: zk2

@@ -7,7 +7,7 @@ from enum import StrEnum
 import pytest
 import yaml
 
-from manual import variables
+from tools.docs_generator import variables
 from zkprov.inventory.host_variables import VARIABLES, host_of
 from zkprov.model.cluster.server import Role
 from zkprov.model.security.tls_mode import TlsMode

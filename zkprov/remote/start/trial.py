@@ -1,8 +1,8 @@
 """Lets ZooKeeper itself try a start: with the server's Java, jars, options, settings, user and sandbox.
 
-`trial.jar` has the program, and `trial/` of the repository its sources. It starts a server of its own, with a scratch folder and loopback
-ports. Java reads the jar from its standard input, together with the planned files, so no secret is in a command line.
-The program ends with one line: `trial passes`, `trial fails WORDS` or `trial waits`.
+`trial.jar` has the program, and `tools/trial_java/` of the repository its sources. It starts a server of its own, with a scratch
+folder and loopback ports. Java reads the jar from its standard input, together with the planned files, so no secret is in a
+command line. The program ends with one line: `trial passes`, `trial fails WORDS` or `trial waits`.
 """
 
 import io

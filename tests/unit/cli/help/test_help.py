@@ -12,7 +12,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from manual.commands import pages, shared_options
+from tools.docs_generator.commands import pages, shared_options
 from zkprov.cli import man_page, zkprov
 from zkprov.cli.help.examples import ANY_SCENARIO, EXAMPLES
 from zkprov.cli.help.options import HEADINGS, parameter_name

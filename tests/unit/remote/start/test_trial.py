@@ -20,7 +20,7 @@ JMX = "-Dcom.sun.management.jmxremote"
 
 
 def test_the_jar_is_built_from_the_present_sources():
-    build = runpy.run_path(str(Path(__file__).parents[4] / "trial/build.py"))
+    build = runpy.run_path(str(Path(__file__).parents[4] / "tools/trial_java/build.py"))
     with zipfile.ZipFile(build["JAR"]) as jar:
         assert jar.comment == build["checksum_of_sources"](), "run: make trial"
         assert {jar.read(name)[7] for name in jar.namelist()} == {52}  # Java 8

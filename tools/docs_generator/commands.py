@@ -11,7 +11,7 @@ from pathlib import Path
 from zkprov.cli import SECTIONS, man_page
 from zkprov.cli.help.layout import KEEPS_LINES
 
-RULES = Path(__file__).resolve().parent.parent / "docs/rules.md"
+RULES = Path(__file__).resolve().parents[2] / "docs/rules.md"
 SHARED_FROM = 6
 """An option that so many commands have, with the same help, is explained once, on the overview."""
 

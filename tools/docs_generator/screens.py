@@ -67,7 +67,7 @@ SCENES = {
 }
 """Scene → the shell commands that prepare it."""
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 SCREEN = re.compile(r"^(<!-- screen: (\S+) -->\n```\w*\n)(\$ .*?)^```$", re.DOTALL | re.MULTILINE)
 """Its groups: the lines above the commands, the scene, and the text of the block."""
 LEFT_OUT = "[…]"
@@ -283,7 +283,9 @@ def _renew_page(page: Path, *, check: bool) -> bool:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m manual.screens", description="Renew the screens of the pages.")
+    parser = argparse.ArgumentParser(
+        prog="python -m tools.docs_generator.screens", description="Renew the screens of the pages."
+    )
     parser.add_argument("pages", nargs="*", type=Path, metavar="PAGE", help="default: all")
     parser.add_argument("--check", action="store_true", help="change nothing; exit 1 if a page is out of date")
     arguments = parser.parse_args()

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from manual import commands, releases, variables
+from tools.docs_generator import commands, releases, variables
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 RENEW = "make pages"
 COMMANDS = "docs/commands"
 """Holds only generated pages."""

@@ -7,7 +7,7 @@ import zipfile
 from pathlib import Path
 
 HERE = Path(__file__).parent
-JAR = HERE.parent / "zkprov/remote/start/trial.jar"
+JAR = HERE.parents[1] / "zkprov/remote/start/trial.jar"
 SOURCES = sorted(HERE.glob("*.java"))
 
 

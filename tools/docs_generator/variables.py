@@ -434,7 +434,7 @@ def variables() -> Iterator[tuple[Section, list[Variable]]]:
     documented = {name for section in SECTIONS for name in section.meanings}
     if mismatched := documented ^ host_variables.VARIABLES:
         names = ", ".join(sorted(mismatched))
-        raise KeyError(f"manual/variables.py and the variables that zkprov reads differ: {names}")
+        raise KeyError(f"tools/docs_generator/variables.py and the variables that zkprov reads differ: {names}")
     for section in SECTIONS:
         yield section, [_describe(name, meaning) for name, meaning in section.meanings.items()]
 

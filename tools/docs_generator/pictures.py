@@ -24,9 +24,9 @@ import pexpect  # type: ignore[import-untyped]
 import pyte
 from pyte.screens import Char
 
-from manual.screens import ROOT, environment_of, public_names, renamed, type_line
 from tests.browser import browser
 from tests.real.driver import wait_for
+from tools.docs_generator.screens import ROOT, environment_of, public_names, renamed, type_line
 
 FOLDER = ROOT / "docs" / "pictures"
 LAB = "zkprov lab up --name kafka_zk --znodes 20000 --load 100"

@@ -1,4 +1,4 @@
-"""`python -m manual` renews the generated pages of docs/, and the manual page manual/zkprov.1.
+"""`python -m tools.docs_generator` renews the generated pages of docs/, and the manual page tools/docs_generator/zkprov.1.
 
 With `--check` it changes nothing, and exits with 1 if a page of docs/ is out of date.
 """
@@ -9,7 +9,7 @@ import argparse
 import sys
 from pathlib import Path
 
-from manual import pages
+from tools.docs_generator import pages
 from zkprov.cli.man_page import man_page
 
 PAGE = Path(__file__).with_name("zkprov.1")
@@ -31,7 +31,7 @@ def check(root: Path = pages.ROOT) -> int:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m manual", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tools.docs_generator", description=__doc__)
     parser.add_argument("--check", action="store_true")
     if parser.parse_args().check:
         return check()

@@ -1,4 +1,4 @@
-"""`python -m manual.losses` measures what clients lose while ZooKeeper's servers restart, with and without three techniques.
+"""`python -m tools.docs_generator.losses` measures what clients lose while ZooKeeper's servers restart, with and without three techniques.
 
 Real servers of a test ensemble run on this machine. All services write the same numbered records
 at the same time, while leaders are killed, servers restart one at a time, and the quorum is gone
@@ -43,7 +43,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.ready import mode
 from zkprov.model.inventory.hosts import InventoryHost
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "measurements.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "measurements.md"
 PLACE = re.compile(r"(<!-- losses: .*? -->\n).*?(<!-- end of losses -->)", re.DOTALL)
 WORKERS = 8
 """Requests that each service may have under way."""
@@ -396,7 +396,7 @@ def _report(outcome: Outcome, lab: Lab, *, seed: int, rate: float, outage_s: flo
         f"and saw {len(failed)} errors. Of these records, {len(written_despite_error)} had been written all the same."
     )
     conditions = (
-        f"**Conditions:** `python -m manual.losses --seed {seed}`; {rate:g} records a second for "
+        f"**Conditions:** `python -m tools.docs_generator.losses --seed {seed}`; {rate:g} records a second for "
         f"{offered.took_s:.0f} s, up to {WORKERS} requests at a time, session timeout 10 s. "
         "Meanwhile two leaders were killed, each server was restarted once, and "
         f"there was no quorum for {outage_s:g} s and the start of the servers. "
@@ -408,7 +408,9 @@ def _report(outcome: Outcome, lab: Lab, *, seed: int, rate: float, outage_s: flo
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m manual.losses", description=(__doc__ or "").partition("\n")[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m tools.docs_generator.losses", description=(__doc__ or "").partition("\n")[0]
+    )
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--rate", type=float, default=50.0, help="records a second")
     parser.add_argument("--outage", type=float, default=8.0, help="seconds without a quorum")

@@ -27,7 +27,7 @@ from tests.hosts.test_upgrade import Old, sources
 
 RATIO = 12.0
 """Limit for zkprov's time, divided by that of the script."""
-LONGEST_S = 600.0
+LONGEST_S = 300.0
 CHECKOUT = Path(__file__).parent.parent
 INSTALL = """set -e
 useradd --system zookeeper
@@ -35,7 +35,7 @@ mkdir -p /opt/zookeeper /etc/zookeeper /var/lib/zookeeper
 tar xz --strip-components 1 -C /opt/zookeeper
 echo 4 >/var/lib/zookeeper/myid
 echo "{zoo_cfg}" >/etc/zookeeper/zoo.cfg
-chown -R zookeeper /etc/zookeeper /var/lib/zookeeper
+chown -R zookeeper /opt/zookeeper /etc/zookeeper /var/lib/zookeeper
 systemd-run --quiet --unit zookeeper --uid zookeeper java -Xmx128m -cp "/opt/zookeeper/lib/*" \
   org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/zoo.cfg
 """

@@ -4,17 +4,29 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from zkprov.model.errors import NotHealthyError, ZkprovError
 
 if TYPE_CHECKING:
-    from zkprov.engine.run.active_run import PlanRun
+    from zkprov.engine.journal.progress import Meters
+    from zkprov.ensemble.ensemble import Ensemble
     from zkprov.hosts.host import Host
+    from zkprov.hosts.transport import FenceHolder
 
 POLL_S = 0.1
 PLAY_ENDS_S = 3.0
 """How long a playbook may take to end after a signal."""
+
+
+class _Run(Protocol):
+    ensemble: Ensemble
+    stop: threading.Event
+
+    @property
+    def holder(self) -> FenceHolder: ...
+    @property
+    def meters(self) -> Meters: ...
 
 
 class EarlyInstall:
@@ -24,7 +36,7 @@ class EarlyInstall:
     step, also that of a later attempt, checks the host as if it were untouched.
     """
 
-    def __init__(self, run: PlanRun, host: Host) -> None:
+    def __init__(self, run: _Run, host: Host) -> None:
         self.host = host
         self.error: Exception | None = None
         self._run = run

@@ -22,7 +22,7 @@ from zkprov.lab import traffic
 from zkprov.lab.busy.record import SHORTEST_PAUSE_S
 from zkprov.lab.lab import Lab
 
-ADD_RATIO_AT_100_000 = 3.5
+ADD_RATIO_AT_100_000 = 2.8
 ADD_RATIO_AT_1_000_000 = 1.4
 ADD_RATIOS = {100_000: ADD_RATIO_AT_100_000, 1_000_000: ADD_RATIO_AT_1_000_000}
 """Znodes → how many times as long as the script `add-node` may take. Other sizes have no limit."""

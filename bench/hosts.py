@@ -24,7 +24,7 @@ from tests.hosts.operator import Operator
 from tests.hosts.test_upgrade import Old
 
 FAR_S = 0.2
-RESTART_RATIO = {0.0: 6.5, FAR_S: 8.5}
+RESTART_RATIO = {0.0: 5.8, FAR_S: 7.0}
 """Round trip in seconds → limit for zkprov's time, divided by that of `ssh`."""
 UPGRADE_DOWN_RATIO = 1.5
 """Limit for the time in which a follower does not serve in an upgrade, divided by that in a restart by `ssh`."""

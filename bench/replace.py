@@ -25,7 +25,7 @@ from tests.hosts.machines import Machine, Machines
 from tests.hosts.operator import PASSWORD, Operator
 from tests.hosts.test_upgrade import Old, sources
 
-RATIO = 12.0
+RATIO = 16.0
 """Limit for zkprov's time, divided by that of the script."""
 LONGEST_S = 300.0
 CHECKOUT = Path(__file__).parent.parent

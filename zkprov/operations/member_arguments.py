@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.changes.stop_or_remove import NamedServer, member_named, names_in_survey
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named, names_in_survey
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
 from zkprov.ensemble.surveyor import retired_in
@@ -69,7 +69,7 @@ def live_members(topology: Topology) -> Members:
     return topology.live
 
 
-def named_members(observation: Observation, servers: Sequence[str]) -> list[NamedServer]:
+def named_members(observation: Observation, servers: Sequence[str]) -> list[Leaver]:
     """The members among `servers`, to excuse them while zkprov observes. Empty if no server reports the configuration."""
     if observation.topology.live is None:
         return []

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import Leave, NamedServer, Reason
+from zkprov.checks.changes.stop_or_remove import Leave, Leaver, Reason
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.reports.words import commented, next_line, tolerated
@@ -18,7 +18,7 @@ class LeaveDocument(msgspec.Struct, frozen=True):
     ensemble: str
     act: str
     ok: bool
-    servers: list[NamedServer]
+    servers: list[Leaver]
     staying: list[int]
     list_after: str
     spare_before: int

@@ -17,7 +17,7 @@ from zkprov.reports.words import counted, next_line
 from zkprov.storage.acls import acl_of
 from zkprov.storage.data_tree import Znode
 from zkprov.storage.transactions import CONTAINER, is_ttl, ttl_ms
-from zkprov.storage.tree_diff import Difference, TreeSide
+from zkprov.storage.tree_diff import Difference, Side
 
 UNSIGNED_64 = (1 << 64) - 1
 """The mask that turns a signed session id into the form that ZooKeeper prints."""
@@ -70,7 +70,7 @@ class DifferenceRow(msgspec.Struct, frozen=True):
     """A znode that two trees do not have alike. `what` differs. zxids in hex, times as RFC 3339; null where a side has none."""
 
     path: str
-    side: TreeSide
+    side: Side
     what: list[str]
     here_mzxid: str | None
     here_mtime: str | None

@@ -13,7 +13,7 @@ OURS = (b"/zookeeper", b"/zkprov")
 _BELOW_OURS = tuple(path + b"/" for path in OURS)
 
 
-class TreeSide(StrEnum):
+class Side(StrEnum):
     HERE = "only here"
     THERE = "only there"
     DIFFERENT = "different"
@@ -27,7 +27,7 @@ class Difference(msgspec.Struct, frozen=True, gc=False):
     """
 
     path: bytes
-    side: TreeSide
+    side: Side
     what: tuple[str, ...]
     here: Znode | None
     there: Znode | None
@@ -65,10 +65,10 @@ def differences(here: Tree, there: Tree) -> Iterator[Difference]:
         one = here.get(path)
         other = there.get(path)
         if one is None or other is None:
-            side = TreeSide.HERE if other is None else TreeSide.THERE
+            side = Side.HERE if other is None else Side.THERE
             yield Difference(path, side, what=(), here=one, there=other)
         elif what := differs(one, other):
-            yield Difference(path, TreeSide.DIFFERENT, what=what, here=one, there=other)
+            yield Difference(path, Side.DIFFERENT, what=what, here=one, there=other)
 
 
 def _differ(one: bytes, other: bytes) -> bool:

@@ -9,7 +9,7 @@ import msgspec
 from zkprov.checks.changes.stop_or_remove import (
     MOST_EVIDENCE,
     Leave,
-    NamedServer,
+    Leaver,
     Reason,
     UnansweredReason,
     in_removal_order,
@@ -111,7 +111,7 @@ def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
     ]
 
 
-def _risks_of_silent(health: Health, leavers: Sequence[NamedServer]) -> list[Risk]:
+def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
     """A member that gives zkprov no answer may still serve. One of the `leavers` must be shown to be down."""
     return risks_of_silence(health.topology) or [
         unanswered_risk(Gate.MEMBERS_ANSWER, f"cannot determine whether {leaver.name} is down", (why,))

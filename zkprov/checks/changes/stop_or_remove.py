@@ -43,7 +43,7 @@ MOST_EVIDENCE = 8
 
 
 class MemberPart(StrEnum):
-    """The values of `NamedServer.part`."""
+    """The values of `Leaver.part`."""
 
     LEADER = "leader"
     VOTER = "voter"
@@ -51,7 +51,7 @@ class MemberPart(StrEnum):
     NO_MEMBER = "no member"
 
 
-class NamedServer(msgspec.Struct, frozen=True):
+class Leaver(msgspec.Struct, frozen=True):
     """One of the servers to stop or remove.
 
     `part`: leader, voter, observer or `no member`
@@ -127,7 +127,7 @@ class Leave(msgspec.Struct, frozen=True):
     `spare_before`, `spare_after`: how many of these may fail; −1 without a quorum
     """
 
-    leavers: tuple[NamedServer, ...]
+    leavers: tuple[Leaver, ...]
     staying: tuple[int, ...]
     list_after: str
     spare_before: int
@@ -235,7 +235,7 @@ def in_sync_during_change(health: Health) -> frozenset[int]:
     return in_sync if joiner.name in _names_behind(health) else in_sync | {joiner.id}
 
 
-def _reasons_against_new_containers(topology: Topology, leavers: Sequence[NamedServer]) -> Iterator[Reason]:
+def _reasons_against_new_containers(topology: Topology, leavers: Sequence[Leaver]) -> Iterator[Reason]:
     """A server may come back in a new container. It must be known what that starts with, and a restart must lose nothing."""
     for leaver in leavers:
         facts = topology.survey.by_name(leaver.name)
@@ -255,7 +255,7 @@ def _reasons_against_new_containers(topology: Topology, leavers: Sequence[NamedS
             yield Reason(Rule.EMPTY_JOINER, f"{leaver.name} would not come back as it is", evidence)
 
 
-def _notes_on_stop(topology: Topology, leavers: Sequence[NamedServer], staying: Set[int]) -> list[str]:
+def _notes_on_stop(topology: Topology, leavers: Sequence[Leaver], staying: Set[int]) -> list[str]:
     """What the operator should know about each of the servers, whatever the answer is."""
     notes = []
     if staying:
@@ -272,7 +272,7 @@ def _notes_on_stop(topology: Topology, leavers: Sequence[NamedServer], staying: 
     return notes
 
 
-def _answer_without_config(health: Health, leavers: tuple[NamedServer, ...]) -> Leave:
+def _answer_without_config(health: Health, leavers: tuple[Leaver, ...]) -> Leave:
     reasons = (configuration_unknown(health),)
     return Leave(leavers=leavers, staying=(), list_after="", spare_before=-1, spare_after=-1, reasons=reasons)
 
@@ -312,7 +312,7 @@ def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
     )
 
 
-def _notes_on_removal(leavers: Sequence[NamedServer]) -> Iterator[str]:
+def _notes_on_removal(leavers: Sequence[Leaver]) -> Iterator[str]:
     for leaver in leavers:
         if not leaver.is_member:
             yield f"{leaver.name} is not a member: there is nothing to remove"
@@ -338,7 +338,7 @@ def _names_behind(health: Health) -> set[str]:
     return behind | {facts.name for facts in health.topology.survey.servers if facts.why_ending}
 
 
-def why_may_be_up(topology: Topology, leaver: NamedServer) -> str:
+def why_may_be_up(topology: Topology, leaver: Leaver) -> str:
     """Why a server that does not answer may still serve, in words; empty if it is certainly down (R9).
 
     It is down if nothing listens there, or if the leader counts no more servers in sync than were
@@ -379,10 +379,10 @@ def _mntr_of(facts: ServerFacts | None) -> dict[str, str]:
     return facts.mntr.value or {}
 
 
-def in_removal_order(leavers: Iterable[NamedServer]) -> list[NamedServer]:
+def in_removal_order(leavers: Iterable[Leaver]) -> list[Leaver]:
     """Observers first, then voters that are down, then the others, the leader last."""
 
-    def position(leaver: NamedServer) -> tuple[int, ...]:
+    def position(leaver: Leaver) -> tuple[int, ...]:
         return (leaver.part != MemberPart.OBSERVER, leaver.up, leaver.part == MemberPart.LEADER, leaver.id or 0)
 
     return sorted(leavers, key=position)
@@ -542,24 +542,24 @@ def _newer_configs(facts: ServerFacts, live: Members) -> list[_NamedConfig]:
     return [config for config in configs if config.members.version > live.version and config.members.voters]
 
 
-def member_named(topology: Topology, name: str) -> NamedServer:
+def member_named(topology: Topology, name: str) -> Leaver:
     """The server with a name from `names_in_survey`, and its part in the live configuration."""
     facts = topology.survey.by_name(name)
     if facts is None:
         # a member that is not at the address in its line, or could not be asked, is named by its id
         server = topology.live_server(int(name)) if name.isascii() and name.isdigit() else None
         if server is None:
-            return NamedServer(name, id=None, part=MemberPart.NO_MEMBER, up=False)
-        return NamedServer(name, id=server.id, part=_part_of(server, is_leading=False), up=False)
+            return Leaver(name, id=None, part=MemberPart.NO_MEMBER, up=False)
+        return Leaver(name, id=server.id, part=_part_of(server, is_leading=False), up=False)
 
     server = member_at(topology.live, facts) if topology.live else None
     if server is None:
-        return NamedServer(name, id=facts.id, part=MemberPart.NO_MEMBER, up=facts.serving)
+        return Leaver(name, id=facts.id, part=MemberPart.NO_MEMBER, up=facts.serving)
     if not facts.serving:
         # it may serve at another address than the inventory has
         serving = (member for member in topology.members if member.serving)
         facts = next((member for member in serving if topology.member_id(member) == server.id), facts)
-    return NamedServer(name, id=server.id, part=_part_of(server, is_leading=leads(facts)), up=facts.serving)
+    return Leaver(name, id=server.id, part=_part_of(server, is_leading=leads(facts)), up=facts.serving)
 
 
 def _part_of(server: Server, *, is_leading: bool) -> MemberPart:

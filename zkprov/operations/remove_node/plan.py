@@ -13,7 +13,9 @@ import msgspec
 
 from zkprov.checks.changes.leader_handover import why_may_stall
 from zkprov.checks.changes.stop_or_remove import (
-    NamedServer,
+    Leaver as NamedServer,
+)
+from zkprov.checks.changes.stop_or_remove import (
     Reason,
     in_removal_order,
     last_voter,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from zkprov.checks.changes.removed_servers import can_finish_removal, suggest_switching_off
-from zkprov.checks.changes.stop_or_remove import NamedServer, member_named
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
@@ -47,6 +47,6 @@ def request_remove(
     return Decision(plan_remove(health, ensemble.inventory, request), observation)
 
 
-def _judge(observation: Observation, leavers: Sequence[NamedServer]) -> Health:
+def _judge(observation: Observation, leavers: Sequence[Leaver]) -> Health:
     leaving = {leaver.id for leaver in leavers if leaver.id is not None}
     return observation.judge_for_members(excused_leavers(leavers), leaving)

@@ -16,7 +16,9 @@ import msgspec
 
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import (
-    NamedServer,
+    Leaver as NamedServer,
+)
+from zkprov.checks.changes.stop_or_remove import (
     configuration_unknown,
     member_named,
     voters_in_sync,

@@ -21,7 +21,7 @@ from zkprov.checks.changes.leader_handover import (
 )
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.start_again import start_blocker
-from zkprov.checks.changes.stop_or_remove import MemberPart, NamedServer, member_named
+from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_named
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
@@ -131,9 +131,7 @@ class RollingRestart:
     `no_handover`: a reason of the caller why a leader must restart without handing over leadership
     """
 
-    def __init__(
-        self, draft: Draft, asked: Sequence[NamedServer], request: RestartRequest, no_handover: str = ""
-    ) -> None:
+    def __init__(self, draft: Draft, asked: Sequence[Leaver], request: RestartRequest, no_handover: str = "") -> None:
         self.draft = draft
         self.asked = asked
         self.request = request
@@ -203,7 +201,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     return msgspec.structs.replace(plan, format=_format_of(plan, request))
 
 
-def append_restarts(draft: Draft, asked: Sequence[NamedServer], request: RestartRequest) -> Refusal | None:
+def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
     """Appends the steps that restart these members in this order, or returns why they must not restart."""
     topology = draft.health.topology
     recreations = recreations_of(topology, as_restarted(asked, draft.members)) if request.recreates else {}
@@ -245,7 +243,7 @@ def _refuse_start(roll: RollingRestart) -> Refusal | None:
     return None
 
 
-def only_starts(asked: Sequence[NamedServer], options: Options) -> bool:
+def only_starts(asked: Sequence[Leaver], options: Options) -> bool:
     return not (any(member.up for member in asked) or options.configure or options.reboot)
 
 
@@ -262,7 +260,7 @@ def members_to_restart(topology: Topology, names: Sequence[str]) -> tuple[str, .
     return leading + (outdated or staying)
 
 
-def _refuse_outdated(topology: Topology, asked: Sequence[NamedServer], request: RestartRequest) -> Refusal | None:
+def _refuse_outdated(topology: Topology, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
     """A change that does more than restart must not also bring a new container that nothing has checked."""
     outdated = [member.name for member in asked if is_outdated(topology, member.name)]
     if request.recreates or not outdated:
@@ -311,11 +309,11 @@ def _format_of(plan: Plan, request: RestartRequest) -> int:
     return plan.format
 
 
-def leader_among(members: Sequence[NamedServer]) -> NamedServer | None:
+def leader_among(members: Sequence[Leaver]) -> Leaver | None:
     return next((member for member in members if member.part == MemberPart.LEADER), None)
 
 
-def as_restarted(members: Sequence[NamedServer], live: Members) -> tuple[Restarted, ...]:
+def as_restarted(members: Sequence[Leaver], live: Members) -> tuple[Restarted, ...]:
     """The members as a plan records them, with their lines of the configuration."""
     restarted = []
     for member in members:
@@ -325,17 +323,17 @@ def as_restarted(members: Sequence[NamedServer], live: Members) -> tuple[Restart
     return tuple(restarted)
 
 
-def excused_in_restart(topology: Topology, asked: Sequence[NamedServer], options: Options) -> frozenset[int]:
+def excused_in_restart(topology: Topology, asked: Sequence[Leaver], options: Options) -> frozenset[int]:
     """The ids that need not answer: the named members that are down. If the plan only starts members, all that are down."""
     if not only_starts(asked, options):
         return frozenset(member.id for member in asked if not member.up and member.id is not None)
     return not_serving(topology)
 
 
-def in_restart_order(members: Sequence[NamedServer]) -> list[NamedServer]:
+def in_restart_order(members: Sequence[Leaver]) -> list[Leaver]:
     """Members that are down first, then observers, then followers, the leader last."""
 
-    def rank(member: NamedServer) -> tuple[int, ...]:
+    def rank(member: Leaver) -> tuple[int, ...]:
         return member.up, member.part != MemberPart.OBSERVER, member.part == MemberPart.LEADER, member.id or 0
 
     return sorted(members, key=rank)
@@ -399,7 +397,7 @@ def _round_of(step: Step) -> tuple[str, frozenset[str]]:
     return release, frozenset(step.settings) & SWITCHING
 
 
-def _why_no_handover(roll: RollingRestart, leader: NamedServer) -> str:
+def _why_no_handover(roll: RollingRestart, leader: Leaver) -> str:
     """Why the leader restarts without handing over leadership; empty if it hands over. See `why_no_transfer`."""
     health = roll.draft.health
     request = roll.request
@@ -419,7 +417,7 @@ def _why_no_handover(roll: RollingRestart, leader: NamedServer) -> str:
     )
 
 
-def _refuse_not_in_inventory(draft: Draft, asked: Sequence[NamedServer], request: RestartRequest) -> Refusal | None:
+def _refuse_not_in_inventory(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
     inventory = draft.inventory
     unknown = [member.name for member in asked if inventory.host(member.name) is None]
     if not unknown:
@@ -440,7 +438,7 @@ def _refuse_not_in_inventory(draft: Draft, asked: Sequence[NamedServer], request
     )
 
 
-def _refuse_reboots(asked: Sequence[NamedServer], request: RestartRequest) -> Refusal | None:
+def _refuse_reboots(asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
     if not request.options.reboot:
         return None
     without_reboot = msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, reboot=False))
@@ -453,7 +451,7 @@ def _refuse_reboots(asked: Sequence[NamedServer], request: RestartRequest) -> Re
     )
 
 
-def _refuse_loss_of_quorum(draft: Draft, asked: Sequence[NamedServer], request: RestartRequest) -> Refusal | None:
+def _refuse_loss_of_quorum(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
     """R4: a server is stopped only if the others that are in sync are a quorum."""
     if Rule.SPARE_VOTER in request.options.overrides:
         return None

@@ -9,7 +9,7 @@ import msgspec
 
 from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.changes.lost_quorum import lacks_quorum
-from zkprov.checks.changes.stop_or_remove import NamedServer, member_named
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.topology import Topology, topology_of
@@ -103,7 +103,7 @@ def _judge_before_hosts_are_read(servers: Sequence[str], options: Options, obser
     return _judge(observation, asked, options)
 
 
-def _judge(observation: Observation, asked: Sequence[NamedServer], options: Options) -> Health:
+def _judge(observation: Observation, asked: Sequence[Leaver], options: Options) -> Health:
     ids = [member.id for member in in_restart_order(asked) if member.id is not None]
     return observation.judge(
         excused_in_restart(observation.topology, asked, options),

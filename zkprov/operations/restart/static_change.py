@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence, Set
 import msgspec
 
 from zkprov.checks.changes.stop_during_change import Objection, objections_to_stop
-from zkprov.checks.changes.stop_or_remove import NamedServer, in_sync_during_change
+from zkprov.checks.changes.stop_or_remove import Leaver, in_sync_during_change
 from zkprov.checks.cluster.change_by_one import ChangeByOne
 from zkprov.checks.cluster.newcomers import newcomers_to_await
 from zkprov.checks.cluster.releases import running_releases
@@ -102,7 +102,7 @@ def refuse_unexpected_members(health: Health) -> Refusal | None:
 
 
 def refuse_during_change(
-    health: Health, asked: Sequence[NamedServer], overrides: Set[str], command: str, *, starts_extra: bool = False
+    health: Health, asked: Sequence[Leaver], overrides: Set[str], command: str, *, starts_extra: bool = False
 ) -> Refusal | None:
     """Refuse the restarts unless each one is allowed in the state that those before it lead to.
 
@@ -131,7 +131,7 @@ def refuse_during_change(
     return None
 
 
-def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequence[NamedServer]) -> Refusal | None:
+def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequence[Leaver]) -> Refusal | None:
     """The restart of the leader usually elects the new server, which has the highest id."""
     name = change.name_of(change.extra)
     facts = topology.survey.by_name(name)
@@ -177,7 +177,7 @@ def with_unlisted_server(refusal: Refusal, topology: Topology, command: str) -> 
     )
 
 
-def _refuse_removed(change: ChangeByOne, member: NamedServer) -> Refusal:
+def _refuse_removed(change: ChangeByOne, member: Leaver) -> Refusal:
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         f"{member.name} would not start again.",
@@ -186,7 +186,7 @@ def _refuse_removed(change: ChangeByOne, member: NamedServer) -> Refusal:
     )
 
 
-def _refusal(change: ChangeByOne, member: NamedServer, objection: Objection, command: str) -> Refusal:
+def _refusal(change: ChangeByOne, member: Leaver, objection: Objection, command: str) -> Refusal:
     evidence = (objection.what, *objection.evidence)
     again = (SHOW_SERVERS, Suggestion(command, AFTER_THAT))
     if objection.rule is Rule.NEWCOMERS:

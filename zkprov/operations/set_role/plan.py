@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from zkprov.checks.changes.stop_or_remove import NamedServer, configuration_unknown, member_named
+from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
+from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named
 from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health

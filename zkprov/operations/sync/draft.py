@@ -7,7 +7,8 @@ from contextlib import contextmanager
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import MemberPart, NamedServer
+from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
+from zkprov.checks.changes.stop_or_remove import MemberPart
 from zkprov.checks.health import Health
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.draft import Draft

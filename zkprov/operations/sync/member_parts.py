@@ -6,7 +6,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from zkprov.checks.changes.stop_or_remove import NamedServer, in_removal_order, member_named
+from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
+from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import InventoryHost

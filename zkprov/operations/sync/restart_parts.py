@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import MemberPart, NamedServer
+from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
+from zkprov.checks.changes.stop_or_remove import MemberPart
 from zkprov.operations.restart.plan import RestartRequest, append_restarts, in_restart_order
 from zkprov.operations.restart.security_rounds import Round
 from zkprov.operations.sync.comparison import Comparison, HostedMember

@@ -16,7 +16,7 @@ from typing import ClassVar
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import NamedServer, member_named
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.checks.cluster.releases import (
     KEEP_ADMIN_SERVER,
@@ -104,7 +104,7 @@ def plan_release_change(health: Health, inventory: Inventory, request: SwitchReq
     return msgspec.structs.replace(draft.as_plan(request.kind), releases=releases_to_record(health))
 
 
-def append_release(draft: Draft, asked: Sequence[NamedServer], request: SwitchRequest) -> Refusal | None:
+def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest) -> Refusal | None:
     """Appends the steps that take these members along the upgrade path, or returns why they must keep their release."""
     health = draft.health
     # only a handover of leadership needs a dynamic configuration, and the rolling restart checks that
@@ -266,7 +266,7 @@ def commands_to_one_release(running: Iterable[Release]) -> Suggestions:
 
 
 def _refuse_hosts(
-    health: Health, asked: Sequence[NamedServer], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
+    health: Health, asked: Sequence[Leaver], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
 ) -> Refusal | None:
     """Refuse if a host cannot change its release, a release on the path is not available, or a rollback is impossible."""
     again = Suggestion(request.command, AGAIN)
@@ -399,7 +399,7 @@ def _refuse_unavailable(
 
 
 def _refuse_without_rollback(
-    health: Health, asked: Sequence[NamedServer], inventory: Inventory, request: SwitchRequest
+    health: Health, asked: Sequence[Leaver], inventory: Inventory, request: SwitchRequest
 ) -> Refusal | None:
     running = running_releases(health.topology)
     evidence = []

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from tests.support.surveys import ZXID, FakeSurvey, disk_of, ensemble, healthy, members, outage, serving
 from zkprov.checks.changes.stop_or_remove import (
     Leave,
-    NamedServer,
+    Leaver,
     Reason,
     in_removal_order,
     last_voter,
@@ -67,8 +67,8 @@ class TestStop:
         made = healthy(5, observers=(6,)).down(2).spare("zk9")
         found = ok_to_stop(made.health(), ["zk2", "zk5", "zk6", "zk9"])
         assert found.leavers == (
-            NamedServer("zk2", 2, "voter", up=False), NamedServer("zk5", 5, "leader", up=True),
-            NamedServer("zk6", 6, "observer", up=True), NamedServer("zk9", None, "no member", up=False),
+            Leaver("zk2", 2, "voter", up=False), Leaver("zk5", 5, "leader", up=True),
+            Leaver("zk6", 6, "observer", up=True), Leaver("zk9", None, "no member", up=False),
         )  # fmt: skip
         assert found.ok and found.staying == (1, 3, 4) and (found.spare_before, found.spare_after) == (1, 0)
         assert (
@@ -109,7 +109,7 @@ class TestStop:
 
     def test_a_member_that_was_not_asked_is_named_by_its_id(self) -> None:
         made = healthy(3).without(2)
-        assert ok_to_stop(made.health(), ["2"]).leavers == (NamedServer("2", 2, "voter", up=False),)
+        assert ok_to_stop(made.health(), ["2"]).leavers == (Leaver("2", 2, "voter", up=False),)
         assert not ok_to_stop(made.health(), ["zk1"]).ok
 
 
@@ -168,7 +168,7 @@ def test_a_server_that_serves_elsewhere_is_not_down() -> None:
     seen = made.having(3, srvr=refused, zabstate=refused, leader=refused).also(
         msgspec.structs.replace(leader, name="10.0.0.3:2181")
     )
-    assert member_named(seen.topology, "zk3") == NamedServer("zk3", 3, "leader", up=True)
+    assert member_named(seen.topology, "zk3") == Leaver("zk3", 3, "leader", up=True)
 
 
 def test_the_answer_is_shown_as_text_and_as_a_document() -> None:

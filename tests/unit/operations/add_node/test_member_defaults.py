@@ -58,7 +58,7 @@ def test_the_common_heap_and_java_flags_are_taken() -> None:
         (over_ssh(heap="1g"), BIG, "1g", (IGNORE_UNKNOWN, "-XX:+UseG1GC")),
         (over_ssh(), Jvm(memory_kb=2 << 20), "", (IGNORE_UNKNOWN, "-XX:+UseG1GC")),
         (over_ssh(jvm_flags=("-Da=b",)), BIG, "", ("-Da=b",)),
-        (over_ssh(), Jvm(memory_kb=8 << 20, own_unit=True), "", ()),
+        (over_ssh(), Jvm(memory_kb=8 << 20, has_operator_unit=True), "", ()),
     ],
 )
 def test_the_inventory_and_the_host_limit_which_java_options_are_taken(

@@ -19,7 +19,7 @@ from zkprov.operations.salvage.extract import Extraction, KeptSide, kept_of
 from zkprov.storage.damage import Flaw
 from zkprov.storage.data_tree import Znode
 from zkprov.storage.transactions import head_of
-from zkprov.storage.tree_diff import TreeSide, differences
+from zkprov.storage.tree_diff import Side, differences
 
 E1 = 1 << 32
 E2 = 2 << 32
@@ -363,14 +363,14 @@ def test_two_trees_are_compared_znode_by_znode(tmp_path: Path) -> None:
     there = load(find(zk.disk(tmp_path / "b", [*COMMON, *KEPT], nodes=ROOT)), flaws.append)
     found = [(d.path, d.side, d.what) for d in differences(here, there)]
     assert found == [
-        (b"/a", TreeSide.DIFFERENT, ("data", "written", "version")),
-        (b"/b", TreeSide.DIFFERENT, ("data", "written")),
-        (b"/c", TreeSide.HERE, ()),
-        (b"/d", TreeSide.THERE, ()),
-        (b"/k", TreeSide.THERE, ()),
-        (b"/m1", TreeSide.HERE, ()),
-        (b"/new", TreeSide.HERE, ()),
-        (b"/new/x", TreeSide.HERE, ()),
+        (b"/a", Side.DIFFERENT, ("data", "written", "version")),
+        (b"/b", Side.DIFFERENT, ("data", "written")),
+        (b"/c", Side.HERE, ()),
+        (b"/d", Side.THERE, ()),
+        (b"/k", Side.THERE, ()),
+        (b"/m1", Side.HERE, ()),
+        (b"/new", Side.HERE, ()),
+        (b"/new/x", Side.HERE, ()),
     ]
     assert not list(differences(here, here)) and not flaws
 

@@ -102,7 +102,7 @@ def test_the_version_file_of_an_old_build_is_neither_read_nor_packaged(tmp_path:
 
 def test_the_committed_manual_page_is_current() -> None:
     # in a process of its own: click keeps the help option of a command that another test has called alone
-    code = "from manual.__main__ import text; print(text(), end='')"
+    code = "from tools.docs_generator.__main__ import text; print(text(), end='')"
     now = subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=True, capture_output=True, text=True).stdout
     assert PAGE.read_text() == now, "to renew it, run: make pages"
 

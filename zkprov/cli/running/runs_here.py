@@ -46,14 +46,19 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
     from zkprov.engine.admission.left_fences import continuation_without_plan
     from zkprov.engine.admission.open_run import find_open_run
     from zkprov.engine.resume.repair import can_repair, unneeded_members
+    from zkprov.operations.bootstrap.plan import FENCE as BOOTSTRAP_FENCE
     from zkprov.operations.registry import HANDLERS
 
     if repair := _unfinished_recovery(journal, survey) or _unfinished_own_run(journal, survey):
         return RunsHere(repair=repair)
     run = find_open_run(survey, journal, survey.ensemble, HANDLERS)
     if run is None:
-        has_no_plan = any(continuation_without_plan(holder, HANDLERS) for holder in fence_holders(survey).values())
-        return RunsHere(fences=_remedies_of_fences(journal, survey), needs_all_hosts=has_no_plan)
+        holders = fence_holders(survey).values()
+        return RunsHere(
+            fences=_remedies_of_fences(journal, survey),
+            needs_all_hosts=any(continuation_without_plan(holder, HANDLERS) for holder in holders),
+            has_bootstrap_fence=any(holder.startswith(BOOTSTRAP_FENCE) for holder in holders),
+        )
 
     in_hand = journal.current_step(survey.ensemble)
     if in_hand is None or in_hand[0].id != run.run:

@@ -106,6 +106,8 @@ class StartRun(QuorumlessRun):
         """
         host = self.ensemble.host(name)
         holder = holder_after_release(host, self.ensemble.survey, self.journal, self.runner.handlers)
+        if holder and (continuation := continuation_without_plan(holder, self.runner.handlers)):
+            raise BusyError(f"run {holder} is unfinished", place=name, remedy=continuation)
         if idle := idle_run_on(self.journal, holder, name, self.runner.handlers):
             host.fence.take(FenceHolder(idle.id, idle.attempt))
         elif not holder or not self._is_of_other_machine(holder):

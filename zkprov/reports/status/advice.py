@@ -80,6 +80,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
         otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
         return [step.line() for step in (*for_reinstalled, *otherwise, REPAIR_ZOO_CFG)]
     if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable)):
+        if here.has_bootstrap_fence:
+            return about_fences(health, here)  # only the bootstrap may start its first server
         of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
         return next_lines((*of_starts, *to_quorum))
 

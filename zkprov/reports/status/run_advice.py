@@ -39,6 +39,7 @@ class RunsHere(NamedTuple):
     unneeded: frozenset[int] | None = None
     fences: Mapping[str, str] = {}
     needs_all_hosts: bool = False
+    has_bootstrap_fence: bool = False
     is_aborted: bool = False
     repair: UnfinishedRepair | None = None
 

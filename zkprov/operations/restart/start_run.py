@@ -118,9 +118,8 @@ class StartRun(QuorumlessRun):
         return host
 
     def _is_of_other_machine(self, run: str) -> bool:
-        """Not a bootstrap, a recovery or a restore: a server with its former data must not disturb these."""
-        replaces_data = is_rebuild(run) or continuation_without_plan(run, self.runner.handlers)
-        return not replaces_data and self.journal.get_run(run) is None
+        """Not a recovery or a restore: a server with its former data must not disturb these."""
+        return not is_rebuild(run) and self.journal.get_run(run) is None
 
     def _check_safe(self, step: Step) -> Topology:
         """A fresh survey. Raises `GateFailed` if it forbids starting the step's server."""

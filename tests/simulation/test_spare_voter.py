@@ -92,6 +92,26 @@ def test_resume_checks_an_installed_host_as_if_it_were_untouched(scene, point):
     assert foreign in scene["zk4"].files
 
 
+def test_resume_checks_an_installed_host_that_was_out_of_reach_at_first(scene):
+    scene.play(REPLACE, "at before install zk4: kill", "wait 15s")
+    foreign = f"{scene['zk4'].host.data_log_dir}/initialize"
+    scene["zk4"].files[foreign] = ""
+    assert scene.play("power off zk4", "resume").exit_code == 7
+    assert "(R5)" in scene.play("repair", "resume").result.headline
+    assert foreign in scene["zk4"].files
+
+
+def test_abort_ends_a_replacement_whose_new_host_stays_out_of_reach(scene):
+    scene.play(REPLACE, "at before install zk4: kill", "wait 15s", "power off zk4", "resume", "abort")
+    assert not scene.has_unfinished_run
+    assert scene.summary.endswith("members {1,3}")
+
+
+def test_a_dead_host_gets_the_whole_time_again_while_the_run_waits_anyway(scene, not_awaited):
+    scene.play(f"{REPLACE} --settle 30s", at={"before install zk4": not_awaited.clear})
+    assert not_awaited.count([]) == 1
+
+
 def test_surveys_do_not_wait_for_a_dead_host_once_the_gates_have_passed(scene, not_awaited):
     scene.play(REPLACE, at={"before install zk4": not_awaited.clear})
     assert not_awaited[:5] == [["zk2"]] * 5

@@ -145,6 +145,10 @@ class GateWaiter:
         self._host_wait_s = max(0.0, self._clock.monotonic() - began - survey.took)
         return survey
 
+    def await_dead_hosts(self) -> None:
+        """Gives them the whole time in the next survey, because one may have returned that answers slowly."""
+        self._dead_hosts = frozenset()
+
     def keep(self, survey: Survey, ended: float | None = None) -> None:
         """Uses this survey for the next gate, if that is asked soon enough. There must be no act in between.
 

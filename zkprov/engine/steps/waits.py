@@ -42,6 +42,8 @@ def settle(run: ActiveRun, step: Step) -> str:
     # a server that fails with its new release is rolled back, and every second before that is one without it
     can_roll_back = owning_step(run.plan, step) != step
     check_alive = ExitWatch(run, step.host, healthy_since).check if can_roll_back else lambda _: None
+    if step.wait_s:
+        run.gates.await_dead_hosts()
     while True:
         left_s = step.wait_s - (run.clock.monotonic() - healthy_since)
         run.gates.wait_until_passed(expect=step.after, while_failing=check_alive)

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 from zkprov.engine.composed_handler import ComposedHandler
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.model.cluster.members import Members
+from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import Suggestion, Suggestions
+from zkprov.model.suggestion import RESUME, Suggestion, Suggestions
 from zkprov.operations.add_node.steps import AddHandler, begin_early_install
 from zkprov.operations.remove_node.steps import RemoveHandler, names_still_to_remove
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
+
+ABORT_INSTEAD = Suggestion("zkprov abort", "if that host stays broken")
 
 
 class ReplaceHandler(ComposedHandler):
@@ -28,7 +32,7 @@ class ReplaceHandler(ComposedHandler):
         if step.kind is StepKind.REMOVE and run.early_install and run.early_install.error:
             # without a successor, the old server stays a member, because it may still come back
             raise run.early_install.error
-        if step.kind is StepKind.START and run.is_retry and not run.is_resumed_at(step):
+        if step.kind is StepKind.START and is_old_down and run.is_retry and not run.is_resumed_at(step):
             _release_after_install(run, step)
         return super().prepare(run, step)
 
@@ -43,5 +47,10 @@ class ReplaceHandler(ComposedHandler):
 def _release_after_install(run: ActiveRun, start: Step) -> None:
     """An interrupted installation has left the fence, with which `start` would take all files there for its own."""
     fence = run.ensemble.host(start.host).fence
-    if fence.held_by() == run.plan.id:
-        fence.release(run.holder)
+    try:
+        if fence.held_by() == run.plan.id:
+            fence.release(run.holder)
+    except ZkprovError as error:
+        # at the start step, `resume` and `abort` would also take those files for their own
+        run.move_to(run.plan.step_numbered(start.number - 1))
+        raise InterruptedRun(str(error), remedy=suggestions_then(error, RESUME, ABORT_INSTEAD)) from None

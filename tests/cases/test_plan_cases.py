@@ -29,6 +29,7 @@ from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import STOPPED, ReleaseSource
 from zkprov.model.release.release import DefinedRelease, Release
 from zkprov.model.repair.split_brain import Split
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.operations.adopt.findings import find_gaps, members_behind
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt
@@ -114,7 +115,7 @@ def is_command(text: str) -> bool:
     typed = click.Context(zkprov, info_name="zkprov")
     typed.meta[_TYPED] = {"inventory": " -i hosts.yml"}
     with typed:
-        return completed(text) == f"{text} -i hosts.yml"
+        return completed([Suggestion(text)]) == (Suggestion(f"{text} -i hosts.yml"),)
 
 
 def added(made: FakeSurvey, words: list[str]) -> Plan | Refusal:

@@ -186,7 +186,9 @@ def test_servers_that_need_longer_are_left_running_and_up_waits_again(make_lab) 
     lab = make_lab(2, start=False)
     with pytest.raises(NotHealthyError, match="not ready after 0 s; they still run: zk1") as late:
         lab.up(timeout_s=0)
-    assert late.value.remedy == f"zkprov status -i {lab.inventory_path} -E lab1\nzkprov lab up --name lab1  waits again"
+    assert (
+        late.value.remedy == f"zkprov status -i {lab.inventory_path} -E lab1\nzkprov lab up --name lab1    waits again"
+    )
     running = servers_under(lab.folder)
     assert len(running) == 2 and lab.up() is True and servers_under(lab.folder) == running
 

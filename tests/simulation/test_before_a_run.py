@@ -19,6 +19,7 @@ from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.surveys.other_runs import MOST_RETRIES, plan_between_runs, wait_for_others
 from zkprov.model.errors import BadInput, StaleError
+from zkprov.model.suggestion import ABORT
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.heal.request import survey_sides
 from zkprov.operations.registry import traits_of
@@ -169,7 +170,7 @@ def test_a_stale_plan_names_the_other_release():
     scene["zk2"].release = "3.8.6"
     error = scene.play("bounce zk2", "wait 5s", "zkprov apply plan.json").error
     assert "zk2 runs 3.8.6, but the plan was made for 3.9.5" in str(error)
-    assert error.remedy == "make a new plan: zkprov plan add …"
+    assert error.remedy == "zkprov plan add …    makes a new plan"
 
 
 def test_a_removal_by_another_client_has_no_record():
@@ -203,25 +204,28 @@ def test_a_stale_plan_names_the_command_for_a_new_one(kind, options, command):
     )
     with pytest.raises(StaleError) as stale:
         check_unchanged(ensemble, stale_plan, traits_of(stale_plan), now.survey)
-    assert stale.value.remedy == f"make a new plan: zkprov plan {command}"
+    assert stale.value.remedy == f"zkprov plan {command}    makes a new plan"
 
 
 @pytest.mark.parametrize(
     ("folder", "what", "remedy"),
-    [(None, "names none", "add --playbooks DIR"), (Path("hooks"), "have changed", "use the former files, or abort")],
+    [
+        (None, "names none", "add --playbooks DIR"),
+        (Path("hooks"), "have changed", "use the former files\nzkprov abort"),
+    ],
 )
 def test_a_missing_option_is_not_called_a_changed_file(folder, what, remedy):
     ensemble = Parts(inventory=inventory()).ensemble
     ensemble.playbooks = folder
     with pytest.raises(StaleError, match=what) as caught:
-        check_same_sources(ensemble, replace(adding(), inventory_digest="digest", templates_digest="own:1"), "or abort")
+        check_same_sources(ensemble, replace(adding(), inventory_digest="digest", templates_digest="own:1"), ABORT)
     assert caught.value.remedy.startswith(remedy)
     assert ("abort" in caught.value.remedy) is (folder is not None)
 
 
 def test_resume_with_another_inventory_suggests_abort():
     scene = Scene("healthy 3", "spare zk4", "add zk4", "before step 2: interrupt", "new setting")
-    assert scene.play("resume").error.remedy.endswith("zkprov abort")
+    assert scene.play("resume").error.next[-1].command == "zkprov abort"
     scene.set_variables("zk4", client_port=2182)
     assert "but the plan has server.4=" in str(scene.play("abort").error)
 

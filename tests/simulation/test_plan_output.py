@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from tests.simulation.scene import Scene
 from zkprov.plan.difference import Difference
 from zkprov.reports import text
+from zkprov.reports.plan.brief import show_brief_plan
 
 MARKDOWN = "--output markdown"
 
@@ -98,3 +100,19 @@ def test_a_new_ensemble_shows_what_its_first_server_gets() -> None:
 def test_in_sync_is_markdown_too() -> None:
     outcome = Scene("healthy 3").play(f"zkprov sync --detailed-exitcode {MARKDOWN}")
     assert (outcome.exit_code, outcome.text.strip()) == (0, "### main: in sync")
+
+
+def test_the_notes_of_an_ensemble_in_sync_are_in_its_document() -> None:
+    outcome = Scene("healthy 3", "edit all settings.maxClientCnxn=7", "zkprov sync").play(
+        "zkprov plan sync --output json"
+    )
+    assert outcome.plan is None
+    assert "did you mean maxClientCnxns?" in outcome.shown[-1].notes[0]
+
+
+def test_the_warning_of_an_older_plan_is_shown_as_its_note(capsys) -> None:
+    plan = Scene("healthy 3", "spare zk4").play("zkprov plan add zk4").plan
+    for shown, label in ((plan, "warning"), (replace(plan, warnings=()), "note warning:")):
+        show_brief_plan(shown)
+        screen = " ".join(capsys.readouterr().out.split())
+        assert f"{label} 4 voters tolerate" in screen and screen.count("4 voters tolerate") == 1

@@ -68,7 +68,7 @@ def test_apply_does_not_ask_without_a_terminal(tmp_path: Path) -> None:
 def test_a_bootstrap_writes_nothing_without_a_yes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(SUPER_PASSWORD, "simulated")
     scene = Scene("empty 3")
-    expect(run_without_effect(scene, "status"), 4, "to create an ensemble on them: zkprov bootstrap")
+    expect(run_without_effect(scene, "status"), 4, "zkprov bootstrap # creates an ensemble on them")
     expect(run_without_effect(scene, "bootstrap --dry-run"), 0, "start zk1 as the first server")
     expect(run_without_effect(scene, f"bootstrap --junit {tmp_path}/junit.xml"), 2, ASKS)
     assert cases_in(tmp_path / "junit.xml") == {"zkprov bootstrap": "failure"}
@@ -144,7 +144,7 @@ def test_github_gets_annotations_and_a_summary(tmp_path: Path, monkeypatch: pyte
     stale = scene.play(f"zkprov apply {other} --junit {junit}")
     expect(stale, 6, "the plan was made for {1,2,3}", "::error title=zkprov apply main%3A stale (exit 6)")
     assert cases_in(junit)["zkprov apply"] == "failure"
-    assert "**stale** (exit 6)" in summary.read_text() and "make a new plan" in summary.read_text()
+    assert "**stale** (exit 6)" in summary.read_text() and "makes a new plan" in summary.read_text()
 
 
 def test_a_summary_that_cannot_be_written_is_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -80,7 +80,7 @@ def test_abort_names_what_remains_on_a_host_that_does_not_answer():
     result = Scene(*ADDING, "before step 2: interrupt", "cut off zk4", "abort").last.result
     assert result.undone == "zk4 could not be reached: its server may still run, without a vote"
     assert result.stands.endswith("zk4 could not be reached and still has this run's fence")
-    assert result.next[-1].endswith("zkprov abort  cleans up there")
+    assert result.next[-1] == "zkprov abort    then cleans up there"
 
 
 def test_a_newcomer_period_that_fails_names_the_servers_that_are_left():
@@ -263,4 +263,4 @@ def test_abort_names_no_fence_while_the_leaving_server_is_still_a_member():
 def test_abort_says_how_to_get_a_missing_host_back():
     error = Scene(*ADDING, "before step 2: interrupt", "unlist zk4", "abort").last.error
     assert "zk4: not in the inventory, but run" in str(error)
-    assert error.remedy == "put zk4 back into the inventory as it was, then: zkprov abort"
+    assert error.remedy == "put zk4 back into the inventory as it was\nzkprov abort    after that"

@@ -142,7 +142,7 @@ def test_a_fence_is_explained_by_the_unfinished_run(fence, said):
 def test_a_fence_without_an_unfinished_run_can_be_released():
     error = Scene("healthy 3", "spare zk4", "restart --only zk1", "foreign fence zk4", "add zk4").last.error
     assert "run f0f0f0 blocks this host, but the ensemble has no unfinished run" in str(error)
-    assert error.remedy.endswith("release zk4: zkprov abort f0f0f0")
+    assert error.remedy.endswith("release zk4:\nzkprov abort f0f0f0")
 
 
 # -- abort

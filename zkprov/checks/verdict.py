@@ -13,9 +13,15 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.gate_names import Gate
-from zkprov.model.errors import Remedy
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, parse_keeping_gaps, remedy_text
+from zkprov.model.suggestion import (
+    Remedy,
+    Suggestion,
+    Suggestions,
+    as_suggestions,
+    manual_step,
+    remedy_text,
+)
 
 MOST_NAMES = 5
 MOST_IN_SUMMARY = 3
@@ -191,14 +197,6 @@ def unknown_gate(
 ) -> GateResult:
     """An unknown result that stops a change, for a caller that has decided the verdict itself."""
     return GateResult(gate, Verdict.UNKNOWN, summary, evidence=tuple(evidence), next=as_suggestions(remedy), rule=rule)
-
-
-def as_suggestions(remedy: Remedy) -> Suggestions:
-    if isinstance(remedy, str):
-        return parse_keeping_gaps(remedy)
-    if isinstance(remedy, Suggestion):
-        return (remedy,)
-    return tuple(remedy)
 
 
 def first_danger(results: Iterable[GateResult]) -> GateResult | None:

@@ -24,6 +24,7 @@ from zkprov.cli.options.slips import refuse_slips
 from zkprov.cli.options.statefulset import add_statefulset_options
 from zkprov.cli.options.sudo import sudo_option
 from zkprov.cli.options.verbose import add_verbose_option
+from zkprov.model.errors import ZkprovError
 from zkprov.reports.terminal import guarded
 from zkprov.terminal.closed_pipe import survive_closed_pipes
 
@@ -161,9 +162,8 @@ class LazyGroup(click.Group):
         """Like any group. The commands in an error's remedy get the options that select the ensemble."""
         try:
             return super().invoke(ctx)
-        except Exception as error:
-            if isinstance(remedy := getattr(error, "remedy", None), str):
-                error.remedy = "\n".join(completed(line) for line in remedy.splitlines())  # type: ignore[attr-defined]
+        except ZkprovError as error:
+            error.next = completed(error.next)
             raise
 
     def list_commands(self, ctx: click.Context) -> list[str]:

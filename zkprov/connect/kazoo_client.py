@@ -16,6 +16,7 @@ from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_requests import log_requests
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun, NotAllowed, NotHealthyError
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.system.tasks import THREADS
 from zkprov.system.waiting import Deadline, wait_until
 
@@ -133,11 +134,14 @@ def _start_has_ended(opened: threading.Event, sasl: SaslConnection | None) -> bo
 def no_session(tried: Sequence[HostPort], unlisted: Sequence[HostPort]) -> NotHealthyError:
     """The error if none of `tried` opens a session. `unlisted`: the members that were left out."""
     if not unlisted:
-        return NotHealthyError("no server opened a session", place=_listed(tried), remedy="zkprov status")
+        return NotHealthyError("no server opened a session", place=_listed(tried), remedy=STATUS)
     problem = f"zkprov sends its password only to servers that you list, not to {_listed(unlisted)}"
     if tried:
         problem = f"no server opened a session; {problem}"
-    remedy = "add these members to the inventory, or to --connect; zkprov status  shows which ones serve"
+    remedy = (
+        manual_step("add these members to the inventory, or to --connect"),
+        Suggestion("zkprov status", "shows which ones serve"),
+    )
     return NotHealthyError(problem, place=_listed(tried), remedy=remedy)
 
 

@@ -16,7 +16,7 @@ from zkprov.engine.run.ending import aborted, fences_left
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestions, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
@@ -61,7 +61,7 @@ def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> RunOutc
     commands = list(_accepted_commands(run, state.needs)) if state.needs else []
     if known:
         hosts = ", ".join(known)
-        commands.append(NarrowSuggestion(f"make {hosts} reachable, then: zkprov abort", "cleans up there"))
+        commands += [manual_step(f"make {hosts} reachable"), Suggestion("zkprov abort", "then cleans up there")]
     commands += state.more
     return aborted(run.plan)._replace(
         exit_code=ExitCode.NOT_HEALTHY if state.needs else ExitCode.DONE,
@@ -105,10 +105,9 @@ def with_missing_members(run: ActiveRun, outcome: RunOutcome, *, start_options: 
     # `start_members` has commands only for the servers whose client port is closed
     closed = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.REFUSED]
     if not suggestions or len(closed) < len(missing_ids):
-        suggestions = [suggest_bringing_back(topology, excused=topology.live.ids - missing_ids)]
+        suggestions = list(suggest_bringing_back(topology, excused=topology.live.ids - missing_ids))
     suggestions += replace_members(health)
-    narrow = [NarrowSuggestion(*suggestion) for suggestion in suggestions]
-    return outcome._replace(next=(*narrow, *outcome.next))
+    return outcome._replace(next=(*suggestions, *outcome.next))
 
 
 def _may_have_fence(run: ActiveRun, live: Members, unreached: Sequence[str]) -> list[str]:

@@ -7,8 +7,7 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Iterable, Sequence
-from itertools import takewhile
+from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
@@ -22,7 +21,6 @@ from zkprov.limited_read import read_bytes, read_tail
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
-from zkprov.model.suggestion import NARROW_GAP
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.system.environment import for_zkprov
 from zkprov.system.this_zkprov import this_zkprov
@@ -39,6 +37,7 @@ class ChangeOutput(msgspec.Struct, frozen=True):
     plan: Plan | None = None
     refusal: Refusal | None = None
     result: Result | None = None
+    notes: tuple[str, ...] = ()
 
 
 class ChildZkprov:
@@ -112,25 +111,13 @@ class ChildZkprov:
             return read_bytes(self._out, CHILD_OUTPUT)
         return b""
 
-    def read_error(self) -> tuple[str, tuple[str, ...]]:
-        """Its error message, and the commands that it suggested."""
-        lines = self._messages()
-        for word in ("error: ", "Error: "):
-            for number, line in enumerate(lines):
-                if line.startswith(word):
-                    return _parse_error(line.removeprefix(word), lines[number + 1 :])
-        message = lines[-1][:LONGEST_MESSAGE] if lines else "it printed no message"
-        return message, ()
-
-    def read_notes(self) -> tuple[str, ...]:
-        """The notes that it has printed beside its document."""
-        return tuple(line.removeprefix("note: ") for line in self._messages() if line.startswith("note: "))
-
-    def _messages(self) -> list[str]:
+    def read_last_message(self) -> str:
+        """The last line of its stderr, for a process that has ended without a document."""
         text = ""
         with contextlib.suppress(OSError):
             text = read_tail(self._err, LOG_TAIL)
-        return [line.rstrip() for line in text.splitlines() if line.strip()]
+        last_line = text.strip().rpartition("\n")[2]
+        return last_line[:LONGEST_MESSAGE] or "it printed no message"
 
     def events(self) -> list[Event]:
         """Its events since the last call."""
@@ -145,25 +132,3 @@ def end_all(children: Sequence[ChildZkprov]) -> None:
     for child in children:
         if child.code is None:
             child.kill()
-
-
-def _parse_error(first_line: str, rest: Sequence[str]) -> tuple[str, tuple[str, ...]]:
-    """The message and the suggestions of an error as `show_error` prints it. Indented lines continue the line before."""
-    before_next = list(takewhile(lambda line: not line.startswith("next "), rest))
-    details = [line.strip() for line in before_next if line.startswith("  ")]
-    message = "; ".join([first_line, *details])
-
-    from_next = rest[len(before_next) :]
-    steps = [line.removeprefix("next").strip() for line in from_next if line.startswith(("next ", "  "))]
-    return message[:LONGEST_MESSAGE], _suggestions(steps)
-
-
-def _suggestions(steps: Iterable[str]) -> tuple[str, ...]:
-    """Commands with their purposes after two blanks. On the screen a purpose is a comment, perhaps on a line of its own."""
-    lines: list[str] = []
-    for step in steps:
-        if lines and step.startswith("# "):
-            lines[-1] += NARROW_GAP + step.removeprefix("# ")
-        else:
-            lines.append(step.replace("  # ", NARROW_GAP, 1))
-    return tuple(lines)

@@ -116,7 +116,7 @@ def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
     record = runner.journal.get_run(run)
     if record is not None and record.state in OPEN_STATES:
         abort = shell_command("zkprov -i {:text} -E {:text} abort {}", record.inventory, record.ensemble, run)
-        raise BusyError(f"run {run} is unfinished", place=record.ensemble, remedy=abort)
+        raise BusyError(f"run {run} is unfinished", place=record.ensemble, remedy=Suggestion(abort))
     return MOST_ATTEMPTS
 
 

@@ -9,7 +9,7 @@ import contextlib
 from functools import partial
 
 from zkprov.engine.admission.open_run import names_another_run, open_run_error
-from zkprov.engine.admission.staleness import check_same_sources
+from zkprov.engine.admission.staleness import END_RUN, check_same_sources
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
@@ -55,7 +55,7 @@ class QuorumlessRun(PlanRun):
         if names_another_run(run_id, record.id):
             raise self.unfinished_error(record)
         self.runner.take_process_lock(record.id, record.attempt)
-        check_same_sources(self.ensemble, self.plan, "or end the run: zkprov abort")
+        check_same_sources(self.ensemble, self.plan, END_RUN)
         check_time(self.runner, self.whole_plan, record.head, resumes=True)
         self.check_may_resume()
         self.attempt = record.attempt + 1

@@ -19,6 +19,7 @@ from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error
 from zkprov.engine.admission.staleness import (
+    END_RUN,
     already_applied,
     check_rendering,
     check_same_place,
@@ -49,7 +50,7 @@ from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.model.errors import NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import RESUME, STATUS, Suggestion
+from zkprov.model.suggestion import RESUME, STATUS
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.options import check_options
 from zkprov.plan.parts import part_at
@@ -276,7 +277,7 @@ class Runner:
         try:
             return self._create_quorumless_run(record).resume(record, run_id)
         except UnreachableError as error:
-            error.remedy = suggestions_then(error, RESUME, Suggestion("zkprov abort", "ends the run instead"))
+            error.next = suggestions_then(error, RESUME, END_RUN)
             raise
 
     def _resume_ledger_run(self, run_id: str) -> Result | None:
@@ -298,7 +299,7 @@ class Runner:
         if ledger_run is None:
             return None
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
-        check_same_sources(self.ensemble, accepted.plan, "or end the run: zkprov abort")
+        check_same_sources(self.ensemble, accepted.plan, END_RUN)
         check_options(accepted.plan.options, self.ensemble.inventory)
         trusted = self.acceptance.without_forgeries(accepted, access.survey)
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.errors import BusyError, InterruptedRun
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.printable import printable
 from zkprov.system.waiting import Deadline
 
@@ -114,9 +115,9 @@ def _is_first(client: KazooClient, lock: Lock, path: str, stop: threading.Event)
 
 def busy_with(holder: str, path: str) -> BusyError:
     remedy = (
-        "wait until it ends; a change does that with --lock-timeout 10m\n"
-        "to see it: zkprov history\n"
-        "to stop it: zkprov pause --reason …"
+        manual_step("wait until it ends; a change does that with --lock-timeout 10m"),
+        Suggestion("zkprov history", "shows it"),
+        Suggestion("zkprov pause --reason …", "stops it"),
     )
     return BusyError(f"held by {holder}", place=path, remedy=remedy)
 

@@ -152,5 +152,5 @@ def fetched_backups(folder: Path) -> dict[Path, Backup]:
         try:
             backups[part] = BackupCopy(part.parent.name, str(part)).about()
         except NotHealthyError as problem:
-            raise BadInput(problem.problem, place="--from", remedy=problem.remedy) from None
+            raise BadInput(problem.problem, place="--from", remedy=problem.next) from None
     return backups

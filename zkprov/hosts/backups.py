@@ -17,6 +17,7 @@ from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.data_settings import DataProperties
 from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
+from zkprov.model.suggestion import Suggestion, parse_suggestions
 from zkprov.remote.backup.actions import unusable_data
 
 PIECE = 2_000_000
@@ -38,7 +39,7 @@ def copy(host: Host, name: str, run: str, *, data: bool, keep_damaged: bool = Fa
 
 def unusable_data_error(host: Host, reason: str) -> NotHealthyError:
     problem = unusable_data(reason)
-    return NotHealthyError(problem.text, place=host.name, remedy=problem.remedy)
+    return NotHealthyError(problem.text, place=host.name, remedy=parse_suggestions(problem.remedy))
 
 
 def data_size(host: Host) -> int:
@@ -122,7 +123,9 @@ def fetch(host: Host, name: str, into: Path, copied: Callable[[int], None] = lam
                 copied(size + offset)
         if digest.hexdigest() != entry.sha256:
             problem = f"{entry.path} of {name} has changed since the backup: its SHA-256 differs"
-            raise NotHealthyError(problem, place=host.name, remedy="zkprov backup list  shows older backups")
+            raise NotHealthyError(
+                problem, place=host.name, remedy=Suggestion("zkprov backup list", "shows older backups")
+            )
         size += offset
     with new_private_file(into / MANIFEST) as file:
         file.write(text)
@@ -154,5 +157,7 @@ def _checked_path(path: str, place: str) -> str:
     """A path from a manifest. Raises `NotHealthyError` if it leads out of the folder, because a host may write anything there."""
     parts = path.split("/")
     if not path or any(part in ("", ".", "..") or not part.isprintable() for part in parts):
-        raise NotHealthyError(f"invalid path in the backup: {path!r:.80}", place=place, remedy="zkprov backup verify")
+        raise NotHealthyError(
+            f"invalid path in the backup: {path!r:.80}", place=place, remedy=Suggestion("zkprov backup verify")
+        )
     return path

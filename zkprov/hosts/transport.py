@@ -9,6 +9,7 @@ import msgspec
 
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError, ZooCfgChanged
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import parse_suggestions
 
 Result = TypeVar("Result")
 
@@ -135,4 +136,4 @@ _ERRORS: dict[str, type[ZkprovError]] = {
 def problem_of(kind: str, text: str, remedy: str, place: str) -> ZkprovError:
     """The exception for a problem that a program of `zkprov.remote` reported. `place`: the host's name."""
     error_class = _ERRORS.get(kind, NotHealthyError)
-    return error_class(text, place=place, remedy=remedy)
+    return error_class(text, place=place, remedy=parse_suggestions(remedy))

@@ -331,7 +331,7 @@ def _joined(errors: Sequence[BadInput]) -> list[BadInput]:
 
 def _for_hosts(error: BadInput, hosts: str) -> BadInput:
     file, _, _ = error.place.rpartition(": ")
-    return BadInput(error.problem, place=f"{file}: {hosts}", remedy=error.remedy)
+    return BadInput(error.problem, place=f"{file}: {hosts}", remedy=error.next)
 
 
 def _line_of(error: BadInput) -> str:

@@ -56,7 +56,7 @@ def ready_for(name: str, shape: Scenario, *, release: str | None = None, home: P
         raise BadInput(
             f"{shape.name} happens only with ZooKeeper {shape.needs.release}",
             place="--release",
-            remedy=f"zkprov lab break {shape.name} --name {name}",
+            remedy=Suggestion(f"zkprov lab break {shape.name} --name {name}"),
         )
     if release:
         shape = msgspec.structs.replace(shape, needs=msgspec.structs.replace(shape.needs, release=release))

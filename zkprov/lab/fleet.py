@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from zkprov.lab.home import INVENTORY_FILE, RECORD_FILE, labs_home
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import joined_sources, sources_of
+from zkprov.model.suggestion import Suggestion
 
 if TYPE_CHECKING:
     from zkprov.inventory.fleet import Fleet, FleetEnsemble
@@ -125,6 +126,8 @@ def _read_lab(name: str, path: str) -> FleetEnsemble:
     except BadInput as error:
         return FleetEnsemble(name, error=error)
     if name not in ensembles:
-        missing = BadInput(f"there is no group {name!r}", place=path, remedy=f"zkprov lab down --name {name}")
+        missing = BadInput(
+            f"there is no group {name!r}", place=path, remedy=Suggestion(f"zkprov lab down --name {name}")
+        )
         return FleetEnsemble(name, error=missing)
     return ensembles[name]

@@ -33,7 +33,7 @@ from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost, ReleaseSource
 from zkprov.model.inventory.sources import ensemble_options
 from zkprov.model.limits import PASSWORD_FILE, STATE_FILE
-from zkprov.model.suggestion import NARROW_GAP, Suggestion, suggestion_lines
+from zkprov.model.suggestion import Suggestion
 from zkprov.remote.files.file_changes import make_folders
 from zkprov.system.file_locks import try_lock
 from zkprov.system.waiting import Deadline, attempts
@@ -83,7 +83,9 @@ class Lab:
         lab._make_folder()
         with lab._locked():
             if lab.read() is not None:
-                raise BadInput(f"the lab {spec.name!r} already exists", place=str(lab.folder), remedy=lab.down_command)
+                raise BadInput(
+                    f"the lab {spec.name!r} already exists", place=str(lab.folder), remedy=Suggestion(lab.down_command)
+                )
             lab._remove_leftovers()
             lab._set_up(spec, software, other_software)
         return lab
@@ -258,7 +260,7 @@ class Lab:
             if state.founded and not down:
                 return False
             remedy = [Suggestion(self.status_command), Suggestion(f"zkprov lab up --name {self.name}", "waits again")]
-            await_one_leader(hosts, timeout_s, remedy="\n".join(suggestion_lines(remedy, NARROW_GAP)))
+            await_one_leader(hosts, timeout_s, remedy=remedy)
             if not state.founded:
                 self._create_first_znode(hosts)
             self._write(msgspec.structs.replace(state, founded=True))
@@ -334,7 +336,7 @@ class Lab:
 
     def read(self) -> LabRecord | None:
         """None if there is no lab, or if its creation was interrupted before it was recorded. Raises `TooLarge`."""
-        limit = dataclasses.replace(STATE_FILE, remedy=self.down_command)
+        limit = dataclasses.replace(STATE_FILE, remedy=Suggestion(self.down_command))
         try:
             return msgspec.json.decode(read_bytes(self.folder / RECORD_FILE, limit), type=LabRecord)
         except (OSError, msgspec.MsgspecError):
@@ -343,7 +345,9 @@ class Lab:
     def _state(self) -> LabRecord:
         state = self.read()
         if state is None:
-            raise BadInput(f"the lab {self.name!r} is incomplete", place=str(self.folder), remedy=self.down_command)
+            raise BadInput(
+                f"the lab {self.name!r} is incomplete", place=str(self.folder), remedy=Suggestion(self.down_command)
+            )
         return state
 
     def _write(self, state: LabRecord) -> None:

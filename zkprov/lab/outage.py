@@ -140,7 +140,7 @@ def wipe(lab: Lab, server_id: int) -> None:
 def _signal(lab: Lab, server_id: int, number: signal.Signals) -> None:
     processes = LocalHost(lab.host(server_id)).processes()
     if not processes or not send(processes[0], number):
-        raise NotHealthyError("it is not running", place=f"server {server_id}", remedy="zkprov lab status")
+        raise NotHealthyError("it is not running", place=f"server {server_id}", remedy=Suggestion("zkprov lab status"))
 
 
 def _await_state(lab: Lab, server_id: int, *, frozen: bool) -> None:

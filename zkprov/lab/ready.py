@@ -9,8 +9,9 @@ from collections.abc import Callable, Mapping, Sequence
 
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.certificates import context_for
-from zkprov.model.errors import NotHealthyError, Remedy
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import Remedy
 from zkprov.remote.read.server_error import first_cause
 from zkprov.system.waiting import Deadline, attempts
 

@@ -23,7 +23,9 @@ def access_to(lab: Lab) -> LoadAccess:
     hosts = {host.id: host for host in lab.hosts if host.id is not None}
     running = tuple(server for server, host in hosts.items() if LocalHost(host).service.is_active())
     if not running:
-        raise NotHealthyError(f"no server of the lab {lab.name!r} runs", remedy=f"zkprov lab up --name {lab.name}")
+        raise NotHealthyError(
+            f"no server of the lab {lab.name!r} runs", remedy=Suggestion(f"zkprov lab up --name {lab.name}")
+        )
     first = hosts[running[0]]
     return LoadAccess(
         endpoints={server: (host.client.host, host.client.port) for server, host in hosts.items()},

@@ -9,10 +9,7 @@ from collections.abc import Sequence
 from enum import Enum, auto
 
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestions, remedy_text
-
-Remedy = str | Suggestion | Sequence[Suggestion]
-"""What to do about an error. A text is a sentence, or a command that needs no purpose."""
+from zkprov.model.suggestion import Remedy, as_suggestions, remedy_text
 
 
 class ZkprovError(Exception):
@@ -24,25 +21,12 @@ class ZkprovError(Exception):
         super().__init__(f"{place}: {problem}" if place else problem)
         self.problem = problem
         self.place = place
-        self.remedy = remedy
+        self.next = as_suggestions(remedy)
 
     @property
     def remedy(self) -> str:
-        """What to do, as text with a line for each suggestion."""
-        if isinstance(self._remedy, str):
-            return self._remedy
-        return remedy_text(self._remedy)
-
-    @remedy.setter
-    def remedy(self, remedy: Remedy) -> None:
-        self._remedy = (remedy,) if isinstance(remedy, Suggestion) else remedy
-
-    @property
-    def next(self) -> Suggestions:
-        """What to do, as values."""
-        if isinstance(self._remedy, str):
-            return parse_suggestions(self._remedy)
-        return tuple(self._remedy)
+        """`next` as text, with a line for each suggestion."""
+        return remedy_text(self.next)
 
     def also(self, more: str) -> None:
         """Append `more` to the message."""

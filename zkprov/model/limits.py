@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import HISTORY, Remedy, Suggestion
 from zkprov.model.text.sizes import short_size
 
 BYTES = "bytes"
@@ -31,7 +32,7 @@ class Limit:
     what: str
     most: int
     unit: str = BYTES
-    remedy: str = "check that this is the right file"
+    remedy: Remedy = "check that this is the right file"
 
     def __str__(self) -> str:
         return self.amount_text(self.most)
@@ -85,7 +86,7 @@ RUNBOOK_DEPTH = Limit("the nesting of a runbook", 20, "levels", remedy="a runboo
 RUNBOOK = Limit("a runbook", 256 * 1024, remedy="split it into several runbooks")
 
 # Files that the operator names.
-PLAN_FILE = Limit("a plan file", 4 * MB, remedy="make a new plan file: zkprov plan … --out FILE")
+PLAN_FILE = Limit("a plan file", 4 * MB, remedy=Suggestion("zkprov plan … --out FILE", "makes a new plan file"))
 MANIFEST = Limit("a manifest", 16 * MB, remedy="render only the chart of ZooKeeper")
 MANIFEST_DEPTH = Limit("the nesting of a manifest", YAML_DEPTH.most, "levels", remedy=YAML_DEPTH.remedy)
 CONFIG_FILE = Limit("a configuration file", 64 * KB)
@@ -127,7 +128,7 @@ STATE_FILE = Limit("a lock, a cache, or a file of a lab", 16 * MB, remedy="move 
 WRITER_RECORD = Limit("a record of a lab's writer", 1 * MB, remedy="move the file away")
 
 # What programs write.
-CHILD_OUTPUT = Limit("the output of zkprov within a runbook or `--all`", 256 * MB, remedy="zkprov history")
+CHILD_OUTPUT = Limit("the output of zkprov within a runbook or `--all`", 256 * MB, remedy=HISTORY)
 PROGRAM_OUTPUT = Limit("the output of a hook or a probe", 8 * 1024 * 1024)
 LOG_TAIL = Limit("the end of a log on this machine", 16 * MB)
 SYSTEM_FILE = Limit("a file of `/proc`, or of an installed package", 64 * MB)

@@ -1,13 +1,20 @@
-"""What zkprov suggests that the operator does next: the lines after `next` in a message."""
+"""What zkprov suggests that the operator does next: the lines after `next` in a message.
+
+A command is always the `command` of a suggestion, and never a part of a sentence. Only then does it get the options that
+select the ensemble. Documents, the journal and hosts have one line of text for each suggestion.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import shlex
+from collections.abc import Callable, Iterable, Sequence
+from itertools import dropwhile
 from typing import NamedTuple
 
-WIDE_GAP = "    "
-NARROW_GAP = "  "
-"""In a line of text, one of these stands between a command and its purpose. Documents have both."""
+GAP = "    "
+"""In a line of text, this stands between a command and its purpose."""
+_SHORTEST_GAP = "  "
+"""Lines that were stored before 1.13.0 may have this."""
 
 
 class Suggestion(NamedTuple):
@@ -16,24 +23,21 @@ class Suggestion(NamedTuple):
     command: str
     purpose: str = ""
 
-    def line(self, gap: str = WIDE_GAP) -> str:
+    @property
+    def arguments(self) -> list[str]:
+        """The words after `zkprov`; empty for a manual step or another program. Variables may stand before `zkprov`."""
+        try:
+            words = list(dropwhile(lambda word: "=" in word, shlex.split(self.command)))
+        except ValueError:
+            return []
+        return words[1:] if words[:1] == ["zkprov"] else []
+
+    def line(self) -> str:
         """The suggestion as documents and the journal have it."""
-        return gap.join(part for part in (self.command, self.purpose) if part)
+        return GAP.join(part for part in (self.command, self.purpose) if part)
 
     def __str__(self) -> str:
         return self.line()
-
-
-class NarrowSuggestion(Suggestion):
-    """A suggestion whose line has two blanks before the purpose, even among suggestions that have four.
-
-    Scripts read these lines in JSON documents, so each line keeps its gap.
-    """
-
-    __slots__ = ()
-
-    def line(self, gap: str = NARROW_GAP) -> str:
-        return super().line(NARROW_GAP)
 
 
 class InventoryEdit(Suggestion):
@@ -42,7 +46,17 @@ class InventoryEdit(Suggestion):
     __slots__ = ()
 
 
+class Precondition(Suggestion):
+    """The condition of the command that follows it."""
+
+    __slots__ = ()
+
+
 Suggestions = tuple[Suggestion, ...]
+Completion = Callable[[Iterable[Suggestion]], Suggestions]
+"""Gives commands what they need when their reader pastes them."""
+Remedy = str | Suggestion | Sequence[Suggestion]
+"""What to do about a problem. A text is a manual step, and never a command of zkprov."""
 
 
 def manual_step(what_to_do: str) -> Suggestion:
@@ -53,13 +67,31 @@ def inventory_edit(what_to_do: str) -> Suggestion:
     return InventoryEdit(command="", purpose=what_to_do)
 
 
-def suggestion_lines(suggestions: Iterable[Suggestion], gap: str = WIDE_GAP) -> tuple[str, ...]:
-    return tuple(suggestion.line(gap) for suggestion in suggestions)
+def step_then(what_to_do: str, command: str) -> Suggestions:
+    """A manual step, and the command that follows it."""
+    return manual_step(what_to_do), Suggestion(command, "after that")
+
+
+def only_if(condition: str, command: str) -> Suggestions:
+    """A command that is wrong unless the condition holds, which the operator therefore reads first."""
+    return Precondition(command="", purpose=f"if {condition}:"), Suggestion(command)
+
+
+def as_suggestions(remedy: Remedy) -> Suggestions:
+    if isinstance(remedy, str):
+        return tuple(map(manual_step, remedy.splitlines()))
+    if isinstance(remedy, Suggestion):
+        return (remedy,)
+    return tuple(remedy)
+
+
+def suggestion_lines(suggestions: Iterable[Suggestion]) -> tuple[str, ...]:
+    return tuple(suggestion.line() for suggestion in suggestions)
 
 
 def parse_suggestion(line: str) -> Suggestion:
-    """The opposite of `Suggestion.line`, for a line from a document, the journal, a host or another process."""
-    command, _, purpose = line.partition(NARROW_GAP)
+    """The opposite of `Suggestion.line`, for a line from a document, the journal or a host."""
+    command, _, purpose = line.partition(GAP if GAP in line else _SHORTEST_GAP)
     if purpose or command.startswith("zkprov "):
         return Suggestion(command, purpose.strip())
     return manual_step(line)
@@ -70,15 +102,6 @@ def parse_suggestions(text: str) -> Suggestions:
     return tuple(parse_suggestion(line) for line in text.splitlines())
 
 
-def parse_keeping_gaps(text: str) -> Suggestions:
-    """One suggestion for each line, which gives that line back with the same gap."""
-    suggestions = []
-    for line in text.splitlines():
-        suggestion = parse_suggestion(line)
-        suggestions.append(suggestion if suggestion.line() == line else NarrowSuggestion(*suggestion))
-    return tuple(suggestions)
-
-
 def remedy_text(suggestions: Iterable[Suggestion]) -> str:
     """The opposite of `parse_suggestions`."""
     return "\n".join(suggestion_lines(suggestions))
@@ -87,3 +110,5 @@ def remedy_text(suggestions: Iterable[Suggestion]) -> str:
 STATUS = Suggestion("zkprov status")
 RESUME = Suggestion("zkprov resume")
 ABORT = Suggestion("zkprov abort")
+CONNECT_STRING = Suggestion("zkprov connect-string", "prints the right one")
+HISTORY = Suggestion("zkprov history")

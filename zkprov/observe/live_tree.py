@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.limits import CLIENT_ANSWER
 from zkprov.model.security.acls import Identity, Right
+from zkprov.model.suggestion import STATUS
 from zkprov.storage.acls import vector_of
 from zkprov.storage.data_tree import NO_ACL, STAT, Tree
 
@@ -58,7 +59,7 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
         if isinstance(client.handler, KazooHandler):
             CLIENT_ANSWER.check(client.handler.refused_bytes, "--kept")
         what = f"the ensemble could not be read: {type(error).__name__} {error}".rstrip()
-        raise NotHealthyError(what, place="--kept", remedy="zkprov status") from None
+        raise NotHealthyError(what, place="--kept", remedy=STATUS) from None
     return tree, unread
 
 

@@ -52,6 +52,7 @@ class Draft:
         self.moved: list[Moved] = []
         self.differences: list[Difference] = []
         self.notes: list[str] = []
+        self.warnings: list[str] = []
 
         # the state after the steps so far
         self.members = self.live
@@ -138,6 +139,6 @@ class Draft:
             unseasoned=tuple(newcomer.id for newcomer in newcomers) if changes_members else (),
             differences=tuple(self.differences),
             notes=tuple(dict.fromkeys((*self.notes, *override_notes(self.options)))),
-        )
+        ).with_warnings(*dict.fromkeys(self.warnings))
         needs_backup = any(step.kind is StepKind.RETIRE or step.release for step in self.steps)
         return with_backup(plan, self.health, self.inventory) if needs_backup else plan

@@ -11,7 +11,7 @@ from zkprov.ensemble.surveyor import retired_in
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.suggestion import STATUS, NarrowSuggestion
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
@@ -38,7 +38,7 @@ def members_leaving(health: Health, servers: Sequence[str]) -> tuple[tuple[str, 
     names = names_in_survey(health, not_removed)
     for name in names:
         if not member_named(health.topology, name).is_member:
-            remedy = NarrowSuggestion(*SHOW_MEMBERS)
+            remedy = Suggestion(*SHOW_MEMBERS)
             raise BadInput(f"{name} is not a member of {live}", place=survey.ensemble, remedy=remedy)
     return tuple(names), tuple(removed)
 
@@ -56,7 +56,7 @@ def present_members(health: Health, servers: Sequence[str]) -> tuple[str, ...]:
     members, removed = members_leaving(health, servers)
     if removed:
         host = removed[0].host
-        remedy = shell_command("zkprov add-node {}", host)
+        remedy = Suggestion(shell_command("zkprov add-node {}", host))
         raise BadInput(f"{host} is no longer a member", place=health.topology.survey.ensemble, remedy=remedy)
     return members
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from zkprov.engine.handler import Handler, StepHandler, nothing_to_undo, traits_in
 from zkprov.engine.steps.waits import season, settle
-from zkprov.model.suggestion import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.add_node import steps as add_node
 from zkprov.operations.add_node.plan import ADD
 from zkprov.operations.adopt import steps as adopt
@@ -66,9 +66,9 @@ _SINGLE_CHANGES: Mapping[str, Handler] = {
     PlanKind.CONVERT: ConversionHandler(EVERY | adopt.STEPS, CONVERT, create_quorumless_run=ConversionRun),
     PlanKind.HEAL: heal.HealHandler(EVERY | NEWCOMERS | heal.STEPS, HEAL, create_quorumless_run=heal.HealRun),
     PlanKind.LEAVE: Handler({}, LEAVE, create_quorumless_run=LeaveRun),
-    PlanKind.BOOTSTRAP: Handler({}, continue_command=NarrowSuggestion("zkprov bootstrap", "continues it")),
-    PlanKind.RECOVER: Handler({}, continue_command=NarrowSuggestion("zkprov recover", ON_ITS_MACHINE)),
-    PlanKind.RESTORE: Handler({}, continue_command=NarrowSuggestion("zkprov backup restore", ON_ITS_MACHINE)),
+    PlanKind.BOOTSTRAP: Handler({}, continue_command=Suggestion("zkprov bootstrap", "continues it")),
+    PlanKind.RECOVER: Handler({}, continue_command=Suggestion("zkprov recover", ON_ITS_MACHINE)),
+    PlanKind.RESTORE: Handler({}, continue_command=Suggestion("zkprov backup restore", ON_ITS_MACHINE)),
 }
 
 HANDLERS: Mapping[str, Handler] = {

@@ -174,6 +174,7 @@ class Plan(msgspec.Struct, frozen=True):
     `forecast`: its duration and its weakest moment; null in a plan of an older zkprov
     `other_members`: during a change of a static configuration by one server, the configuration besides `base`
     `waived`: the obstacles that `--accept` covers, each a host and a kind; null in a plan of an older zkprov, where it covers all
+    `warnings`: the notes that are warnings, without their label; empty in a plan of an older zkprov
     """
 
     id: str
@@ -216,6 +217,7 @@ class Plan(msgspec.Struct, frozen=True):
     forecast: Forecast | None = None
     other_members: Members | None = None
     waived: tuple[tuple[str, str], ...] | None = None
+    warnings: tuple[str, ...] = ()
 
     @property
     def final(self) -> Members:
@@ -386,10 +388,20 @@ class Plan(msgspec.Struct, frozen=True):
         """The plan with these notes after its own."""
         return msgspec.structs.replace(self, notes=(*self.notes, *notes))
 
+    def with_warnings(self, *warnings: str) -> Plan:
+        """The plan with these warnings after its own. They are notes too, for scripts and for an older zkprov."""
+        noted = self.with_notes(*map(warning_note, warnings))
+        return msgspec.structs.replace(noted, warnings=(*self.warnings, *warnings))
+
     def with_step(self, step: Step) -> Plan:
         """The plan with `step` in place of the one with its number."""
         steps = [step if other.number == step.number else other for other in self.steps]
         return msgspec.structs.replace(self, steps=tuple(steps))
+
+
+def warning_note(warning: str) -> str:
+    """A warning for a list of notes."""
+    return f"warning: {warning}"
 
 
 class Refusal(msgspec.Struct, frozen=True):

@@ -13,8 +13,6 @@ from zkprov.model.release.release import TABLE, Release, nearest_secure, vulnera
 from zkprov.plan.difference import Difference
 from zkprov.plan.plan import Plan
 
-WARNING = "warning: "
-"""A note that begins with this is a warning. Stored plans have no other mark for that."""
 SETTING = "zoo.cfg "
 """How `Difference.what` begins for a setting."""
 
@@ -23,8 +21,7 @@ def with_release_notes(plan: Plan) -> Plan:
     """The plan with the notes about the releases that it meets and installs."""
     running = list(plan.releases.values())
     planned = [step.release for step in plan.steps if step.release]
-    notes = release_notes(used=(*running, *planned), installed=_installed(plan))
-    return plan.with_notes(*notes)
+    return plan.with_warnings(*release_warnings(_installed(plan))).with_notes(*release_notes((*running, *planned)))
 
 
 def with_setting_warnings(plan: Plan, inventory: Inventory) -> Plan:
@@ -38,7 +35,7 @@ def with_setting_warnings(plan: Plan, inventory: Inventory) -> Plan:
     set_twice = dict.fromkeys(warning for host in hosts for warning in set_twice_warnings(host))
     warnings = (*setting_warnings(names, releases), *set_twice)
     # a sync has those of its members already
-    return plan.with_notes(*(new for new in warnings if not any(note.endswith(new) for note in plan.notes)))
+    return plan.with_warnings(*(new for new in warnings if not any(note.endswith(new) for note in plan.notes)))
 
 
 def warnings_about(difference: Difference, plan: Plan) -> list[str]:
@@ -55,7 +52,7 @@ def with_even_voters_warning(plan: Plan) -> Plan:
     was_even = bool(plan.base.voters) and len(plan.base.voters) % 2 == 0
     if count % 2 or was_even or plan.final.groups or plan.split is not None:
         return plan
-    return plan.with_notes(f"{WARNING}{count} voters tolerate no more failures than {count - 1}; prefer an odd number")
+    return plan.with_warnings(f"{count} voters tolerate no more failures than {count - 1}; prefer an odd number")
 
 
 def _releases_afterwards(plan: Plan) -> list[Release]:
@@ -71,13 +68,18 @@ def _installed(plan: Plan) -> Iterable[str]:
     return last_of_server.values()
 
 
-def release_notes(used: Iterable[str], installed: Iterable[str]) -> tuple[str, ...]:
-    """A warning for each vulnerable release that is `installed`, and a note for each newer patch release that is `used`."""
-    notes = [
-        f"{WARNING}{release} has {vulnerabilities_text(release)}; prefer {nearest_secure(release)}"
+def release_warnings(installed: Iterable[str]) -> tuple[str, ...]:
+    """A warning for each vulnerable release."""
+    return tuple(
+        f"{release} has {vulnerabilities_text(release)}; prefer {nearest_secure(release)}"
         for release in parse_releases(installed)
         if vulnerabilities(release)
-    ]
+    )
+
+
+def release_notes(used: Iterable[str]) -> tuple[str, ...]:
+    """A note for each patch release that is newer than those that zkprov knows."""
+    notes = []
     for release in parse_releases(used):
         line = TABLE.line_of(release)
         if line is not None and not release.known:

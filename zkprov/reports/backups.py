@@ -10,10 +10,10 @@ import msgspec
 from zkprov.checks.changes.backups import Check, passed
 from zkprov.engine.journal.events import rfc3339
 from zkprov.model.repair.backup import Backup
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.backup.manage import FoundBackups, VerifiedBackup
 from zkprov.operations.backup.result import MadeBackup, size_text
 from zkprov.reports.text import console, labelled, lines, table
-from zkprov.reports.words import next_line
 
 
 class BackupRow(msgspec.Struct, frozen=True):
@@ -121,7 +121,8 @@ def show(document: BackupDocument, target: str = "") -> None:
     if document.act == "create" and not document.ok:
         out.print("INCOMPLETE: configs and epochs are saved, but no data is: no server serves clients", style="bold")
         labelled(
-            out, [("next", next_line(f"zkprov backup create --data-of SERVER{target}", "saves the data of SERVER"))]
+            out,
+            [("next", Suggestion(f"zkprov backup create --data-of SERVER{target}", "saves the data of SERVER").line())],
         )
 
 
@@ -137,4 +138,7 @@ def _show_checks(document: BackupDocument, target: str) -> None:
     bad = sorted({b.host for b in document.backups if not passed(tuple(b.checks))})
     if bad:
         out.print(f"NOT SOUND on {', '.join(bad)}: do not restore this backup", style="bold")
-        labelled(out, [("next", next_line(f"zkprov backup create{target}", "makes a new backup; verify that one too"))])
+        labelled(
+            out,
+            [("next", Suggestion(f"zkprov backup create{target}", "makes a new backup; verify that one too").line())],
+        )

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 
 import msgspec
 
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.canary.numbers import Account
+from zkprov.model.suggestion import Completion, Suggestion, remedy_text
 from zkprov.reports.terminal import say
 from zkprov.reports.words import counted
 from zkprov.reports.writes import account_text
@@ -29,7 +29,7 @@ class CanaryDocument(msgspec.Struct, frozen=True):
 _NEXT_COMMAND = {Verdict.FAIL: "zkprov check --trees", Verdict.UNKNOWN: "zkprov status"}
 
 
-def canary_lines(document: CanaryDocument, complete: Callable[[str], str]) -> list[str]:
+def canary_lines(document: CanaryDocument, complete: Completion) -> list[str]:
     """The result as text, with the verdict in the first line. `complete` adds the typed options to a suggestion."""
     writes = document.writes
     head = f"{document.ensemble}  writes paused {document.longest_pause_s:.1f} s, {account_text(writes, reasons=False)}"
@@ -40,7 +40,7 @@ def canary_lines(document: CanaryDocument, complete: Callable[[str], str]) -> li
     lines += [f"  {reason}" for reason in writes.reasons]
     lines += [f"  {name} was only read: it is not listed, so it got no password" for name in writes.only_read]
     if command := _NEXT_COMMAND.get(writes.verdict):
-        lines.append(f"next  {complete(command)}")
+        lines.append(f"next  {remedy_text(complete([Suggestion(command)]))}")
     return lines
 
 

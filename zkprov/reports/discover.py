@@ -8,10 +8,11 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from zkprov.checks.cluster.server_reports import is_standalone
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.discover.plan import InventoryDraft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
 from zkprov.reports.text import console, labelled, paragraph, table
-from zkprov.reports.words import counted, next_line
+from zkprov.reports.words import counted
 
 EVERY = "all"
 SUPERVISOR = "supervisord"
@@ -121,9 +122,9 @@ def _next_steps(draft: InventoryDraft, members: Sequence[Member], file: str) -> 
     option = f"-i {shlex.quote(file)}"
     yield f"zkprov status {option}"
     if len(members) == 1 and members[0].facts is not None and is_standalone(members[0].facts):
-        yield next_line(f"zkprov adopt {option}", "converts the standalone server into an ensemble of one")
+        yield Suggestion(f"zkprov adopt {option}", "converts the standalone server into an ensemble of one").line()
     if any(gap.blind for gap in draft.gaps):
-        yield next_line(f"zkprov discover {option}", "checks the assumed values, once the hosts can be read")
+        yield Suggestion(f"zkprov discover {option}", "checks the assumed values, once the hosts can be read").line()
 
 
 def show(document: DiscoverDocument, *, err: bool = False) -> None:

@@ -9,12 +9,16 @@ from zkprov.plan.plan import Plan, Refusal
 
 
 class ChangeDocument(msgspec.Struct, frozen=True):
-    """`plan`, `add-node`, `apply`, `resume` and `abort`: a plan or a refusal, and the result once something ran."""
+    """`plan`, `add-node`, `apply`, `resume` and `abort`: a plan or a refusal, and the result once something ran.
+
+    `notes`: what is worth knowing if there is nothing to do
+    """
 
     plan: Plan | None = None
     refusal: Refusal | None = None
     result: Result | None = None
     format: int = 1
+    notes: tuple[str, ...] = ()
 
 
 def as_json(document: object) -> str:

@@ -13,7 +13,7 @@ import msgspec
 
 from zkprov.engine.journal.event_kinds import Fixing, RunEnded, StepBegun, StepDone, StepFailed, Undoing
 from zkprov.model.inventory.sources import ensemble_options
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.model.survey.clients import Clients, client_lines
 from zkprov.operations.fleet.change import NOT_BEGUN, NOTHING_TO_DO, EnsembleResult, Planned
 from zkprov.plan.difference import merged
@@ -23,7 +23,7 @@ from zkprov.reports.ci.account import MEANINGS
 from zkprov.reports.plan.summary import about, difference_line
 from zkprov.reports.run.activities import RunActivity
 from zkprov.reports.text import console, labelled, show_refusal, table
-from zkprov.reports.words import counted, next_line, step_label, tolerated, wrapped
+from zkprov.reports.words import counted, step_label, tolerated, wrapped
 from zkprov.terminal.line import LiveLine
 
 if TYPE_CHECKING:
@@ -133,7 +133,7 @@ def _for_ensemble(line: str, ensemble: str, inventory: str) -> str:
     if not line.startswith("zkprov ") or " -E " in line:
         return line
     command, purpose = parse_suggestion(line)
-    return next_line(f"{command} {ensemble_options(inventory, ensemble)}", purpose)
+    return Suggestion(f"{command} {ensemble_options(inventory, ensemble)}", purpose).line()
 
 
 def show_planned(  # noqa: PLR0913 - the screen of a plan is no part of the overview
@@ -224,8 +224,9 @@ def show_ends(document: FleetChangeDocument) -> None:
     labelled(out, [(name, text) for name, clients in finished for _, text in client_lines(clients)])
     labelled(out, [("warning", f"{row.ensemble}: {text}") for row in document.ensembles for text in row.warnings])
     labelled(out, [("unknown", f"{row.ensemble}: {text}") for row in document.ensembles for text in row.unchecked])
-    steps = [f"{row.ensemble}: {row.next[0]}" for row in document.ensembles if row.next]
-    labelled(out, [("next", step) for step in (*steps[:8], *document.next)])
+    advised = [row for row in document.ensembles if row.next]
+    steps = [f"{row.ensemble}: {line}" for row in advised[:8] for line in _up_to_first_command(row.next)]
+    labelled(out, [("next", step) for step in (*steps, *document.next)])
 
 
 def _outcome_text(row: EndRow) -> str:
@@ -275,3 +276,9 @@ class FleetProgress(LiveLine):
     def _line(self, text: str) -> None:
         for line in wrapped(text, self._out.width, "", " " * 6):
             self._out.print(line, soft_wrap=True)
+
+
+def _up_to_first_command(lines: Sequence[str]) -> Sequence[str]:
+    """Only the first line if none is a command."""
+    ends = (number for number, line in enumerate(lines, 1) if parse_suggestion(line).command)
+    return lines[: next(ends, 1)]

@@ -11,9 +11,9 @@ from zkprov.checks.manifest.rollout import Basis
 from zkprov.checks.manifest.sequence import SequenceStep
 from zkprov.checks.overall import Condition
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.model.suggestion import parse_suggestion, suggestion_lines
 from zkprov.proof.witness import Witness
-from zkprov.reports.words import command_lines, next_lines, wrapped
+from zkprov.reports.words import command_lines, wrapped
 
 WIDTH = 80
 LABEL_WIDTH = len("DEGRADED  ")
@@ -70,7 +70,7 @@ def manifest_document(statefulset: str, verdict: ManifestVerdict) -> ManifestDoc
         witness=verdict.witness,
         sequence=verdict.sequence,
         notes=verdict.notes,
-        next=tuple(next_lines(verdict.next)),
+        next=suggestion_lines(verdict.next),
         basis=verdict.basis,
     )
 

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leave, Leaver, Reason
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, parse_suggestion
-from zkprov.reports.words import commented, next_line, tolerated
+from zkprov.model.suggestion import Completion, Suggestion, parse_suggestion
+from zkprov.reports.words import commented, tolerated
 
 
 class LeaveDocument(msgspec.Struct, frozen=True):
@@ -43,7 +41,7 @@ def leave_document(ensemble: str, act: str, leave: Leave) -> LeaveDocument:
     )
 
 
-def leave_lines(ensemble: str, act: str, leave: Leave, complete: Callable[[str], str] = str) -> list[str]:
+def leave_lines(ensemble: str, act: str, leave: Leave, complete: Completion = tuple) -> list[str]:
     """The answer as text, with the result in the first line. `complete` adds the typed options to a suggestion."""
     names = ", ".join(leaver.name for leaver in leave.leavers)
     notes = [f"note  {note}" for note in leave.notes]
@@ -59,7 +57,7 @@ def leave_lines(ensemble: str, act: str, leave: Leave, complete: Callable[[str],
         lines.append(f"and {reason}" if number else f"{ensemble}  NOT OK to {act} {names}: {reason}")
         lines += [f"  {line}" for line in reason.evidence]
     own = [parse_suggestion(line) for line in leave.reasons[0].next]
-    first, *others = (complete(commented(next_line(*step))) for step in own or [_suggestion(act, leave)])
+    first, *others = (commented(step.line()) for step in complete(own or [_suggestion(act, leave)]))
     return [*lines, *notes, f"next  {first}", *(f"      {line}" for line in others)]
 
 

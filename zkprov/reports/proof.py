@@ -9,10 +9,11 @@ from collections.abc import Iterator
 import msgspec
 
 from zkprov.model.cluster.quorum import format_ids
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.printable import printable
 from zkprov.proof.prove import ProofResult, Verdict
 from zkprov.proof.witness import BY_ORACLE, Witness
-from zkprov.reports.words import commented, counted, next_line, wrapped
+from zkprov.reports.words import commented, counted, wrapped
 
 WIDTH = 80
 
@@ -67,7 +68,7 @@ def _next(proof: ProofResult) -> tuple[str, ...]:
     if proof.fetch:
         return ("add these files to the others, and run zkprov prove again",)
     if not proof.lists:
-        return (next_line("zkprov status", "shows the answer of each server, or why there is none"),)
+        return (Suggestion("zkprov status", "shows the answer of each server, or why there is none").line(),)
     return ("give the search more time, with --timeout 60",)
 
 

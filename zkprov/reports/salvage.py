@@ -11,9 +11,10 @@ import msgspec
 
 from zkprov.engine.journal.events import rfc3339
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, Origin, ReplayOutcome, Why
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.reports.text import console, labelled, lines, paragraph, print_lines, table_of_names
-from zkprov.reports.words import counted, next_line
+from zkprov.reports.words import counted
 from zkprov.storage.acls import acl_of
 from zkprov.storage.data_tree import Znode
 from zkprov.storage.transactions import CONTAINER, is_ttl, ttl_ms
@@ -286,10 +287,10 @@ def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: st
     following = list[str]()
     if document.dry_run and document.fates.get(Fate.REPLAYED.value):
         replay = shell_command("zkprov salvage apply {}" + " --only {}" * len(only), file, *only)
-        following.append(next_line(replay + target, "replays them"))
+        following.append(Suggestion(replay + target, "replays them").line())
     if aside:
         command = shell_command("zkprov salvage show {} --only {} --data --output json", file, aside[-1].path)
-        following.append(next_line(command, "has the data of a conflict, in base64"))
+        following.append(Suggestion(command, "has the data of a conflict, in base64").line())
     labelled(out, [("next", text) for text in following])
 
 

@@ -221,16 +221,16 @@ def show_refusal(refused: Refusal) -> None:
 
 
 def show_error(error: ZkprovError) -> None:
-    """Print an error and its remedy. In a log each of them is one line, because zkprov reads it there from its own children."""
+    """Print an error and its remedy. In a log each of them is one line, so that a search finds it."""
     out = console(err=True)
     width = out.width if out.is_terminal else ENDLESS
     # each of several problems has a line of its own, and line breaks within it are removed
     first, *rest = str(error).split("\n") if isinstance(error, BadInputs) else [str(error)]
     print_lines(out, wrapped(first, width, "error: "))
     print_lines(out, rest)
-    for number, line in enumerate(error.remedy.splitlines()):
+    for number, (command, purpose) in enumerate(error.next):
         label = "       " if number else "next   "
-        print_lines(out, _suggestion_or_sentence(line, width, label))
+        print_lines(out, command_lines(command, purpose, width, label))
 
 
 def show_unconfirmed(run: RunDocument, why: str) -> None:

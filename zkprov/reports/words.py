@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Iterable
 
-from zkprov.model.suggestion import NARROW_GAP, Suggestion, parse_suggestion
+from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.text.printable import printable
 from zkprov.plan.step_kinds import VERBS, WITHOUT_SERVER
 
@@ -74,16 +73,7 @@ def commented(line: str) -> str:
     command, purpose = parse_suggestion(line)
     if not command or not purpose:
         return line
-    return f"{command}  {COMMENT}{purpose.removeprefix(COMMENT)}"
-
-
-def next_line(command: str, purpose: str) -> str:
-    """A suggestion as the field `next` of a report has it."""
-    return Suggestion(command, purpose).line(NARROW_GAP)
-
-
-def next_lines(suggestions: Iterable[tuple[str, str]]) -> list[str]:
-    return [next_line(command, purpose) for command, purpose in suggestions]
+    return f"{command}  {COMMENT}{purpose}"
 
 
 def step_label(name: str, host: str) -> str:

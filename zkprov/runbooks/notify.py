@@ -22,6 +22,7 @@ from zkprov.ensemble.operator import operator_name
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import Completion, suggestion_lines
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.notification import Occasion, RunbookNotification, default_headline, message_of
 from zkprov.runbooks.outbox import JournalOutbox
@@ -166,9 +167,7 @@ class TimerCall:
     `complete`: makes the commands in a remedy work for the reader of a notification.
     """
 
-    def __init__(
-        self, file: Path, clock: Clock, say: Callable[[str], None], complete: Callable[[str], str] = str
-    ) -> None:
+    def __init__(self, file: Path, clock: Clock, say: Callable[[str], None], complete: Completion = tuple) -> None:
         self.file = file
         self._clock = clock
         self._say = say
@@ -224,7 +223,7 @@ class TimerCall:
 
     def _send_blocked(self, journal: Journal | None, to: Receiver, record: RunbookRecord, error: Exception) -> None:
         headline = f"runbook {record.runbook} on {record.ensemble} cannot run: {error}"
-        remedy = [self._complete(line) for line in getattr(error, "remedy", "").splitlines()]
+        remedy = suggestion_lines(self._complete(error.next)) if isinstance(error, ZkprovError) else ()
         notifications = self._notifications(journal)
         notifications.readdress(to, record.runbook, record.ensemble, record.inventory)
         notifications.notify(to, record, Occasion.BLOCKED, headline=headline, following=remedy)

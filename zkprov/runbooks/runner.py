@@ -24,6 +24,7 @@ from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.model.approval import ApprovalRequest
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.runbooks.approval_request import PlanSource, approval_before, covers
@@ -489,4 +490,4 @@ class RunbookRunner:
 
 
 def _stopped_by_signal() -> InterruptedRun:
-    return InterruptedRun("stopped by a signal", remedy="zkprov runbook run")
+    return InterruptedRun("stopped by a signal", remedy=Suggestion("zkprov runbook run"))

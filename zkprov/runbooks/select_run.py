@@ -15,7 +15,7 @@ import msgspec
 
 from zkprov.model.errors import BadInput, BusyError, StaleError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.change_step import source_options
@@ -165,7 +165,7 @@ def _check_no_unfinished_change(runner: RunbookRunner, file: Path, last: Runbook
     raise UnfinishedChange(
         f"the last run failed at step {position} ({step_name}), and its change {plan_ids[0]} is unfinished",
         place=runner.book.place,
-        remedy=[manual_step(f"fix the cause, then: {retry}"), manual_step(f"or give up the change: {abort}")],
+        remedy=(*step_then("fix the cause", retry), Suggestion(abort, "gives up the change instead")),
     )
 
 
@@ -212,19 +212,19 @@ def changed_since(runner: RunbookRunner, file: Path, run: RunbookRecord) -> Stal
     if same_content(book, run.digest):
         return None
 
-    remedy = ["restore the steps, and the run continues"]
+    remedy = [manual_step("restore the steps, and the run continues")]
     plan_ids = _unfinished_changes(runner, run)
     for plan_id in plan_ids:
         resume = _change_command(runner, run, "resume", plan_id)
-        remedy.append(f"or finish its unfinished change: {resume}")
+        remedy.append(Suggestion(resume, "or finish its unfinished change"))
     options = ["--anew"] if book.window is None else ["--anew", "--scheduled"]
     conjunction = "and then" if plan_ids else "or"
-    remedy.append(f"{conjunction} start again with the first step: {_run_command(runner, file, *options)}")
+    remedy.append(Suggestion(_run_command(runner, file, *options), f"{conjunction} start again with the first step"))
 
     position = run.shown_position
     where = f"run {run.id}, at step {position} of {len(run.steps)}: {run.steps[position - 1].name}"
     problem = f"the runbook or a parameter has changed since this run began ({where})"
-    return StaleError(problem, place=book.place, remedy=[manual_step(line) for line in remedy])
+    return StaleError(problem, place=book.place, remedy=remedy)
 
 
 def _why_closed(runner: RunbookRunner) -> str:

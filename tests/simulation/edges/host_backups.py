@@ -169,7 +169,7 @@ def _complete_data(machine: Machine) -> Data:
 
 
 def _no_snapshot(machine: Machine) -> Problem:
-    remedy = "check the server, or back up the data of another one: zkprov backup create --data-of SERVER"
+    remedy = "check the server\nzkprov backup create --data-of SERVER    backs up the data of another one"
     return Problem("unhealthy", f"no complete snapshot in {machine.host.data_dir}/version-2", remedy)
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable, Sequence
+from itertools import pairwise
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.properties import CheckedStage, Promise, Violation
@@ -21,7 +22,7 @@ from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Suggestion, parse_suggestion
+from zkprov.model.suggestion import Suggestion
 
 READING_S = 15.0
 """How long the operator reads before each command. The lock of a killed run has ended by then."""
@@ -101,18 +102,13 @@ def _advice(outcome: CommandOutcome) -> list[Words | None]:
     if outcome.killed:
         return []
     followed = [suggestion for suggestion in outcome.suggestions if not suggestion.line().startswith(_NOT_FOLLOWED)]
-    return [words for suggestion in followed for words in _parts(suggestion)]
+    pairs = pairwise((Suggestion(""), *followed))
+    return [_pasted(suggestion) for before, suggestion in pairs if not _is_condition(before)]
 
 
-def _parts(suggestion: Suggestion) -> list[Words | None]:
-    """A sentence may end with a command. The operator does not judge a condition, and so leaves out the command after it."""
-    if (words := _pasted(suggestion)) is not None:
-        return [words]
-    sentence, colon, command = suggestion.line().rpartition(": zkprov ")
-    if not colon or re.search(r"\bif\b", sentence):
-        return [None]
-    words = _pasted(parse_suggestion(f"zkprov {command}"))
-    return [None, words] if words else [None]
+def _is_condition(suggestion: Suggestion) -> bool:
+    """The operator does not judge a condition, and so leaves out the command after it."""
+    return not suggestion.command and bool(re.fullmatch(r"if .*(?<!, then):", suggestion.purpose))
 
 
 def _risks_nothing(words: Words | None) -> bool:

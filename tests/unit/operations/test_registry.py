@@ -23,7 +23,7 @@ def test_steps_without_a_quorum_need_a_run_of_their_own(kind: str) -> None:
 
 
 def test_a_bootstrap_says_how_it_is_finished() -> None:
-    assert str(HANDLERS["bootstrap"].continue_command) == "zkprov bootstrap  continues it"
+    assert str(HANDLERS["bootstrap"].continue_command) == "zkprov bootstrap    continues it"
 
 
 def test_reports_know_the_kinds_whose_traits_roll() -> None:

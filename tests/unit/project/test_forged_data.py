@@ -80,7 +80,7 @@ def test_odd_host_and_reason_of_an_entry_become_harmless() -> None:
 
 
 def test_invalid_entry_has_a_remedy() -> None:
-    assert how_to_clear("/zkprov/retired/9").startswith("zkprov retired clear 9  ")
+    assert how_to_clear("/zkprov/retired/9").startswith("zkprov retired clear 9    ")
     assert how_to_clear("/zkprov/members/a b").endswith("zkCli.sh: deleteall '/zkprov/members/a b'")
 
 

@@ -49,7 +49,7 @@ def test_an_unfinished_change_prevents_a_new_run(stand, call):
     stand.clock.at = opens(1)
     with pytest.raises(UnfinishedChange, match=rf"step 1 \(roll\), and its change {ROLL.id} is unfinished") as caught:
         stand.go(TEXT, **call)
-    retry, give_up = caught.value.remedy.splitlines()
+    _fix, retry, give_up = (suggestion.command for suggestion in caught.value.next)
     assert retry.endswith("runbook run r.yml -i hosts -E kafka --retry")
     assert give_up.endswith(f"abort -i hosts -E kafka --playbooks=. {ROLL.id}")
     assert len(stand.records.all()) == 1 and not stand.called
@@ -104,4 +104,4 @@ def test_the_timer_notifies_once_and_fails(stand, hook, tmp_path, monkeypatch):
     words = ["--journal", str(stand.records.journal.path), "runbook", "run", str(tmp_path / "r.yml"), "--scheduled"]
     assert [CliRunner().invoke(command, words).exception.exit_code for _ in range(2)] == [5, 5]
     [told] = hook.heard
-    assert told["why"] == "blocked" and told["next"][0].endswith("--retry")
+    assert told["why"] == "blocked" and told["next"][1].endswith("--retry    after that")

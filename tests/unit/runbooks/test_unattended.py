@@ -24,6 +24,7 @@ from zkprov.cli import zkprov as command
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.model.errors import BadInput, StaleError
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import parse_suggestion
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.notify import REMIND_S, TimerCall
@@ -320,6 +321,6 @@ def test_the_timer_notifies_by_day_once_and_does_not_fail(stand, hook, tmp_path,
     assert (first.exit_code, second.exit_code, second.output) == (0, 0, "")
     [told] = hook.heard
     assert told["why"] == "blocked" and told["runbook"]["exit_code"] == 6
-    advice, again = told["next"][-1].split(": ", 1)
+    again, advice = parse_suggestion(told["next"][-1])
     assert advice in first.stderr and again.startswith(f"cd {shlex.quote(os.getcwd())} && ")
     assert again.endswith("--anew --scheduled")

@@ -33,7 +33,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.own_disk import why_not_start, would_lead_alone
 from zkprov.checks.verdict import Evidence
 from zkprov.model.host.disk_facts import Disk, Sockets
-from zkprov.model.suggestion import NarrowSuggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.proof import prove
 
@@ -170,8 +170,8 @@ def _complete_quorum(voters: _Voters, startable: frozenset[int]) -> Rescue:
 
 def suggest_for_quorum(topology: Topology) -> Suggestions:
     """What the operator can do if too few voters run."""
-    commands = tuple(NarrowSuggestion(command, purpose) for command, purpose in ways_to_quorum(topology))
-    return commands or (suggest_bringing_back(topology),)
+    commands = tuple(Suggestion(command, purpose) for command, purpose in ways_to_quorum(topology))
+    return commands or suggest_bringing_back(topology)
 
 
 def _end_failed_election(

@@ -21,10 +21,10 @@ def why_heap_is_ignored(host: InventoryHost) -> str:
 
 def set_twice_warnings(host: InventoryHost) -> Iterator[str]:
     if why := why_heap_is_ignored(host):
-        yield f"warning: {why}"
+        yield why
     flags = flags_of(host.jvm_flags)
     for key, in_flag in (flags.settings | flags.idle).items():
         if key in host.settings and comparable_value(public_value(key, host.settings[key])) != comparable_value(
             in_flag
         ):
-            yield f"warning: {key} in zkprov_jvm_flags has no effect, because zkprov_settings wins; remove one of them"
+            yield f"{key} in zkprov_jvm_flags has no effect, because zkprov_settings wins; remove one of them"

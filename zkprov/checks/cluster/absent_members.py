@@ -6,7 +6,7 @@ from collections.abc import Mapping, Set
 
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.server_settings import may_lead_unseen
 
@@ -38,7 +38,7 @@ def _is_address(host: str) -> bool:
     return ":" in host or host.replace(".", "").isdigit()
 
 
-def suggest_bringing_back(topology: Topology, excused: Set[int] = frozenset()) -> Suggestion:
+def suggest_bringing_back(topology: Topology, excused: Set[int] = frozenset()) -> Suggestions:
     """What to do about members that do not serve: start those that are down, otherwise read their logs."""
     expected = {server.id: topology.member(server.id) for server in topology.live_servers if server.id not in excused}
     not_serving = {server_id: facts for server_id, facts in expected.items() if not (facts and facts.serving)}
@@ -46,12 +46,12 @@ def suggest_bringing_back(topology: Topology, excused: Set[int] = frozenset()) -
     live = topology.live
 
     if expected and not not_serving:
-        return manual_step("wait until the server that is ending has been replaced, and serves again")
+        return (manual_step("wait until the server that is ending has been replaced, and serves again"),)
     if live is None or not down:
-        return manual_step(_advice_for_running(topology, not_serving))
+        return (manual_step(_advice_for_running(topology, not_serving)),)
     if live.quorums.contains_quorum(live.voters - not_serving.keys()):
-        return manual_step(_advice_with_quorum(topology, down))
-    return manual_step(_advice_without_quorum(topology, down))
+        return _advice_with_quorum(topology, down)
+    return (manual_step(_advice_without_quorum(topology, down)),)
 
 
 def _advice_for_running(topology: Topology, not_serving: _FactsById) -> str:
@@ -65,15 +65,15 @@ def _advice_for_running(topology: Topology, not_serving: _FactsById) -> str:
     return f"read the server log on {topology.names_of(not_serving)}: the server runs, but does not serve"
 
 
-def _advice_with_quorum(topology: Topology, down: _FactsById) -> str:
+def _advice_with_quorum(topology: Topology, down: _FactsById) -> Suggestions:
     advice = f"bring {topology.names_of(down)} back"
     moved = [facts.name for facts in down.values() if facts is not None and expected_elsewhere(facts)]
     if moved:
-        return f"{advice}; if its host has a new address: zkprov set-address {moved[0]}"
+        return manual_step(advice), *only_if("its host has a new address", f"zkprov set-address {moved[0]}")
     if _timed_out(down) == down.keys():
         subject = "it" if len(down) == 1 else "they"
-        return f"{advice}: {subject} may hang or be cut off"
-    return advice
+        advice += f": {subject} may hang or be cut off"
+    return (manual_step(advice),)
 
 
 def _advice_without_quorum(topology: Topology, down: _FactsById) -> str:

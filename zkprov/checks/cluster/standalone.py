@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.server_reports import is_standalone
-from zkprov.model.suggestion import NarrowSuggestion, Suggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.text.shell import shell_command
 
-CONVERT = NarrowSuggestion(
-    "zkprov adopt", "converts the standalone server into an ensemble of one, with one short outage"
-)
+CONVERT = Suggestion("zkprov adopt", "converts the standalone server into an ensemble of one, with one short outage")
 
 
 def lone_standalone(survey: Survey) -> ServerFacts | None:
@@ -37,7 +35,7 @@ def suggest_conversion(facts: ServerFacts) -> Suggestion:
     if "inventory" in facts.known_as:
         return CONVERT
     discover = shell_command("zkprov discover --connect {}", str(facts.client))
-    return NarrowSuggestion(discover, "writes an inventory, with which zkprov adopt converts the server")
+    return Suggestion(discover, "writes an inventory, with which zkprov adopt converts the server")
 
 
 def _is_in_use(facts: ServerFacts) -> bool:

@@ -20,9 +20,9 @@ from zkprov.checks.gates.members_to_check import members_to_check, why_unknown
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_to_restart
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, OutOfReach, Unknown, gate_result, listed
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, DependentState, Watch
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import CONNECT_STRING, manual_step
 
-START = "start what is missing; its connect string must name present members: zkprov connect-string"
+START = (manual_step("start what is missing; its connect string must name present members"), CONNECT_STRING)
 LET_READ = f"let zkprov read these znodes, or set `watch: warn` in {VARIABLE}"
 
 States = Mapping[str, DependentState]
@@ -75,10 +75,10 @@ def dependents_complete(topology: Topology) -> GateResult:
     warnings = [evidence for system in (*binding, *only_warning) for evidence in system.warnings]
     warnings += [evidence for system in only_warning for evidence in (*system.failed, *system.unknown)]
 
-    remedies = [START] if histories or failed else []
+    remedies = list(START) if histories or failed else []
     if moved := brokers_to_restart(topology):
         failed += [Evidence("", f"{broker} must restart: it was on the other side of a split") for broker in moved]
-        remedies.append(f"restart the brokers that were on the other side; {KEEP_PROPERTIES}")
+        remedies.append(manual_step(f"restart the brokers that were on the other side; {KEEP_PROPERTIES}"))
     result = gate_result(
         Gate.DEPENDENTS,
         [*histories, *failed],
@@ -86,7 +86,7 @@ def dependents_complete(topology: Topology) -> GateResult:
         passed="; ".join(map(_summary, systems)),
         sources=("their znodes, on every member",),
         unsafe=bool(histories),
-        if_failed=manual_step("; ".join(remedies)),
+        if_failed=remedies,
         if_unknown=manual_step(LET_READ) if any(system.is_closed for system in binding) else REPEAT,
     )
     return result.with_warnings(dict.fromkeys(warnings))

@@ -13,7 +13,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import BrokerFacts, KafkaCluster, MigrationMode
-from zkprov.model.suggestion import inventory_edit, manual_step
+from zkprov.model.suggestion import CONNECT_STRING, inventory_edit, manual_step
 
 T = TypeVar("T")
 
@@ -181,8 +181,9 @@ def brokers_know_members(
         if count
         else "no Kafka broker connects to ZooKeeper",
         sources=("the brokers in zkprov_dependents",),
-        if_failed=manual_step(
-            "repair Kafka, or restart these brokers with the right zookeeper.connect: zkprov connect-string"
+        if_failed=(
+            manual_step("repair Kafka, or restart these brokers with the right zookeeper.connect"),
+            CONNECT_STRING,
         ),
         if_unanswered=inventory_edit("correct the brokers in zkprov_dependents; remove one that is gone for good"),
     )
@@ -214,7 +215,7 @@ def controllers_know_members(
         passed=passed if count else "no KRaft controller connects to ZooKeeper",
         sources=("the controllers in zkprov_dependents",),
         required=False,
-        if_failed=manual_step("restart these controllers with the right zookeeper.connect: zkprov connect-string"),
+        if_failed=(manual_step("restart these controllers with the right zookeeper.connect"), CONNECT_STRING),
         if_unknown=manual_step(NAME_CONTROLLERS),
         if_unanswered=manual_step(NAME_CONTROLLERS),
     )

@@ -12,7 +12,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result, unknown_from
 from zkprov.model.inventory.dependents import Watch
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import CONNECT_STRING, manual_step
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import ServerFacts
 
@@ -46,7 +46,7 @@ def clients_on_members(topology: Topology, client_survey: ClientSurvey, excused:
         unknown,
         passed="no client of the dependents is on another server",
         sources=("cons of each server",),
-        if_failed=manual_step("let its connect string name only members: zkprov connect-string"),
+        if_failed=(manual_step("let its connect string name only members"), CONNECT_STRING),
         if_unknown=manual_step("add cons to 4lw.commands.whitelist"),
     )
 

@@ -43,15 +43,21 @@ from zkprov.checks.verdict import (
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.errors import Remedy
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, inventory_edit, manual_step
+from zkprov.model.suggestion import (
+    Remedy,
+    Suggestion,
+    Suggestions,
+    inventory_edit,
+    manual_step,
+    step_then,
+)
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 READ_DISKS = manual_step("make configuration and data of every member readable for zkprov (ansible_become)")
 READ_PODS = manual_step("let zkprov read the files of every member: it runs sh in each container")
 CANNOT_WRITE = "the server's user cannot write into the folder of zoo.cfg"
-DISCOVER = NarrowSuggestion("zkprov discover", "shows the variables that describe the servers and their containers")
+DISCOVER = Suggestion("zkprov discover", "shows the variables that describe the servers and their containers")
 GIVE_CREDENTIALS = manual_step(
     "give zkprov credentials that the servers accept: "
     "zkprov_auth_file, zkprov_client_sasl, zkprov_cert_file, or zkprov_kerberos_service for your Kerberos ticket"
@@ -163,9 +169,9 @@ def _how_to_continue(topology: Topology, change: ChangeByOne) -> Suggestions:
     if change.is_only_extra_left:
         return (manual_step(f"stop {extra} for good; or, to add it, give all servers the members {change.larger}"),)
     if change.is_extra_unlisted:
-        return (manual_step(f"add {extra} to the inventory, then: zkprov restart"),)
+        return step_then(f"add {extra} to the inventory", "zkprov restart")
     if change.target is None:
-        return (manual_step("give all servers the same members, then: zkprov restart"),)
+        return step_then("give all servers the same members", "zkprov restart")
     facts = topology.survey.by_name(extra)
     has_container = facts is not None and facts.has_container and not facts.is_recreated
     if has_container and change.grows and change.extra not in change.running and not topology.live_server(change.extra):

@@ -28,8 +28,7 @@ from zkprov.checks.verdict import (
     gate_result,
     listed,
 )
-from zkprov.model.errors import Remedy
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.survey.facts import MISMATCHES, FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.server_settings import makes_no_digests
 

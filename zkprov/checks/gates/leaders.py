@@ -39,12 +39,10 @@ from zkprov.checks.verdict import (
     GateResult,
     Purpose,
     Verdict,
-    as_suggestions,
     listed,
 )
 from zkprov.model.cluster.members import Members
-from zkprov.model.errors import Remedy
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Remedy, Suggestion, as_suggestions, manual_step
 from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, Survey
 
 UNRELATED = frozenset({ServerStanding.STRANGER, ServerStanding.DOWN})

@@ -8,14 +8,13 @@ from zkprov.checks.cluster.newcomers import invalid_entries, members_ledgers
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Purpose, Unknown, gate_result
-from zkprov.model.errors import Remedy
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear, suggest_clearing
 
 UNREAD = OutOfReach("", "the ledger (/zkprov) could not be read on any member")
-TAKE_RIGHTS_BACK = manual_step(
-    "another client has taken the rights to /zkprov; to take them back: ZKPROV_SUPER_PASSWORD=… zkprov unpause"
+TAKE_RIGHTS_BACK = Suggestion(
+    "ZKPROV_SUPER_PASSWORD=… zkprov unpause", "takes back the rights to /zkprov from another client"
 )
 SHOWN_ENTRIES = 3
 """How many invalid entries of the ledger get a warning. A client can write any number."""

@@ -45,7 +45,7 @@ from zkprov.model.cluster.quorum import tolerated_failures, tolerated_text
 from zkprov.model.cluster.server import Server
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES, HIGHEST_WITH_TTL, has_extended_types
 from zkprov.model.release.release import TABLE, Release
-from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, manual_step, only_if
 from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, ZabState
 
 SERVED_IN_PART = "served during only a part of the survey"
@@ -78,8 +78,8 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
             objections.failed.append(why_unknown(facts, facts.srvr))
 
     if at_other_port:
-        move = f"or, to move the server to that port: zkprov set-address {at_other_port[0]}"
-        remedy = inventory_edit(f"correct zkprov_client_port in the inventory; {move}")
+        move = only_if("the server should move to that port instead", f"zkprov set-address {at_other_port[0]}")
+        remedy: Suggestions = (inventory_edit("correct zkprov_client_port in the inventory"), *move)
     else:
         remedy = suggest_bringing_back(topology, excused)
     remedy_for_doubt = suggest_asking_all(topology) if unasked else REPEAT
@@ -90,7 +90,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         objections.unknown,
         passed=f"{len(members)} of {len(members)} members serve",
         sources=("srvr", "zabstate", "client session"),
-        if_failed=(remedy, remedy_for_doubt) if knows_how_to_ask else remedy,
+        if_failed=(*remedy, remedy_for_doubt) if knows_how_to_ask else remedy,
         if_unknown=remedy_for_doubt if topology.live else (),
         if_unanswered=manual_step("try again; if the servers are only slow, give a longer --timeout"),
     )

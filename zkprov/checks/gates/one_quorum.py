@@ -18,7 +18,7 @@ from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Unanswered, Undecided, Verdict, gate_result, listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired
 from zkprov.proof import prove
@@ -108,8 +108,7 @@ def _how_to_complete(topology: Topology, proof: prove.ProofResult) -> Suggestion
     for retired in _retired_servers(topology):
         if retired.fate not in GONE and retired.last_list is None:
             attest = f"zkprov retired attest {retired.id} --destroyed --reason …"
-            advice += f"; if the disk of {retired.host} no longer exists: {attest}"
-            break
+            return manual_step(advice), *only_if(f"the disk of {retired.host} no longer exists", attest)
     return (manual_step(advice),)
 
 

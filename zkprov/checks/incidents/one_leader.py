@@ -177,7 +177,7 @@ def _tell_change_from_takeover(alone: str, leader: str) -> Suggestions:
             f"after a manual change: write the server lines of {leader} into the zoo.cfg of {alone}, "
             f"and restart {alone} manually"
         ),
-        manual_step("after a takeover: keep the side that has the data: zkprov heal --keep SIDE"),
+        Suggestion("zkprov heal --keep SIDE", "after a takeover: keep the side that has the data"),
     )
 
 

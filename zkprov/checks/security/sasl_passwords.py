@@ -109,4 +109,4 @@ def _client_differences(host: str, ours: Options, theirs: Options) -> Iterator[E
     )
     if differ:
         what = f"has other SASL users or passwords for clients: {listed(differ)}"
-        yield Evidence(host, f"{what}; to compare: zkprov plan configure")
+        yield Evidence(host, f"{what}; `plan configure` compares them")

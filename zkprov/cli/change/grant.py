@@ -15,6 +15,7 @@ from zkprov.cli.options.target import TargetOptions, target_options
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.reports.terminal import say
 from zkprov.terminal.line import working
 
@@ -85,7 +86,7 @@ def _test_permission(granter: GrantRun, plan: GrantRequest) -> None:
 
     blocker = granter.find_blocker(plan)
     if blocker is not None:
-        remedy = "zkprov adopt" if blocker.rejection is Rejection.DISABLED else "zkprov status"
+        remedy = Suggestion("zkprov adopt") if blocker.rejection is Rejection.DISABLED else STATUS
         raise NotHealthyError(
             f"{plan.who} still cannot change members: {blocker.why}", place=plan.ensemble, remedy=remedy
         )

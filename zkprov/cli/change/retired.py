@@ -13,7 +13,8 @@ from zkprov.cli.common.suggested import completed, typed_target
 from zkprov.cli.options.general import output_option, real_reason
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, target_options
-from zkprov.model.suggestion import NARROW_GAP, Suggestion
+from zkprov.model.suggestion import Suggestion, remedy_text
+from zkprov.model.survey.ledger_entries import suggest_clearing
 
 if TYPE_CHECKING:
     from zkprov.model.survey.ledger_entries import Retired
@@ -41,7 +42,6 @@ def list_retired(args: RetiredListArguments) -> None:
     from zkprov.checks.cluster.newcomers import invalid_entries
     from zkprov.checks.cluster.topology import topology_of
     from zkprov.ensemble.surveyor import retired_in
-    from zkprov.model.survey.ledger_entries import how_to_clear
     from zkprov.model.text.printable import printable
     from zkprov.reports.words import commented
 
@@ -51,7 +51,7 @@ def list_retired(args: RetiredListArguments) -> None:
     for path in invalid_entries(topology_of(survey)):
         if path.startswith("/zkprov/retired/"):
             click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
-            click.echo(f"next   {commented(completed(how_to_clear(path)))}", err=True)
+            click.echo(f"next   {commented(remedy_text(completed([suggest_clearing(path)])))}", err=True)
 
     if args.output == "json":
         print_json(servers)
@@ -91,7 +91,7 @@ def _print_next_steps(servers: Sequence[Retired]) -> None:
     if without_data:
         clear = f"zkprov retired clear {without_data[0]}{typed_target()}"
         steps.append(Suggestion(clear, "removes this entry; no server is changed"))
-    labelled(console(), [("next", step.line(NARROW_GAP)) for step in steps])
+    labelled(console(), [("next", step.line()) for step in steps])
 
 
 class RetiredClearArguments(NamedTuple):

@@ -59,10 +59,10 @@ def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
         return Decision(outcome, observation)
     for note in outcome.notes:
         say(f"note: {note}", err=True)
-    if change.output == "markdown":
-        # a comment on a pull request has only stdout, so the notes belong into it
-        check_no_unfinished_run(change.ensemble, observation.survey, plan=None, needs_lock_now=False)
-        exit_nothing_to_do(change.ensemble, change.output, change.unchanged, remarks=outcome.notes)
+    if change.output in ("markdown", "json"):
+        # the reader of a document has only stdout, so the notes belong into it
+        of_run = check_no_unfinished_run(change.ensemble, observation.survey, plan=None, needs_lock_now=False)
+        exit_nothing_to_do(change.ensemble, change.output, change.unchanged, remarks=(*outcome.notes, *of_run))
     return Decision(None, observation)
 
 

@@ -12,6 +12,7 @@ from zkprov.cli.common.json_error import print_error_document, requested_output
 from zkprov.cli.common.other_words import in_place_of_option
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestion, manual_step
 
 
 def exit_code_of(error: BaseException, words: Sequence[str]) -> int:
@@ -47,12 +48,12 @@ def print_failure(error: BaseException, words: Sequence[str]) -> None:
         ):
             click.echo(hint, err=True)
         command = ctx.command_path if ctx else "zkprov"
-        print_error_document(words, error.format_message(), [f"{command} --help"], error.exit_code)
+        print_error_document(words, error.format_message(), (Suggestion(f"{command} --help"),), error.exit_code)
     else:
         from zkprov.reports.text import show_error
 
         show_error(error)
-        print_error_document(words, str(error), error.remedy.splitlines(), error.exit_code)
+        print_error_document(words, str(error), error.next, error.exit_code)
 
 
 def _is_plugin(words: Sequence[str]) -> bool:
@@ -77,12 +78,13 @@ def _print_own_defect(error: BaseException, words: Sequence[str]) -> None:
         debug_log.note_traceback(error)
     message = f"zkprov itself failed: {type(error).__name__}: {error}"
     remedy = (
-        "zkprov history  # shows whether a run was started",
-        "to report it, run the command again with -v, and add its output",
+        Suggestion("zkprov history", "shows whether a run was started"),
+        manual_step("to report it, run the command again with -v, and add its output"),
     )
     if platform.system() != "Linux" and isinstance(error, AttributeError):
         message = "inventories and labs need Linux; on this system, only the commands with --connect can work"
-        remedy = ("run zkprov on a Linux machine", "or in its container: see docs/index.md")
+        remedy = (manual_step("run zkprov on a Linux machine"), manual_step("or in its container: see docs/index.md"))
     click.echo(f"error: {message}", err=True)
-    click.echo("next   " + "\n       ".join(remedy), err=True)
+    lines = ("  # ".join(filter(None, suggestion)) for suggestion in remedy)
+    click.echo("next   " + "\n       ".join(lines), err=True)
     print_error_document(words, message, remedy, ExitCode.FAILED)

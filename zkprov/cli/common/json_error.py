@@ -10,7 +10,7 @@ from itertools import pairwise
 import click
 
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import manual_step, parse_suggestion
+from zkprov.model.suggestion import Suggestions
 from zkprov.reports.terminal import Guarded
 
 _OPTION = re.compile(r"--output|-[yvK]*o")
@@ -20,33 +20,31 @@ _ONLY_PLANS = frozenset({"plan", "show", "--dry-run", "--detailed-exitcode"})
 """The words of a command line that prints a plan and changes nothing. Only such a one has Markdown."""
 
 
-def print_error_document(words: Sequence[str], problem: str, remedy_lines: Sequence[str], exit_code: int) -> None:
+def print_error_document(words: Sequence[str], problem: str, next_steps: Suggestions, exit_code: int) -> None:
     """Print the error as a refusal, if JSON or Markdown was requested and nothing is on stdout yet."""
     if isinstance(sys.stdout, Guarded) and sys.stdout.wrote:
         return
     if wants_json(words):
-        _print_json(problem, remedy_lines, exit_code)
+        _print_json(problem, next_steps, exit_code)
     elif requested_output(words) == "markdown" and _ONLY_PLANS.intersection(words):
-        _print_markdown(problem, remedy_lines, exit_code)
+        _print_markdown(problem, next_steps, exit_code)
 
 
-def _print_markdown(problem: str, remedy_lines: Sequence[str], exit_code: int) -> None:
+def _print_markdown(problem: str, next_steps: Suggestions, exit_code: int) -> None:
     from zkprov.plan.plan import Refusal
     from zkprov.reports.plan.markdown import refusal_markdown
 
     headline, _, details = problem.partition("\n")
-    next_steps = tuple(map(parse_suggestion, remedy_lines))
     refusal = Refusal(Rule.NONE, headline, evidence=tuple(details.splitlines()), next=next_steps, exit_code=exit_code)
     click.echo(refusal_markdown(refusal))
 
 
-def _print_json(problem: str, remedy_lines: Sequence[str], exit_code: int) -> None:
+def _print_json(problem: str, next_steps: Suggestions, exit_code: int) -> None:
     from zkprov.cli.common.output import print_json
     from zkprov.plan.plan import Refusal
     from zkprov.reports.documents import ChangeDocument
 
     headline = "; ".join(line.strip() for line in problem.splitlines() if line.strip())
-    next_steps = tuple(manual_step(line) for line in remedy_lines)
     print_json(ChangeDocument(refusal=Refusal(Rule.NONE, headline, next=next_steps, exit_code=exit_code)))
 
 

@@ -6,17 +6,16 @@ environment is not repeated, because the next command gets it too.
 
 from __future__ import annotations
 
-import re
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 import click
 
 from zkprov.cli.common.arguments import arguments_from, command_path
 from zkprov.model.inventory.sources import inventory_options, joined_sources
-from zkprov.model.inventory.statefulset_commands import possible_with_statefulset, suggests_other_command
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.inventory.statefulset_commands import possible_with_statefulset
+from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestion, suggestion_lines
 from zkprov.model.text.shell import option_words
 
 if TYPE_CHECKING:
@@ -38,8 +37,6 @@ _TARGETS = {
     "sasl_password_file",
     "kerberos_service",
 }
-# A command is the whole text, or its end after a colon; a variable may stand before it. Two blanks separate it from its purpose.
-_COMMAND = re.compile(r"(?:^|(?<=: ))(?:[A-Z_]+=\S+ )?zkprov((?: [^\s;]*[^\s,;:])+)$")
 
 
 def remember(ctx: click.Context, param: click.Parameter, value: T) -> T:
@@ -89,30 +86,35 @@ def typed_target() -> str:
     return "".join(typed.get(name, "") for name in ("inventory", "ensemble"))
 
 
-def completed(text: str) -> str:
-    """The suggestion, with the typed options that each of its commands has. Text that is not a valid command stays as it is."""
+def completed(suggestions: Iterable[Suggestion]) -> Suggestions:
+    """The suggestions, with the typed options that each of their commands has."""
     if "statefulset" in _typed():
-        text = possible_with_statefulset(text)
-    return "".join(_completed_part(part) for part in re.split(r"( {2,})", text))
+        suggestions = possible_with_statefulset(suggestions)
+    return tuple(step._replace(command=step.command + _missing_options(step.arguments)) for step in suggestions)
 
 
-def _completed_part(text: str) -> str:
-    match = _COMMAND.search(text)
+def completed_lines(lines: Iterable[str]) -> tuple[str, ...]:
+    """`completed` for the field `next` of a document."""
+    return suggestion_lines(completed(map(parse_suggestion, lines)))
+
+
+def _missing_options(arguments: list[str]) -> str:
+    """Empty if the arguments are not valid, or select an ensemble already."""
     typed = _typed()
-    if not typed or match is None:
-        return text
+    if not typed:
+        return ""
     try:
-        command, words = _find_command(shlex.split(match[1]))
+        command, words = _find_command(arguments)
         if command is None:
-            return text
+            return ""
         present, extra_words, _ = command.make_parser(click.Context(command)).parse_args(words)
-    except (ValueError, click.UsageError):
-        return text
+    except click.UsageError:
+        return ""
     if extra_words or present.keys() & _TARGETS:
-        return text
+        return ""
 
     absent = {param.name for param in command.params} - present.keys()
-    return text + "".join(option for name, option in typed.items() if name in absent)
+    return "".join(option for name, option in typed.items() if name in absent)
 
 
 def _find_command(words: list[str]) -> tuple[click.Command | None, list[str]]:
@@ -140,63 +142,49 @@ class _PreviewOptions(NamedTuple):
     out: object = None
 
 
-def as_preview(text: str) -> str:
+def as_preview(suggestion: Suggestion) -> Suggestion:
     """The suggestion with the typed `plan` and `--out`, or `--dry-run`, if it repeats the typed change.
 
     Otherwise an operator who asked only for a plan would paste a command that makes the change.
     """
     ctx = click.get_current_context(silent=True)
-    match = _COMMAND.search(text)
-    if ctx is None or match is None:
-        return text
+    words = suggestion.arguments
+    if ctx is None or not words:
+        return suggestion
     options = arguments_from(_PreviewOptions, ctx.params)
     path = list(command_path(ctx))
     is_plan = path[:1] == ["plan"]
     if not (is_plan or options.dry_run or options.plan_flag):
-        return text
+        return suggestion
 
     typed_change = path[1:] if is_plan else path
-    words = match[1].split()
     repeats_change = words[: len(typed_change)] == typed_change
     if not repeats_change or "--dry-run" in words or "--plan" in words:
-        return text
+        return suggestion
 
-    arguments = " ".join(words[len(typed_change) :])
-    if not is_plan or not _accepts(ctx.command, arguments):
-        return f"{text} --dry-run"
-    prefix = text[: match.start(1)]
+    if not is_plan or not _accepts(ctx.command, words[len(typed_change) :]):
+        return suggestion._replace(command=f"{suggestion.command} --dry-run")
     saving = f" --out {shlex.quote(str(options.out))}" if options.out else ""
-    return f"{prefix} plan{match[1]}{saving}"
+    return suggestion._replace(command=suggestion.command.replace("zkprov ", "zkprov plan ", 1) + saving)
 
 
-def _accepts(command: click.Command, arguments: str) -> bool:
+def _accepts(command: click.Command, arguments: list[str]) -> bool:
     """Whether the command has all options among the arguments."""
     try:
-        command.make_parser(click.Context(command)).parse_args(shlex.split(arguments))
-    except (ValueError, click.UsageError):
+        command.make_parser(click.Context(command)).parse_args(arguments)
+    except click.UsageError:
         return False
     return True
 
 
 def completed_refusal(refusal: Refusal) -> Refusal:
-    """The refusal, with suggestions that work when pasted. A purpose may name a command too."""
+    """The refusal, with suggestions that work when pasted."""
     import msgspec
 
-    suggestions = tuple(
-        Suggestion(as_preview(completed(command)), as_preview(completed(purpose)))
-        for command, purpose in map(_possible, refusal.next)
-    )
-    return msgspec.structs.replace(refusal, next=suggestions)
-
-
-def _possible(suggestion: Suggestion) -> Suggestion:
-    """The suggestion, or a manual step in its place if its command does not work with the typed StatefulSet."""
-    if "statefulset" in _typed() and suggests_other_command(suggestion.command):
-        return manual_step(possible_with_statefulset(suggestion.command))
-    return suggestion
+    return msgspec.structs.replace(refusal, next=tuple(map(as_preview, completed(refusal.next))))
 
 
 def completed_result(result: Result) -> Result:
     import msgspec
 
-    return msgspec.structs.replace(result, next=tuple(completed(line) for line in result.next))
+    return msgspec.structs.replace(result, next=completed_lines(result.next))

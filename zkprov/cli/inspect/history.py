@@ -17,6 +17,7 @@ from zkprov.cli.options.param_type import ParamType
 from zkprov.cli.options.statefulset import ensemble_in_journal
 from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import Suggestion
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -180,7 +181,7 @@ def _print_json(runs: Iterable[Run]) -> None:
 def _print_events(journal: Journal, run: str, args: HistoryArguments) -> None:
     if any((args.kind, args.since, args.until, args.outcome, args.limit)):
         options = "--kind, --since, --until, --outcome, --last"
-        raise BadInput("they filter the list, not one run", place=options, remedy=f"zkprov history {run}")
+        raise BadInput("they filter the list, not one run", place=options, remedy=Suggestion(f"zkprov history {run}"))
 
     # a run that never began has events, but is found only by its whole id
     events = journal.events(run) or journal.events(journal.find_run(run, args.ensemble).id)

@@ -74,11 +74,10 @@ def _make_preview(args: RenderArguments) -> Preview:
 
 
 def _show_notes(preview: Preview) -> None:
-    from zkprov.plan.release_notes import WARNING
     from zkprov.reports.text import console, labelled
 
     lines = [("assumed", assumption) for assumption in preview.assumptions]
-    warnings = [warning.removeprefix(WARNING) for warning in preview.warnings]
+    warnings = list(preview.warnings)
     if preview.why_offline:
         lines.insert(0, ("note", f"rendered from the inventory alone: {preview.why_offline}"))
         warnings.append("do not install these files: new servers could elect a second leader")

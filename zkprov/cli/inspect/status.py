@@ -15,7 +15,7 @@ import click
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.ci_reports import current_ci_recorder, report_options
 from zkprov.cli.common.output import exit_with, show, warn
-from zkprov.cli.common.suggested import completed
+from zkprov.cli.common.suggested import completed_lines
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.inspect.fleet_status import fleet_status, show_fleet_status
 from zkprov.cli.inspect.statefulset_status import with_kubernetes_advice
@@ -371,8 +371,8 @@ def _with_typed_target(document: StatusDocument) -> StatusDocument:
     """The document with commands that work when pasted."""
     import msgspec
 
-    def completed_lines(text: str) -> str:
-        return "\n".join(map(completed, text.splitlines()))
+    def completed_text(text: str) -> str:
+        return "\n".join(completed_lines(text.splitlines()))
 
-    gates = [msgspec.structs.replace(gate, remedy=completed_lines(gate.remedy)) for gate in document.gates]
-    return msgspec.structs.replace(document, gates=gates, next=[completed(step) for step in document.next])
+    gates = [msgspec.structs.replace(gate, remedy=completed_text(gate.remedy)) for gate in document.gates]
+    return msgspec.structs.replace(document, gates=gates, next=list(completed_lines(document.next)))

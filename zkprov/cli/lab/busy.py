@@ -13,6 +13,7 @@ from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.general import output_option
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import duration_text
 
 if TYPE_CHECKING:
@@ -147,7 +148,9 @@ def load(args: LabLoadArguments) -> None:
     named = name_words(click.get_current_context())
     status = background.status()
     if status is None:
-        raise BadInput(f"the lab {args.name!r} has had no load", remedy=f"zkprov lab load --rate 200{named}")
+        raise BadInput(
+            f"the lab {args.name!r} has had no load", remedy=Suggestion(f"zkprov lab load --rate 200{named}")
+        )
     how_to_stop = f"next   zkprov lab load --stop{named}"
     if new_load and args.output == "text":
         click.echo(f"lab {args.name}: {load_text(status)}\n{how_to_stop}")

@@ -14,6 +14,7 @@ from zkprov.cli import COMMANDS, SHORT_NAMES, zkprov
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.shared import with_subcommands
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import Suggestion
 
 if TYPE_CHECKING:
     from zkprov.model.inventory.defaults import Defaults
@@ -87,7 +88,10 @@ def _check_trusted(path: Path) -> None:
         problem = "every user may write to it, or to its folder"
     else:
         return
-    remedy = f"export {VARIABLE}={path}  # if you trust this file\nexport {VARIABLE}={os.devnull}  # to use no file"
+    remedy = (
+        Suggestion(f"export {VARIABLE}={path}", "if you trust this file"),
+        Suggestion(f"export {VARIABLE}={os.devnull}", "to use no file"),
+    )
     raise BadInput(f"not read, because {problem}", place=str(path), remedy=remedy)
 
 

@@ -22,7 +22,7 @@ from zkprov.cli.options.statefulset import refuse_beside_statefulset, selected_s
 from zkprov.cli.options.target import ConnectOptions, InventoryOptions, TargetOptions
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import inventory_options, joined_sources, sources_of
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.shell import shell_command
 
 if TYPE_CHECKING:
@@ -124,7 +124,7 @@ def naming_origin(typed: str | None) -> Iterator[None]:
             path = configured_value(ctx, "inventory") or ""
             origin = f"the configuration file {path_in_use(ctx)}"
         if error.place in sources_of(path):
-            error.remedy = f"the path comes from {origin}; correct it there, or use -i"
+            error.next = (manual_step(f"the path comes from {origin}; correct it there, or use -i"),)
         raise
 
 
@@ -177,11 +177,11 @@ def _refuse_beside_labs(configured: str, group: str | None) -> None:
     configured_options = inventory_options(configured)
     if group:
         configured_options += shell_command(" -E {:text}", group)
-    remedies = [f"add {inventory_options(path)}  # for the lab {name}" for name, path in labs.items()]
-    remedies.append(f"add {configured_options}  # for the inventory of that file")
+    remedies = [Suggestion(f"add {inventory_options(path)}", f"for the lab {name}") for name, path in labs.items()]
+    remedies.append(Suggestion(f"add {configured_options}", "for the inventory of that file"))
     raise BadInput(
         "a lab is running, but the configuration file names an inventory",
-        remedy=[manual_step(remedy) for remedy in remedies],
+        remedy=remedies,
     )
 
 
@@ -207,8 +207,8 @@ def inventory_path(typed: str | None, group: str | None = None) -> str:
 
     selecting = "-i INVENTORY or --connect HOST:2181" if "connect" in options else "-i INVENTORY"
     remedies = (
-        f"add {selecting}",
-        "or name the inventory once, in ZKPROV_INVENTORY or in zkprov.toml",
-        "or start a test ensemble: zkprov lab up",
+        manual_step(f"add {selecting}"),
+        manual_step("or name the inventory once, in ZKPROV_INVENTORY or in zkprov.toml"),
+        Suggestion("zkprov lab up", "or start a test ensemble"),
     )
-    raise NoEnsemble("no ensemble is selected", remedy=[manual_step(remedy) for remedy in remedies])
+    raise NoEnsemble("no ensemble is selected", remedy=remedies)

@@ -11,7 +11,6 @@ from zkprov.cli.common.arguments import command_path
 from zkprov.cli.common.suggested import remember
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.statefulset_commands import COMMANDS, instead_of
-from zkprov.model.suggestion import manual_step
 
 if TYPE_CHECKING:
     from zkprov.model.inventory.statefulset_source import StatefulSetName
@@ -74,7 +73,7 @@ def _refuse(ctx: click.Context, param: click.Parameter, value: str | None) -> No
         return
     words = " ".join(command_path(ctx))
     instead = instead_of(words.removeprefix("plan ").partition(" ")[0])
-    raise BadInput(f"{words} does not work with a StatefulSet", place="--statefulset", remedy=manual_step(instead))
+    raise BadInput(f"{words} does not work with a StatefulSet", place="--statefulset", remedy=instead)
 
 
 def selected_statefulset() -> StatefulSetName | None:

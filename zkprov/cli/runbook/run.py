@@ -25,6 +25,7 @@ from zkprov.cli.running.notified_commands import from_any_folder
 from zkprov.ensemble.operator import operator_name
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import Suggestion
 from zkprov.reports import terminal
 from zkprov.reports.plan.summary import summary_lines
 from zkprov.reports.plan.text import plan_lines
@@ -185,7 +186,7 @@ def timeline_of(book: Runbook, inventory: Inventory | None) -> timelines.Timelin
         ended = run_child(command, stop=stopping.stop, environment=environment, show=False, zkprov_command=words[0])
         if stopping.stop.is_set():
             again = f"zkprov runbook run --dry-run {shlex.quote(book.place)}"
-            raise InterruptedRun("stopped by a signal", remedy=again)
+            raise InterruptedRun("stopped by a signal", remedy=Suggestion(again))
         return ended
 
     changes = planned_changes(book, verbs(), ("-i", inventory.path, "-E", inventory.ensemble), run, summary_lines)

@@ -64,8 +64,7 @@ def confirm_and_found(
     from zkprov.checks.cluster.releases import with_counted_vulnerabilities
     from zkprov.ensemble.preflight import check_pythons
     from zkprov.plan.provenance import unknown_releases
-    from zkprov.plan.release_notes import release_notes
-    from zkprov.reports.plan.brief import note_row
+    from zkprov.plan.release_notes import release_notes, release_warnings
     from zkprov.reports.text import console, labelled
 
     hosts = ensemble.inventory.present_hosts
@@ -74,9 +73,10 @@ def confirm_and_found(
 
     show(founding, ensemble)
     releases = [host.release for host in hosts if host.release]
-    notes = release_notes(used=releases, installed=releases)
-    shown = notes if wants_details() else map(with_counted_vulnerabilities, notes)
-    labelled(console(), map(note_row, shown))
+    warnings = release_warnings(releases)
+    shown = warnings if wants_details() else map(with_counted_vulnerabilities, warnings)
+    notes = [("note", note) for note in release_notes(releases)]
+    labelled(console(), [*(("warning", warning) for warning in shown), *notes])
     if args.run.dry_run:
         exit_with(ExitCode.DONE)
     require_acceptance_of_unknown(unknown_releases(releases, options))

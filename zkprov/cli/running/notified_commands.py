@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
+from collections.abc import Iterable
 from pathlib import Path
 
 import click
@@ -14,26 +14,26 @@ from zkprov.cli.common.suggested import completed
 from zkprov.cli.options.config_file import VARIABLE, path_in_use
 from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.model.text.shell import shell_command
 from zkprov.runbooks.commands import is_usual_journal
 
 SELECTING = ("ZKPROV_INVENTORY", "ZKPROV_ENSEMBLE")
-_COMMAND = re.compile(r"(?:^|(?<=: ))(?=(?:[A-Z_]+=\S+ )?zkprov (?P<first>[\w-]+))")
-"""The place where a command begins: at the start of the text, or after a colon."""
 
 
-def from_any_folder(suggestion: str) -> str:
-    """The suggestion, with what its commands need in any shell of this machine.
+def from_any_folder(suggestions: Iterable[Suggestion]) -> Suggestions:
+    """The suggestions, with what their commands need in any shell of this machine.
 
     They change the folder first, because `ansible.cfg`, templates and probes are found from there, not only the inventory.
     """
+    return tuple(map(_with_prefix, completed(suggestions)))
 
-    def prefix(match: re.Match[str]) -> str:
-        if match["first"] not in COMMANDS and not match["first"].startswith("-"):
-            return ""
-        return _prefix(names_journal=match["first"] == "--journal")
 
-    return _COMMAND.sub(prefix, completed(suggestion))
+def _with_prefix(suggestion: Suggestion) -> Suggestion:
+    first = next(iter(suggestion.arguments), "")
+    if first not in COMMANDS and not first.startswith("-"):
+        return suggestion
+    return suggestion._replace(command=_prefix(names_journal=first == "--journal") + suggestion.command)
 
 
 def _prefix(*, names_journal: bool) -> str:

@@ -11,7 +11,7 @@ import click
 
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.output import exit_with, print_json, show
-from zkprov.cli.common.suggested import completed_refusal, typed_target
+from zkprov.cli.common.suggested import completed, completed_refusal, typed_target
 from zkprov.cli.options.details import wants_details
 from zkprov.cli.options.target import TargetOptions
 from zkprov.model.exit_codes import ExitCode
@@ -54,7 +54,8 @@ def warn_if_no_reconfig_permission(ensemble: Ensemble, survey: Survey, plan: Pla
         return
     why, remedy = missing_right(ensemble, survey, plan)
     if why:
-        labelled(console(), [("missing", f"this plan cannot be run from here: {why}"), ("next", remedy)])
+        advice = [("next", suggestion.line()) for suggestion in completed(remedy)]
+        labelled(console(), [("missing", f"this plan cannot be run from here: {why}"), *advice])
 
 
 def print_how_to_heal(plan: Plan) -> None:
@@ -81,13 +82,13 @@ def add_to_ci_reports(plan: Plan) -> None:
 def exit_nothing_to_do(
     ensemble: Ensemble, output: str, unchanged: str = NOTHING_TO_DO, remarks: Sequence[str] = ()
 ) -> NoReturn:
-    """`unchanged`: the words that say so, such as `in sync`. `remarks`: what Markdown has below them."""
+    """`unchanged`: the words that say so, such as `in sync`. `remarks`: the notes in JSON and Markdown."""
     if (ci_recorder := current_ci_recorder()) is not None:
         ci_recorder.found_unchanged(ensemble.inventory.ensemble, unchanged)
     if output == "json":
         from zkprov.reports.documents import ChangeDocument
 
-        print_json(ChangeDocument())
+        print_json(ChangeDocument(notes=tuple(remarks)))
     elif output == "markdown":
         from zkprov.reports.plan.markdown import unchanged_markdown
 

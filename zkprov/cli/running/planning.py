@@ -79,8 +79,8 @@ def make_checked_plan(
     if isinstance(outcome, Refusal):
         exit_refused(mention_unfinished_run(ensemble, survey, outcome), change.output)
     if outcome is None or not outcome.steps:
-        check_no_unfinished_run(ensemble, survey, plan=None, needs_lock_now=False)
-        exit_nothing_to_do(ensemble, change.output, change.unchanged)
+        notes = check_no_unfinished_run(ensemble, survey, plan=None, needs_lock_now=False)
+        exit_nothing_to_do(ensemble, change.output, change.unchanged, remarks=notes)
     check_no_unfinished_run(ensemble, survey, outcome, needs_lock_now=needs_lock_now)
 
     plan = annotate_plan(ensemble, observation, outcome, playbooks, _measured_steps(ensemble))

@@ -10,7 +10,7 @@ from zkprov.checks.overall import Condition
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED
-from zkprov.model.suggestion import remedy_text
+from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND
 from zkprov.plan.kinds import PlanKind
@@ -104,7 +104,7 @@ def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | 
     )
 
 
-def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
+def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, Suggestions]:
     from zkprov.engine.admission.left_fences import (
         continuation_without_plan,
         is_rebuild,
@@ -123,9 +123,13 @@ def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
             # this machine has no unfinished restore, so `backup restore` would begin a new one
             remedies[name] = remedy_of_unknown_run(holder, name)
         elif continuation := continuation_without_plan(holder, HANDLERS):
-            remedies[name] = f"{remedy_text(continuation)}: run {holder} is unfinished"
+            remedies[name] = tuple(
+                Suggestion(command, f"{purpose}: run {holder} is unfinished") for command, purpose in continuation
+            )
         elif last_attempt_of_ended(holder, survey, journal, HANDLERS) is None:
             remedies[name] = remedy_of_unknown_run(holder, name)
         elif serves and name not in left_behind:
-            remedies[name] = f"zkprov abort  cleans up on {name}, where run {holder} has left its fence"
+            remedies[name] = (
+                Suggestion("zkprov abort", f"cleans up on {name}, where run {holder} has left its fence"),
+            )
     return remedies

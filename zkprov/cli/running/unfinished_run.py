@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BusyError, ZkprovError
-from zkprov.model.suggestion import Suggestion, manual_step, parse_suggestion
+from zkprov.model.suggestion import RESUME, Suggestion, only_if
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def mention_unfinished_run(ensemble: Ensemble, survey: Survey, refusal: Refusal)
     if any(not split.weak and not split.foreign for split in splits):
         return refusal
     repairs = () if run.running else repairs_before_resume(health, runs_here(health))
-    return name_open_run(refusal, run, tuple(map(parse_suggestion, repairs)))
+    return name_open_run(refusal, run, tuple(repairs))
 
 
 def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
@@ -82,8 +82,10 @@ def _busy_recovering(journal: Journal, ensemble_name: str) -> BusyError:
     return BusyError(f"its {noun} is unfinished", place=ensemble_name, remedy=remedies)
 
 
-def check_no_unfinished_run(ensemble: Ensemble, survey: Survey, plan: Plan | None, *, needs_lock_now: bool) -> None:
-    """Raises `BusyError` if an unfinished run forbids the change. Prints a note about a run that does not.
+def check_no_unfinished_run(
+    ensemble: Ensemble, survey: Survey, plan: Plan | None, *, needs_lock_now: bool
+) -> tuple[str, ...]:
+    """Raises `BusyError` if an unfinished run forbids the change. Prints and returns a note about a run that does not.
 
     `plan`: None if there is nothing to do
     `needs_lock_now`: whether the plan will be run without waiting for another run
@@ -97,32 +99,34 @@ def check_no_unfinished_run(ensemble: Ensemble, survey: Survey, plan: Plan | Non
     from zkprov.plan.rules.refusals import AFTER_THAT
 
     if open_run_of(ensemble, survey) is None:
-        return
+        return ()
     # the run may have ended during that survey, or since
     survey = ensemble.survey(clients=False)
     run = open_run_of(ensemble, survey)
     if run is None:
-        return
+        return ()
     ledger = ledger_of(survey)
     if plan is not None and begins_without_quorum(plan.kind, HANDLERS):
         # that run may be unable to end before this repair, so only its fences count
         if _has_fenced(ensemble, run, plan):
             raise open_run_error(run)
-        say(f"note: {run}; resume or abort it afterwards", err=True)
+        note = f"{run}; resume or abort it afterwards"
     elif ledger is None and endpoints_of(survey):
         # only the journal has it, perhaps from another ensemble of the same name
-        say(f"note: {run}, according to this machine's journal", err=True)
+        note = f"{run}, according to this machine's journal"
     elif plan is not None and plan.only_starts and not run.running and _needs_repair_first(survey):
         # `resume` would wait in vain for the member that this plan starts
         start = Suggestion(HANDLERS[plan.kind].traits.command(plan), AFTER_THAT)
-        manually = manual_step("to keep that run: start the server on its host, then zkprov resume")
-        raise BusyError(str(run), remedy=(Suggestion("zkprov abort", "ends that run"), start, manually))
+        manually = only_if("you want to keep that run, start the server on its host, and then", RESUME.command)
+        raise BusyError(str(run), remedy=(Suggestion("zkprov abort", "ends that run"), start, *manually))
     elif ledger is None or not run.running:
         raise open_run_error(run)
     elif needs_lock_now:
         raise busy_with(ledger.lock_holder, LOCK)
     else:
-        say(f"note: {run}, and is running now", err=True)
+        note = f"{run}, and is running now"
+    say(f"note: {note}", err=True)
+    return (note,)
 
 
 def _needs_repair_first(survey: Survey) -> bool:

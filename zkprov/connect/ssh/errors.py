@@ -36,7 +36,7 @@ def changed(
     where = problem.place if place is None else place
     why = outcome.value if outcome else problem.outcome
     return UnreachableError(
-        text or problem.problem, outcome=why, place=where, remedy=problem.remedy, obstacle=obstacle or problem.obstacle
+        text or problem.problem, outcome=why, place=where, remedy=problem.next, obstacle=obstacle or problem.obstacle
     )
 
 

@@ -18,7 +18,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
-from zkprov.model.suggestion import Suggestions
+from zkprov.model.suggestion import Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
@@ -65,7 +65,7 @@ def _read_fence_holder(runner: _Runner, plan: Plan, name: str) -> str | None:
         if plan.may_be_silent(name):
             return None
         if isinstance(error, UnreachableError) and name in plan.names.values() and len(plan.base.voters) > 2:
-            error.remedy = (*suggestions_for(error), *suggest_giving_up([name]))
+            error.next = (*suggestions_for(error), *suggest_giving_up([name]))
         raise
 
 
@@ -101,12 +101,12 @@ def is_rebuild(holder: str) -> bool:
     return holder.startswith((FENCE, RESTORE_FENCE))
 
 
-def remedy_of_unknown_run(holder: str, name: str) -> str:
+def remedy_of_unknown_run(holder: str, name: str) -> Suggestions:
     """What to do about the fence of a run that neither the ledger nor this machine's journal knows."""
     abort = shell_command("zkprov abort {}", holder)
     return (
-        f"if run {holder} is unfinished on another machine, continue or abort it there\n"
-        f"if it is certainly over, release {name}: {abort}"
+        manual_step(f"if run {holder} is unfinished on another machine, continue or abort it there"),
+        *only_if(f"it is certainly over, release {name}", abort),
     )
 
 

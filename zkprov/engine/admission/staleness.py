@@ -13,7 +13,7 @@ from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.server_files import render_joiner
 from zkprov.hosts.own_files import same_own_files
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
@@ -27,6 +27,9 @@ from zkprov.system.waiting import Deadline
 REST_S = 2.0
 """How long to wait until a survey shows that a plan was applied completely, because a survey may be a moment behind."""
 SURVEY_EVERY_S = 0.2
+
+NEW_PLAN = manual_step("or make a new plan")
+END_RUN = Suggestion("zkprov abort", "ends the run instead")
 
 
 def check_rendering(ensemble: Ensemble, plan: Plan, survey: Survey) -> None:
@@ -63,7 +66,7 @@ def check_unchanged(ensemble: Ensemble, plan: Plan, traits: Traits, survey: Surv
         raise _outdated_error(plan, traits, "; ".join(differences))
     if edited := ", ".join(_hosts_with_edited_zoo_cfg(plan, topology, survey)):
         problem = f"zoo.cfg of {edited} has changed since the plan was made"
-        raise _outdated_error(plan, traits, problem, first="find out who changed it, then ")
+        raise _outdated_error(plan, traits, problem, manual_step("find out who changed it"))
 
 
 def _hosts_with_edited_zoo_cfg(plan: Plan, topology: Topology, survey: Survey) -> list[str]:
@@ -78,9 +81,9 @@ def _hosts_with_edited_zoo_cfg(plan: Plan, topology: Topology, survey: Survey) -
     return hosts
 
 
-def _outdated_error(plan: Plan, traits: Traits, why: str, first: str = "") -> StaleError:
+def _outdated_error(plan: Plan, traits: Traits, why: str, *first: Suggestion) -> StaleError:
     """`first`: what the operator must do before making a new plan."""
-    remedy = f"{first}make a new plan: zkprov plan {traits.plan_arguments(plan)}"
+    remedy = (*first, Suggestion(f"zkprov plan {traits.plan_arguments(plan)}", "makes a new plan"))
     return StaleError(why, place=f"plan {plan.id}", remedy=remedy)
 
 
@@ -127,7 +130,7 @@ def _await_final_state(
 
 def _check_same_history(plan: Plan, survey: Survey) -> None:
     if problem := why_other_history(plan, survey):
-        remedy = NarrowSuggestion("zkprov status", "if it shows one ensemble, make a new plan")
+        remedy = Suggestion("zkprov status", "if it shows one ensemble, make a new plan")
         raise StaleError(problem, place=f"plan {plan.id}", remedy=remedy)
 
 
@@ -157,7 +160,7 @@ def check_same_place(ensemble: Ensemble, document: RunDocument, traits: Traits) 
         raise StaleError(
             f"{step.host} is at {host.server_address} (client {host.client}) in the inventory, but the plan has {planned.line}",
             place=ensemble.inventory.path,
-            remedy=f"give {step.host} the address and ports of the plan again, then: zkprov abort",
+            remedy=step_then(f"give {step.host} the address and ports of the plan again", "zkprov abort"),
         )
 
 
@@ -170,20 +173,20 @@ def _check_hosts_in_inventory(ensemble: Ensemble, plan: Plan) -> None:
         raise StaleError(
             f"{missing}: not in the inventory, but run {plan.id} may have left its fence and an unfinished server there",
             place=ensemble.inventory.path,
-            remedy=f"put {missing} back into the inventory as it was, then: zkprov abort",
+            remedy=step_then(f"put {missing} back into the inventory as it was", "zkprov abort"),
         )
 
 
-def check_same_sources(ensemble: Ensemble, plan: Plan, otherwise: str = "or make a new plan") -> None:
+def check_same_sources(ensemble: Ensemble, plan: Plan, otherwise: Suggestion = NEW_PLAN) -> None:
     """Raises `StaleError` if the inventory, the templates or the playbooks have changed since the plan was made.
 
-    `otherwise`: the end of the remedy, for an operator who does not want to restore them
+    `otherwise`: for an operator who does not want to restore them
     """
     if not ensemble.inventory.has_digest(plan.inventory_digest):
         raise StaleError(
             "the inventory has changed since the plan was made",
             place=ensemble.inventory.path,
-            remedy=f"use the former inventory, {otherwise}",
+            remedy=(manual_step("use the former inventory"), otherwise),
         )
     if same_own_files(plan.templates_digest, ensemble.templates_digest()):
         return
@@ -197,5 +200,5 @@ def check_same_sources(ensemble: Ensemble, plan: Plan, otherwise: str = "or make
     raise StaleError(
         "your own templates or playbooks have changed since the plan was made",
         place=str(folder),
-        remedy=f"use the former files, {otherwise}",
+        remedy=(manual_step("use the former files"), otherwise),
     )

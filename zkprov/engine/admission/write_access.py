@@ -19,7 +19,7 @@ from zkprov.ensemble.ledger.store import LOCK, Ledger
 from zkprov.ensemble.servers.protocol import SESSION_S
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import BusyError
-from zkprov.model.suggestion import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import shortest_session_s
 from zkprov.plan.run_state import OPEN_STATES
@@ -118,5 +118,5 @@ def check_not_paused(ledger: Ledger) -> None:
 
 def paused_error(reason: str) -> BusyError:
     """The error for a change of an ensemble that is paused."""
-    unpause = NarrowSuggestion("zkprov unpause", "when the reason no longer applies")
+    unpause = Suggestion("zkprov unpause", "when the reason no longer applies")
     return BusyError(paused_text(reason), remedy=unpause)

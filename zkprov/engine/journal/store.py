@@ -20,6 +20,7 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.process_lock import AttemptLocks, ProcessLock
 from zkprov.engine.journal.progress import ProgressSampler
 from zkprov.model.errors import BadInput, InterruptedRun, ZkprovError
+from zkprov.model.suggestion import HISTORY
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import Step
@@ -283,7 +284,7 @@ class Journal:
             problem = f"no run {run_id!r}"
 
         if not run_id or not matches:
-            raise BadInput(problem, place=str(self.path), remedy="zkprov history")
+            raise BadInput(problem, place=str(self.path), remedy=HISTORY)
         if len(matches) > 1:
             ids = ", ".join(row[0] for row in matches[:5])
             if len(matches) > 5:

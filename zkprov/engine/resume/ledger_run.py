@@ -13,7 +13,7 @@ from zkprov.engine.handler import handler_of
 from zkprov.engine.resume.run_origin import journal_version_of, same_change, why_unconfirmed
 from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion
+from zkprov.model.suggestion import RESUME, STATUS, Suggestion, only_if
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import Bounds, misplaced_server, out_of_bounds
 
@@ -100,7 +100,7 @@ class Acceptance:
         raise BadInput(
             f"run {document.run} by {document.who} {why}, and any client of the ensemble could have written it",
             place=RUN,
-            remedy=f"if you know this run: {resume}; if not: {abort}",
+            remedy=(*only_if("you know this run", resume), *only_if("not", abort)),
         )
 
     def why_invalid(self, document: RunDocument) -> str:
@@ -113,7 +113,7 @@ class Acceptance:
 
     def _check_bounds(self, document: RunDocument) -> None:
         if flaw := self.why_invalid(document):
-            abort = NarrowSuggestion("zkprov abort", "ends it without touching a host")
+            abort = Suggestion("zkprov abort", "ends it without touching a host")
             raise BadInput(f"zkprov did not write this run: {flaw}", place=RUN, remedy=abort)
 
     def without_forgeries(self, document: RunDocument, survey: Survey) -> RunDocument:

@@ -15,7 +15,7 @@ from zkprov.engine.run.member_start import start_with_members
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Suggestions, manual_step, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -37,7 +37,7 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     vote = awaited_vote(topology_of(survey), step.before, step.after, step.host)
     if isinstance(vote, str):
         raise _unread_error(ensemble, vote)
-    check_same_sources(ensemble, run.plan, MANUALLY)
+    check_same_sources(ensemble, run.plan, manual_step(MANUALLY))
     host = ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id:
         raise _unread_error(ensemble, f"{step.host} has no fence of run {run.plan.id}")
@@ -58,11 +58,11 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
         problem = (
             f"{vote.second} has the same configuration as {vote.first}, but they elect no leader within --step-timeout"
         )
-        connect = f"make sure that {vote.first} and {vote.second} reach each other, then: zkprov resume"
-        raise _unread_error(ensemble, problem, manual_step(connect))
+        connect = step_then(f"make sure that {vote.first} and {vote.second} reach each other", "zkprov resume")
+        raise _unread_error(ensemble, problem, connect)
     return served
 
 
-def _unread_error(ensemble: Ensemble, why: str, first: Suggestion = STATUS) -> NotHealthyError:
+def _unread_error(ensemble: Ensemble, why: str, first: Suggestions = (STATUS,)) -> NotHealthyError:
     problem = f"no member of the ensemble could be read; {why}"
-    return NotHealthyError(problem, place=ensemble.inventory.path, remedy=(first, manual_step(MANUALLY)))
+    return NotHealthyError(problem, place=ensemble.inventory.path, remedy=(*first, manual_step(MANUALLY)))

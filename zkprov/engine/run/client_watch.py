@@ -22,7 +22,7 @@ from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.run.time_limit import OPTION
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.summary.watching import unchecked_clients, unlisted_clients
@@ -196,8 +196,8 @@ def _expiry_s(interval: Interval, losses: Sequence[ClientLoss]) -> float:
 def _unreadable_error(dependent: Dependent, gaps: Iterable[str]) -> InterruptedRun:
     reasons = "; ".join(gaps)
     remedy = (
-        manual_step("let zkprov read these znodes, then: zkprov resume"),
-        manual_step(f"or set `watch: warn` in {VARIABLE}, after: zkprov abort"),
+        *step_then("let zkprov read these znodes", "zkprov resume"),
+        Suggestion("zkprov abort", f"instead; then set `watch: warn` in {VARIABLE}"),
     )
     return InterruptedRun(f"cannot see whether {dependent} is complete: {reasons}", remedy=remedy)
 

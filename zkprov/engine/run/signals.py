@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zkprov.model.errors import InterruptedRun, Remedy
-from zkprov.model.suggestion import RESUME
+from zkprov.model.errors import InterruptedRun
+from zkprov.model.suggestion import RESUME, Remedy
 
 
 def signal_error(remedy: Remedy = RESUME) -> InterruptedRun:

@@ -13,8 +13,6 @@ from zkprov.model.suggestion import (
     Suggestion,
     Suggestions,
     manual_step,
-    parse_keeping_gaps,
-    remedy_text,
 )
 
 RunError = ZkprovError | GateFailed
@@ -28,21 +26,18 @@ def suggestions_for(error: RunError) -> Suggestions:
     if isinstance(error, UnreachableError) and not error.next:
         place = error.place or "the host"
         return (manual_step(f"make {place} reachable for zkprov"),)
-    if remedy_text(error.next) == error.remedy:
-        return error.next
-    # the remedy is a text with narrow gaps, such as one from a host
-    return parse_keeping_gaps(error.remedy)
+    return error.next
 
 
 def suggestions_then(error: RunError, *following: Suggestion) -> Suggestions:
-    """The suggestions for the error, and then those of `following` whose command they do not mention.
+    """The suggestions for the error, and then those of `following` whose command they lack.
 
     If an interruption has suggestions, nothing follows them, because another process may continue the run.
     """
     first = suggestions_for(error)
     if first and isinstance(error, InterruptedRun):
         return first
-    missing = [suggestion for suggestion in following if not mentions(first, suggestion.command)]
+    missing = [suggestion for suggestion in following if not has_command(first, suggestion)]
     return (*first, *missing)
 
 
@@ -54,9 +49,10 @@ def without_refused_resume(suggestions: Suggestions) -> Suggestions:
     return Suggestion(ABORT.command, "first, because the run cannot continue with another inventory"), *others
 
 
-def mentions(suggestions: Iterable[Suggestion], command: str) -> bool:
-    """Whether a suggestion has the command, perhaps with arguments, or within the sentence of a manual step."""
-    return any(command in suggestion.command or command in suggestion.purpose for suggestion in suggestions)
+def has_command(suggestions: Iterable[Suggestion], wanted: Suggestion) -> bool:
+    """Whether a suggestion has the zkprov command of `wanted`, perhaps with further arguments."""
+    words = wanted.arguments
+    return bool(words) and any(suggestion.arguments[: len(words)] == words for suggestion in suggestions)
 
 
 def each_once(*suggestions: Suggestion) -> Suggestions:

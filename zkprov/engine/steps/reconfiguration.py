@@ -18,14 +18,14 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import StaleError
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.plan.step import Step
 
 if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun
 
 
-PLAN_AGAIN = NarrowSuggestion("zkprov abort", "then plan the change again")
+PLAN_AGAIN = Suggestion("zkprov abort", "then plan the change again")
 
 
 def live_of(health: Health) -> Members:

@@ -77,7 +77,7 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
             host = run.ensemble.inventory_host(step.host)
             error.also("; ".join(evidence_of(failure, host)))
             if remedy := suggest_for_failure(failure, host, has_quorum=True):
-                error.remedy = remedy
+                error.next = remedy
         raise
     return began
 

@@ -20,13 +20,13 @@ from zkprov.engine.run.member_start import prepare_start, start_with_members
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion
+from zkprov.model.suggestion import RESUME, STATUS, Suggestion
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 from zkprov.proof import prove
 
-SHOW_INCIDENT = NarrowSuggestion("zkprov status", "shows the incident and its repair")
+SHOW_INCIDENT = Suggestion("zkprov status", "shows the incident and its repair")
 
 
 class _LeaderState(NamedTuple):

@@ -17,7 +17,7 @@ from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import StaleError
-from zkprov.model.suggestion import ABORT, Suggestion
+from zkprov.model.suggestion import ABORT, Suggestion, only_if
 from zkprov.model.survey.own_line import means_itself
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
@@ -103,6 +103,6 @@ def planned_server_in_config(plan: Plan, live: Members, server_id: int) -> Serve
         raise StaleError(
             f"the configuration has {present.line}, the plan has {planned.line}: another server uses this id",
             place=f"config {live.version_hex}",
-            remedy=f"if server {server_id} is not needed, remove it from the configuration, then: zkprov abort",
+            remedy=only_if(f"server {server_id} is not needed, remove it from the configuration, then", "zkprov abort"),
         )
     return present

@@ -33,7 +33,7 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     leader = health.gate(Gate.ONE_LEADER)
     live = health.topology.live
     if live is None or leader.stops:
-        remedy = f"{leader.remedy}\n{STATUS}" if leader.remedy else STATUS
+        remedy = (*leader.next, STATUS)
         raise NotHealthyError(leader.summary, place="one leader", remedy=remedy)
 
     topology = health.topology

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from zkprov.ensemble import lock
 from zkprov.ensemble.acls import CONFIG, LEDGER, acl_of, kazoo_acls
-from zkprov.model.errors import NoAnswerError, NotAllowed, NotHealthyError, Remedy, ZkprovError
+from zkprov.model.errors import NoAnswerError, NotAllowed, NotHealthyError, ZkprovError
 from zkprov.model.security.acls import WRITE, writers
-from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import STATUS, Remedy, manual_step, only_if
 from zkprov.model.survey.server_settings import UPGRADING
 from zkprov.model.text.printable import printable
 from zkprov.system.clock import Clock, sleep
@@ -232,8 +232,8 @@ class LedgerRequests:
     def _no_permission(self, what: str) -> NotAllowed:
         problem = f"the ensemble refused a write: zkprov has no permission (NoAuthError){self._name_writers()}"
         remedy = (
-            "set zkprov_auth_file in the inventory to the super user's credentials, or let the super user permit it: "
-            "zkprov grant"
+            manual_step("set zkprov_auth_file in the inventory to the super user's credentials"),
+            *only_if("the super user should permit it instead", "zkprov grant"),
         )
         return NotAllowed(problem, place=what, remedy=remedy)
 

@@ -22,7 +22,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.security.acls import Identity
-from zkprov.model.suggestion import NARROW_GAP, STATUS, Suggestion
+from zkprov.model.suggestion import HISTORY, STATUS, Suggestion
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
@@ -360,7 +360,7 @@ class Ledger:
 
         # A server closes the connection of a request that is too large, which looks like any lost connection.
         remedy = Suggestion("zkprov status", f"if all is well: jute.maxbuffer of the servers must be above {len(data)}")
-        with self._requests.translating_errors("the run's entry", remedy.line(NARROW_GAP)):
+        with self._requests.translating_errors("the run's entry", remedy):
             self._write_run_until_known(data)
 
     def _write_run_until_known(self, data: bytes) -> None:
@@ -397,7 +397,7 @@ class Ledger:
             self._run_version = version
             return znode.data == data
         if version != self._run_version:
-            raise BusyError("another run began at the same time", place=RUN, remedy="zkprov history")
+            raise BusyError("another run began at the same time", place=RUN, remedy=HISTORY)
         return False
 
     def advance(self, document: RunDocument) -> None:
@@ -408,7 +408,7 @@ class Ledger:
             raise InterruptedRun(
                 "this run was taken over by another zkprov, so this one stops",
                 place=RUN,
-                remedy="zkprov history",
+                remedy=HISTORY,
             ) from None
 
     def forget_runs(self) -> None:

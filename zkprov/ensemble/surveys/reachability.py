@@ -10,6 +10,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server, ServerAddress
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Reach, Survey
 
 if TYPE_CHECKING:
@@ -100,7 +101,7 @@ def listening_places(ensemble: Ensemble, name: str, places: Set[HostPort]) -> se
     ports = sorted((place.host, place.port) for place in places)
     (reach,) = ensemble.machines.reachability([(host, ports)], [])
     if reach.problem:
-        raise NotHealthyError(reach.problem, place=name, remedy="zkprov status")
+        raise NotHealthyError(reach.problem, place=name, remedy=STATUS)
     return {place for place in places if reach.ports.get((place.host, place.port)) == "open"}
 
 

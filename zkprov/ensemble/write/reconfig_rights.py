@@ -10,7 +10,14 @@ from zkprov.ensemble.write.write_session import acting_session
 from zkprov.inventory.super_user import ALGORITHM, credential_of
 from zkprov.model.errors import NotAllowed, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
-from zkprov.model.suggestion import NARROW_GAP, STATUS, Suggestion, manual_step, remedy_text
+from zkprov.model.suggestion import (
+    STATUS,
+    Remedy,
+    Suggestion,
+    Suggestions,
+    as_suggestions,
+    manual_step,
+)
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
 
@@ -33,7 +40,7 @@ CORRECT_PASSWORD = (
 )
 LOG_IN_WITH_RIGHT = (
     manual_step("run kinit for the principal that zoo.cfg names as superUser"),
-    manual_step("or let that principal give yours the right: zkprov grant --to sasl:NAME"),
+    Suggestion("zkprov grant --to sasl:NAME", "or let that principal give yours the right"),
 )
 CORRECT_SUBJECT = (
     "zkprov_super_dn must be the subject of zkprov_cert_file (openssl x509 -noout -subject -nameopt RFC2253) "
@@ -46,7 +53,7 @@ class MissingRight(NamedTuple):
     """Why a plan cannot be run from here, and what to do. Both are empty if it can, or if that is unknown."""
 
     why: str = ""
-    remedy: str = ""
+    next: Suggestions = ()
 
 
 def missing_right(ensemble: Ensemble, survey: Survey, plan: Plan) -> MissingRight:
@@ -58,28 +65,28 @@ def missing_right(ensemble: Ensemble, survey: Survey, plan: Plan) -> MissingRigh
         with acting_session(ensemble, survey) as client:
             blocker = Reconfigurer(client, clock=ensemble.clock).find_blocker(plan.servers[0])
     except NotAllowed as error:
-        return MissingRight(error.problem, error.remedy)
+        return MissingRight(error.problem, error.next)
     except ZkprovError:
         return MissingRight()
 
     if blocker is None or blocker.rejection not in LASTING_REJECTIONS:
         return MissingRight()
-    return MissingRight(blocker.why, remedy_for_blocker(blocker, ensemble))
+    return MissingRight(blocker.why, as_suggestions(remedy_for_blocker(blocker, ensemble)))
 
 
-def remedy_for_blocker(blocker: ReconfigBlocker, ensemble: Ensemble) -> str:
+def remedy_for_blocker(blocker: ReconfigBlocker, ensemble: Ensemble) -> Remedy:
     match blocker.rejection:
         case Rejection.DISABLED:
-            return ENABLE_RECONFIG.line(NARROW_GAP)
+            return ENABLE_RECONFIG
         case Rejection.NO_RIGHT:
             return _how_to_become_super_user(ensemble)
         case Rejection.NOT_AUTHENTICATED:
             return GIVE_PASSWORD
         case _:
-            return STATUS.line()
+            return STATUS
 
 
-def _how_to_become_super_user(ensemble: Ensemble) -> str:
+def _how_to_become_super_user(ensemble: Ensemble) -> Remedy:
     host = ensemble.inventory.hosts[0]
     if host.client_sasl and host.sasl_super and not host.super_dn:
         return (
@@ -87,9 +94,9 @@ def _how_to_become_super_user(ensemble: Ensemble) -> str:
             "zkprov_sasl_super: false, and zkprov_super_password or zkprov_auth_file"
         )
     if host.kerberos_service and credential_of(ensemble.inventory) is None:
-        return remedy_text(LOG_IN_WITH_RIGHT)
+        return LOG_IN_WITH_RIGHT
     if ensemble.credentials.uses_tls:
         return CORRECT_SUBJECT
     if credential_of(ensemble.inventory) is not None:
-        return remedy_text(CORRECT_PASSWORD)
+        return CORRECT_PASSWORD
     return GIVE_PASSWORD

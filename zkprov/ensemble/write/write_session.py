@@ -14,6 +14,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import allows_few_connections
 
@@ -25,7 +26,7 @@ def _unread_error(survey: Survey, place: str) -> NotHealthyError:
     if refusing := refusing_members(topology_of(survey)):
         problem = f"no member of the ensemble could be read; {refusing[0].name}: {refusal_of(refusing[0])}"
         return NotHealthyError(problem, place=place, remedy=GIVE_ACCESS)
-    return NotHealthyError("no member of the ensemble could be read", place=place, remedy="zkprov status")
+    return NotHealthyError("no member of the ensemble could be read", place=place, remedy=STATUS)
 
 
 @contextlib.contextmanager

@@ -68,4 +68,4 @@ class HostPlays:
             fence_error = _FENCE_ERRORS.get(error.kind)
             if fence_error is None:
                 raise
-            raise fence_error(error.problem, place=error.place, remedy=error.remedy) from None
+            raise fence_error(error.problem, place=error.place, remedy=error.next) from None

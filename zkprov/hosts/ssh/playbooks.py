@@ -42,6 +42,7 @@ from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, Zkpro
 from zkprov.model.inventory.hosts import BECOME_PASSWORD
 from zkprov.model.inventory.sources import inventory_options, joined_sources, sources_of
 from zkprov.model.limits import LOG_TAIL, SYSTEM_FILE
+from zkprov.model.suggestion import RESUME, Remedy, parse_suggestions
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others, without_private
 from zkprov.system.file_locks import locked_folder, try_lock, wait_for_lock
@@ -67,7 +68,7 @@ class PlayResult(msgspec.Struct, frozen=True):
 class PlayFailed(NotHealthyError):
     """A task failed. `kind`: see `remote.problem.Problem`; empty if another module failed."""
 
-    def __init__(self, problem: str, *, place: str, task: str, kind: str = "", remedy: str = "") -> None:
+    def __init__(self, problem: str, *, place: str, task: str, kind: str = "", remedy: Remedy = "") -> None:
         super().__init__(problem, place=place, remedy=remedy)
         self.task = task
         self.kind = kind
@@ -189,7 +190,7 @@ class Plays:
             raise NotHealthyError(f"{hook} cannot be run: {error.strerror}", place=place, remedy=remedy) from None
 
         if self._stop.is_set():
-            raise InterruptedRun(f"interrupted in {hook}", place=place, remedy="zkprov resume")
+            raise InterruptedRun(f"interrupted in {hook}", place=place, remedy=RESUME)
         if deadline.is_over:
             raise NotHealthyError(f"{hook} took more than {self.timeout_s:.0f} s", place=place, remedy=remedy)
         if exit_code != 0:
@@ -318,7 +319,7 @@ class Plays:
         host = play.host
         if status == "canceled":
             problem = f"interrupted in {play.name}.yml, task `{summary.task}`"
-            return InterruptedRun(problem, place=host, remedy="zkprov resume")
+            return InterruptedRun(problem, place=host, remedy=RESUME)
 
         task = f"{play.name}.yml, task `{summary.task}`" if summary.task else f"{play.name}.yml"
         run_manually = f"to see why, run it manually: {self._manual_command(play)}"
@@ -341,7 +342,7 @@ class Plays:
             place=host,
             task=summary.task,
             kind=_read_report(play.work).problem_kind,
-            remedy=without_mask(str(reported.get("remedy") or run_manually)),
+            remedy=parse_suggestions(without_mask(str(reported.get("remedy") or run_manually))),
         )
 
     def _inventories(self, work: Path) -> list[str]:

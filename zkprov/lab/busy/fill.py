@@ -18,6 +18,7 @@ from zkprov.lab.busy.client import Client, LoadAccess, Rejected, create, reply_t
 from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.sizes import Data
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import STATUS
 
 ROOT = "/lab/apps"
 APPS = 16
@@ -72,7 +73,7 @@ def fill(access: LoadAccess, data: Data, progress: Callable[[int], None] = lambd
             return asyncio.run(_fill(access, data, progress))
         except (ConnectionError, Rejected) as error:
             if isinstance(error, _NoSession) or not attempts_left:
-                raise NotHealthyError(f"cannot fill the lab: {error}", remedy="zkprov status") from None
+                raise NotHealthyError(f"cannot fill the lab: {error}", remedy=STATUS) from None
 
 
 class _SentMulti(NamedTuple):

@@ -93,9 +93,9 @@ def setting_warnings(names: Iterable[str], releases: Iterable[Release]) -> Itera
     releases = sorted(releases)
     for name in dict.fromkeys(names):
         if likely := _likely_name(name):
-            yield f"warning: ZooKeeper has no setting {printable(name)}; did you mean {likely}?"
+            yield f"ZooKeeper has no setting {printable(name)}; did you mean {likely}?"
         elif lacking := [release for release in releases if _lacks(release, name)]:
-            yield f"warning: ZooKeeper {lacking[0]} has no setting {printable(name)}, and ignores it"
+            yield f"ZooKeeper {lacking[0]} has no setting {printable(name)}, and ignores it"
 
 
 def _likely_name(name: str) -> str:

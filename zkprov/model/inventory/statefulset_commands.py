@@ -3,6 +3,19 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Sequence
+from itertools import pairwise
+
+from zkprov.model.suggestion import (
+    STATUS,
+    Precondition,
+    Remedy,
+    Suggestion,
+    Suggestions,
+    as_suggestions,
+    manual_step,
+    step_then,
+)
 
 COMMANDS = (
     "status",
@@ -22,11 +35,12 @@ COMMANDS = (
     "report",
 )
 
-_CHANGE_MANIFEST = "change the manifest by one server, and check it first: zkprov check --manifest FILE"
-_CHANGE_IMAGE = "apply a manifest with the other image and OnDelete, then: zkprov restart"
+_CHECK_MANIFEST = Suggestion("zkprov check --manifest FILE", "before you apply it")
+_CHANGE_MANIFEST = (manual_step("change the manifest by one server"), _CHECK_MANIFEST)
+_CHANGE_IMAGE = step_then("apply a manifest with the other image and OnDelete", "zkprov restart")
 _RENEW = "only if a server's data is damaged and all others serve: delete its claims and its pod"
 _RESTORE = "restore the volumes from their snapshots; see Kubernetes in the manual"
-_INSTEAD = {
+_INSTEAD: dict[str, Remedy] = {
     "add-node": _CHANGE_MANIFEST,
     "remove-node": _CHANGE_MANIFEST,
     "ok-to-remove": _CHANGE_MANIFEST,
@@ -38,10 +52,10 @@ _INSTEAD = {
     "replace-node": _RENEW,
     "recover": _RESTORE,
     "backup": _RESTORE,
-    "heal": "to see the sides and how to repair them: zkprov status",
-    "adopt": "correct zoo.cfg in the manifest, and check it first: zkprov check --manifest FILE",
+    "heal": Suggestion("zkprov status", "shows the sides and how to repair them"),
+    "adopt": (manual_step("correct zoo.cfg in the manifest"), _CHECK_MANIFEST),
     "bootstrap": "apply the manifest: Kubernetes creates the ensemble",
-    "discover": "a StatefulSet needs no inventory: zkprov status",
+    "discover": Suggestion("zkprov status", "a StatefulSet needs no inventory"),
 }
 _IN_PLACE_OF_VARIABLE = {
     "zkprov_ca_file": "--ca-file",
@@ -57,24 +71,36 @@ _IN_PLACE_OF_VARIABLE = {
 _VARIABLE = re.compile(r"\bzkprov_[a-z_]+")
 _NEEDS_INVENTORY = re.compile(r"\bzkprov_[a-z_]+|\bthe inventory\b")
 _CORRECT_MANIFEST = "correct the manifest; zkprov asks only the pods of StatefulSets in this namespace"
-_SUGGESTED = re.compile(r"(?:^|(?<=: ))zkprov (?:plan )?([a-z-]+)")
 
 
-def instead_of(command: str) -> str:
+def instead_of(command: str) -> Suggestions:
     """What to do in place of a command that does not work with a StatefulSet. `command`: its first word after `plan`."""
-    return _INSTEAD.get(command, "these commands do: status, check, prove, ok-to-stop, restart")
+    return as_suggestions(_INSTEAD.get(command, "these commands do: status, check, prove, ok-to-stop, restart"))
 
 
-def suggests_other_command(line: str) -> bool:
-    """Whether a line after `next` has a command that needs an inventory."""
-    return any(command in _INSTEAD for command in _SUGGESTED.findall(line))
+def needs_inventory(suggestion: Suggestion) -> bool:
+    return _command_name(suggestion) in _INSTEAD
 
 
-def possible_with_statefulset(line: str) -> str:
-    """A line after `next`, or what replaces it if its command or its variables need an inventory."""
-    for command in _SUGGESTED.findall(line):
-        if command in _INSTEAD:
-            return _INSTEAD[command]
-    line = _VARIABLE.sub(lambda variable: _IN_PLACE_OF_VARIABLE.get(variable[0], variable[0]), line)
-    is_command = line.startswith(("zkprov ", "kubectl "))
-    return _CORRECT_MANIFEST if _NEEDS_INVENTORY.search(line) and not is_command else line
+def _command_name(suggestion: Suggestion) -> str:
+    return next((word for word in suggestion.arguments if word != "plan"), "")
+
+
+def without_needless_conditions(suggestions: Sequence[Suggestion]) -> list[Suggestion]:
+    """Leaves out the conditions of the commands that need an inventory."""
+    pairs = pairwise((*suggestions, STATUS))
+    return [step for step, following in pairs if not (isinstance(step, Precondition) and needs_inventory(following))]
+
+
+def possible_with_statefulset(suggestions: Iterable[Suggestion]) -> Suggestions:
+    """The suggestions, with replacements for the commands and variables that need an inventory."""
+    return tuple(dict.fromkeys(step for suggestion in suggestions for step in _replacements(suggestion)))
+
+
+def _replacements(suggestion: Suggestion) -> Suggestions:
+    if needs_inventory(suggestion):
+        return instead_of(_command_name(suggestion))
+    purpose = _VARIABLE.sub(lambda variable: _IN_PLACE_OF_VARIABLE.get(variable[0], variable[0]), suggestion.purpose)
+    if not suggestion.command and _NEEDS_INVENTORY.search(purpose):
+        return (manual_step(_CORRECT_MANIFEST),)
+    return (suggestion._replace(purpose=purpose),)

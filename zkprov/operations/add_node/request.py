@@ -21,7 +21,7 @@ from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.new_places import check_new_places
@@ -108,7 +108,7 @@ def non_member_hosts(ensemble: Ensemble, survey: Survey) -> tuple[str, ...]:
     """The present hosts that are not members. Raises `NotHealthyError` if no server reports the configuration."""
     live = topology_of(survey).live
     if live is None:
-        remedy = NarrowSuggestion("zkprov status", "for a new ensemble: zkprov bootstrap")
+        remedy = (STATUS, *only_if("you want a new ensemble", "zkprov bootstrap"))
         raise NotHealthyError("no server reports the configuration", place=ensemble.inventory.ensemble, remedy=remedy)
     members = {host.name for host, _ in members_on_hosts(ensemble, live)}
     return tuple(host.name for host in ensemble.inventory.present_hosts if host.name not in members)
@@ -154,7 +154,7 @@ def find_named_host(inventory: Inventory, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes another one."""
     host = inventory.host(name)
     if host is None:
-        remedy = (manual_step(_how_to_list(inventory, name)), NarrowSuggestion(*SHOW_SERVERS))
+        remedy = (manual_step(_how_to_list(inventory, name)), Suggestion(*SHOW_SERVERS))
         raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
     return host
 

@@ -36,7 +36,7 @@ from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import RESUME, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import RESUME, Suggestion, Suggestions, manual_step, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.findings import known_settings, member_disks, members_behind
 from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
@@ -57,7 +57,7 @@ def settings_of(run: PlanRun, server_id: int) -> dict[str, str]:
     hidden = [key for key, value in settings.items() if value == HIDDEN]
     secret = super_settings(run.ensemble.inventory) if hidden else {}
     if missing := [key for key in hidden if key not in secret]:
-        remedy = "give the super user's password again, then: zkprov resume"
+        remedy = step_then("give the super user's password again", "zkprov resume")
         what = f"the password for {missing[0]} is missing"
         raise NotHealthyError(what, place=run.ensemble.inventory.path, remedy=remedy)
     return {**settings, **{key: secret[key] for key in hidden}}
@@ -212,7 +212,7 @@ def _why_not_dynamic(health: Health) -> GateResult | None:
     if not without:
         return None
     what = f"{', '.join(without)}: zoo.cfg has no {POINTER}"
-    return failed_gate(Gate.DYNAMIC, what, remedy="stop what else writes zoo.cfg, then: zkprov adopt")
+    return failed_gate(Gate.DYNAMIC, what, remedy=step_then("stop what else writes zoo.cfg", "zkprov adopt"))
 
 
 STEPS = {
@@ -253,7 +253,7 @@ class AdoptHandler(RollingHandler):
         # a member that was away when the configuration became dynamic has a static zoo.cfg too, until it rejoins
         topology = topology_of(run.ensemble.survey(clients=False))
         if not_serving(topology):
-            return suggest_bringing_back(topology), RESUME
+            return *suggest_bringing_back(topology), RESUME
         return super().advice_before_repair(run)
 
     def without_forgeries(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:

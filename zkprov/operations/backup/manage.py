@@ -130,11 +130,11 @@ def choose_parts(found: FoundBackups, ensemble: Ensemble, name: str | None, host
     if name is None:
         unread = "; ".join(f"{host} could not be read: {why}" for host, why in found.unread)
         problem = f"no backup with data ({unread})" if unread else "no backup with data"
-        raise NotHealthyError(problem, place=place, remedy="zkprov backup create")
+        raise NotHealthyError(problem, place=place, remedy=Suggestion("zkprov backup create"))
 
     parts = tuple(part for part in candidates if part.name == name)
     if not parts:
-        raise BadInput(f"no backup {name!r}", place=place, remedy="zkprov backup list")
+        raise BadInput(f"no backup {name!r}", place=place, remedy=Suggestion("zkprov backup list"))
     return parts
 
 
@@ -182,7 +182,9 @@ def fetch(
     places = []
     for part in parts:
         if not part.has_manifest:
-            raise NotHealthyError(f"{part.name} is {part.state} there", place=part.host, remedy="zkprov backup list")
+            raise NotHealthyError(
+                f"{part.name} is {part.state} there", place=part.host, remedy=Suggestion("zkprov backup list")
+            )
         place = into / part.name / part.host
         places.append((part, place))
         if (place / backups.MANIFEST).exists():

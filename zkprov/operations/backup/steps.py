@@ -36,7 +36,7 @@ from zkprov.hosts.acts.backup import Saved
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
 from zkprov.model.repair.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
-from zkprov.model.suggestion import RESUME, Suggestion
+from zkprov.model.suggestion import RESUME, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import on_all
@@ -52,6 +52,8 @@ LOGGED_S = 10.0
 """How long to wait until a server has logged the writes that it has applied."""
 MOST_DIGESTS = 32
 """How many digests of a server a manifest keeps."""
+
+SKIP_BACKUP = manual_step("to skip the backup, add --no-backup")
 
 
 def back_up(run: ActiveRun, step: Step) -> str:
@@ -74,8 +76,7 @@ def back_up(run: ActiveRun, step: Step) -> str:
     except InterruptedRun:
         raise
     except ZkprovError as error:
-        skip = "skip the backup: --no-backup"
-        error.remedy = f"{error.remedy}; or {skip}" if error.remedy else skip
+        error.next += (SKIP_BACKUP,)
         raise
 
     contents = {part.host: part.what for part in backup.backups}

@@ -10,7 +10,7 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.step_admission import OutOfTime
-from zkprov.engine.run.suggestions import mentions, suggestions_for
+from zkprov.engine.run.suggestions import has_command, suggestions_for
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch
@@ -104,7 +104,7 @@ def resumable(again: Suggestion) -> Iterator[None]:
         raise late.as_interruption(again) from None
     except NotHealthyError as error:
         suggestions = suggestions_for(error)
-        if not mentions(suggestions, again.command):
+        if not has_command(suggestions, again):
             suggestions = (*suggestions, again)
         raise InterruptedRun(error.problem, place=error.place, remedy=suggestions) from None
 

@@ -16,7 +16,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, parse_suggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
@@ -100,6 +100,6 @@ def _refuse_unfit_certificates(ensemble: Ensemble, survey: Survey) -> Refusal | 
         Rule.ASK_EVERY_SERVER,
         "these hosts cannot form an ensemble with their certificates.",
         evidence=tuple(map(str, gate.evidence)),
-        next=(parse_suggestion(gate.remedy), Suggestion("zkprov bootstrap", AGAIN)),
+        next=(*gate.next, Suggestion("zkprov bootstrap", AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )

@@ -22,15 +22,15 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion, manual_step, parse_suggestion
+from zkprov.model.suggestion import RESUME, STATUS, Suggestion, manual_step, parse_suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
 from zkprov.plan.plan import Options, Refusal
 
-CONTINUE = NarrowSuggestion("zkprov bootstrap", "continues from here")
-CHECK_AGAIN = NarrowSuggestion("zkprov bootstrap", "checks the hosts again")
+CONTINUE = Suggestion("zkprov bootstrap", "continues from here")
+CHECK_AGAIN = Suggestion("zkprov bootstrap", "checks the hosts again")
 ADD_NODE = "zkprov add-node"
 
 
@@ -154,14 +154,14 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
     return result
 
 
-def first_advice(refused: Refusal) -> str:
+def first_advice(refused: Refusal) -> Suggestion:
     """What to do before the bootstrap continues. The bootstrap itself repeats the refused `add-node`."""
     for command, purpose in refused.next:
         if not command:
-            return _without_lead_in(purpose).line()
+            return _without_lead_in(purpose)
         if not command.startswith(ADD_NODE):
-            return NarrowSuggestion(command, purpose).line()
-    return STATUS.line()
+            return Suggestion(command, purpose)
+    return STATUS
 
 
 def _without_lead_in(what_to_do: str) -> Suggestion:

@@ -41,7 +41,7 @@ from zkprov.operations.configure.diff import (
     settings_in,
     stores_drift,
 )
-from zkprov.plan.plan import Refusal
+from zkprov.plan.plan import Refusal, warning_note
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -381,8 +381,8 @@ def _notes(seen: ComparedHost, there: Installed) -> list[str]:
     if seen.facts is not None and seen.member is not None and not seen.facts.serving:
         notes.append("its server does not answer")
     release = reported_release(seen.facts) if seen.facts else None
-    notes += setting_warnings(seen.host.settings, [release] if release else [])
-    notes += set_twice_warnings(seen.host)
+    notes += map(warning_note, setting_warnings(seen.host.settings, [release] if release else []))
+    notes += map(warning_note, set_twice_warnings(seen.host))
     return notes
 
 

@@ -15,10 +15,10 @@ from zkprov.inventory.validators import READERS
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.config.zoo_cfg import OF_VOTERS
-from zkprov.model.errors import NotHealthyError, Remedy
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.server_setup import HostSetup
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import NarrowSuggestion, manual_step
+from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.server_setup import Wanted
@@ -159,7 +159,7 @@ def _check_login(members: Sequence[Member], access: Mapping[str, Any]) -> None:
     first = members[0]
     log_in = shell_command("ssh {}@{} true", access["ansible_user"], first.reach)
     remedy = (
-        NarrowSuggestion(log_in, "must work; name another user with --ssh-user, a key with --ssh-key"),
+        Suggestion(log_in, "must work; name another user with --ssh-user, a key with --ssh-key"),
         manual_step("for another known_hosts file: export ANSIBLE_SSH_COMMON_ARGS='-o UserKnownHostsFile=FILE'"),
     )
     raise NotHealthyError(f"no host could be read over SSH: {first.host.problem}", remedy=remedy)
@@ -225,7 +225,7 @@ def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, Invent
 
 def _no_configuration_error(setups: Hosts) -> NotHealthyError:
     problems = [f"{name}: {setup.problem}" for name, setup in setups.items() if setup.problem]
-    remedy: Remedy = NarrowSuggestion("zkprov status", "shows why")
+    remedy: Remedy = Suggestion("zkprov status", "shows why")
     if others := _other_servers(setups):
         remedy = f"correct zkprov_config_dir. These servers run there: {others}"
     return NotHealthyError("; ".join(["no configuration could be read from any server", *problems]), remedy=remedy)

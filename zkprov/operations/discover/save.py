@@ -78,7 +78,7 @@ def _read(path: Path, group: str, out: Path | None) -> Inventory:
         return read_inventory(str(path), group)
     except BadInput as error:
         problem = str(error).replace(str(path), str(out or "the inventory"))
-        raise BadInput(f"these servers do not make a valid inventory: {problem}", remedy=error.remedy) from None
+        raise BadInput(f"these servers do not make a valid inventory: {problem}", remedy=error.next) from None
 
 
 def _wrong_values_in(inventory: Inventory, found: DiscoveredEnsemble, wish: Wish) -> tuple[WrongValue, ...]:

@@ -15,7 +15,7 @@ from zkprov.engine.child_process import GIVE_UP_S, ChildZkprov, end_all
 from zkprov.engine.journal.events import Event
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import RESUME, suggestion_lines
+from zkprov.model.suggestion import RESUME, parse_suggestion, suggestion_lines
 from zkprov.model.survey.clients import Clients
 from zkprov.operations.fleet.plan import FleetOptions, may_begin
 from zkprov.plan.plan import Plan, Refusal
@@ -145,7 +145,9 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
                 try:
                     running[name] = self._start(name, arguments(name, self._next_folder() / "events"))
                 except BadInput as error:
-                    results.append(EnsembleResult(name, ExitCode.FAILED, headline=str(error), next=(error.remedy,)))
+                    results.append(
+                        EnsembleResult(name, ExitCode.FAILED, headline=str(error), next=suggestion_lines(error.next))
+                    )
 
             self.on_running(tuple(running))
             if running:
@@ -189,14 +191,13 @@ def _plan_result(name: str, child: ChildZkprov, file: Path, unchanged: str) -> P
         headline, next_lines = _why_failed(child)
         return Planned(name, code, refusal=output.refusal, headline=headline, next=next_lines)
     if output.plan is None or not output.plan.steps:
-        return Planned(name, code, headline=unchanged, notes=child.read_notes())
+        return Planned(name, code, headline=unchanged, notes=output.notes)
     return Planned(name, code, plan=output.plan, file=str(file), headline=f"{len(output.plan.steps)} steps")
 
 
 def _usage_error(planned: Planned) -> BadInput:
-    problem = planned.headline.removeprefix("error: ")
-    remedy = "; ".join(planned.next) or "leave it out with --limit; nothing was changed"
-    return BadInput(problem, place=planned.ensemble, remedy=remedy)
+    remedy = tuple(map(parse_suggestion, planned.next)) or "leave it out with --limit; nothing was changed"
+    return BadInput(planned.headline, place=planned.ensemble, remedy=remedy)
 
 
 def _result_without_run(planned: Planned) -> EnsembleResult:
@@ -231,8 +232,8 @@ def _result_of(name: str, child: ChildZkprov) -> EnsembleResult:
 
 
 def _why_failed(child: ChildZkprov) -> tuple[str, tuple[str, ...]]:
-    """The headline and the suggestions of its refusal, or else of its error message."""
+    """The headline and the suggestions of its refusal. Its document has an error as a refusal too."""
     refusal = child.read_document().refusal
     if refusal is None:
-        return child.read_error()
-    return str(refusal), tuple(command or purpose for command, purpose in refusal.next)
+        return child.read_last_message(), ()
+    return str(refusal), suggestion_lines(refusal.next)

@@ -171,7 +171,10 @@ class GrantRun:
                 raise NotHealthyError(
                     "only the super user can grant this right, and the ensemble does not know zkprov as the super user",
                     place=self.ensemble.inventory.ensemble,
-                    remedy=f"for this command only, give the super user's password: ZKPROV_SUPER_PASSWORD=… {self._repeat.command}",
+                    remedy=Suggestion(
+                        f"ZKPROV_SUPER_PASSWORD=… {self._repeat.command}",
+                        "gives the super user's password, for this command only",
+                    ),
                 )
             changes = [self._config_change(who, replace=replace), *self._ledger_changes(who)]
 

@@ -29,7 +29,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.acts.backup import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.repair.split_brain import BY_DATA
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion
+from zkprov.model.suggestion import STATUS, Suggestion, only_if
 from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
@@ -142,12 +142,12 @@ def _check_leaders_known(sides: Sequence[SplitSide], health: Health, earlier: Su
     if not leaders:
         _check_no_one_sided_incident(health)
         _check_leaders_answer({facts.name for facts in survey.servers}, survey)
-        status = NarrowSuggestion("zkprov status", "if members are lost for good: zkprov recover")
+        status = (STATUS, *only_if("members are lost for good", "zkprov recover"))
         raise NotHealthyError("no server leads", place=survey.ensemble, remedy=status)
     if len(leaders) > 1:
         gate = one_leader(health.topology, earlier=earlier)
         if gate.verdict is Verdict.UNKNOWN:
-            raise NotHealthyError(gate.summary, place="one leader", remedy="try again: zkprov heal")
+            raise NotHealthyError(gate.summary, place="one leader", remedy=Suggestion("zkprov heal", "tries again"))
 
 
 def _sides_of_incident(health: Health) -> tuple[SplitSide, ...]:

@@ -31,7 +31,7 @@ from zkprov.model.errors import BadInput, BusyError, NotHealthyError, Unreachabl
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import name_of
-from zkprov.model.suggestion import NARROW_GAP, RESUME, NarrowSuggestion, Suggestion, manual_step, suggestion_lines
+from zkprov.model.suggestion import RESUME, Suggestion, suggestion_lines
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.plan import split_of
 from zkprov.operations.heal.proposal import histories_differ
@@ -305,7 +305,7 @@ def with_disk_notes(
     return msgspec.structs.replace(
         result,
         evidence=(*result.evidence, f"kept: side {split_of(plan).keep}", *moved, *clients),
-        next=(*result.next, *suggestion_lines(salvages, NARROW_GAP)),
+        next=(*result.next, *suggestion_lines(salvages)),
     )
 
 
@@ -447,10 +447,10 @@ def _find_heals(named: str, ensemble: Ensemble, journal: Journal) -> Sequence[Ru
 
 
 def _no_record_error(named: str, ensemble: str) -> BadInput:
-    name_folders = manual_step("name the folders: zkprov salvage from HOST:DATADIR … -o FILE")
+    name_folders = Suggestion("zkprov salvage from HOST:DATADIR … -o FILE", "names the folders")
     no_record = f"this machine and {ensemble} have no record of"
     if named == LAST:
-        show_split = NarrowSuggestion("zkprov heal --plan", "# shows whether there is a split")
+        show_split = Suggestion("zkprov heal --plan", "shows whether there is a split")
         return BadInput(f"{no_record} a heal", remedy=(show_split, name_folders))
     return BadInput(f"{no_record} heal {named}, and there is no folder {named}", remedy=(LIST_HEALS, name_folders))
 
@@ -463,7 +463,7 @@ def _last_heal_in_ledger(ensemble: Ensemble) -> Run | None:
     except NotHealthyError:
         return None
     except ZkprovError as error:
-        raise BadInput(f"the last run in the ensemble cannot be read: {error}", remedy=error.remedy) from None
+        raise BadInput(f"the last run in the ensemble cannot be read: {error}", remedy=error.next) from None
     if entry is None or entry.plan.kind != PlanKind.HEAL or entry.plan.split is None:
         return None
 

@@ -45,7 +45,7 @@ from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, Zkp
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.repair.split_brain import Split
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.members_release import inherit_release_from_members
 from zkprov.operations.backup.copy_progress import copy_progress
@@ -177,8 +177,8 @@ class HealSteps(QuorumlessRun):
             for host in hosts.values():
                 with contextlib.suppress(ZkprovError):
                     backups.drop(host, backup.name)
-            remedy = error.remedy or "find out why it cannot be copied"
-            error.remedy = f"{remedy}; no server was stopped"
+            error.also("no server was stopped")
+            error.next = error.next or (manual_step("find out why it cannot be copied"),)
             raise
 
     def _backup_info(self, survey: Survey, name: str) -> BackupInfo:
@@ -260,7 +260,7 @@ class HealSteps(QuorumlessRun):
             host = self.ensemble.host(step.host)
             if host.service.is_active() or host.data.has_folders():
                 remains = "a running server" if host.service.is_active() else "files of a server"
-                remedy = "find out who started it, then: zkprov resume"
+                remedy = step_then("find out who started it", "zkprov resume")
                 return failed_gate(Gate.FENCED, f"{step.host} has {remains} again", remedy=remedy)
         return None
 
@@ -389,7 +389,9 @@ class HealSteps(QuorumlessRun):
         proof = prove_correction(topology, before, self.members, {loser.id for loser in self.split.losers})
         if not proof.safe:
             summary = f"while the configuration {self.members} is written: {proof.verdict}"
-            raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy="zkprov prove"))
+            raise GateFailed(
+                failed_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy=Suggestion("zkprov prove"))
+            )
 
     def _corrected_zoo_cfgs(self, hosts: Sequence[Host]) -> dict[str, str]:
         """Host → its zoo.cfg from the backup, with the kept configuration. Raises NotHealthyError."""

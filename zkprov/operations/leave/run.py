@@ -82,7 +82,9 @@ class LeaveRun(QuorumlessRun):
             raise error_class(problem, place=plan.ensemble, remedy=fresh.next)
         if _work_of(fresh) != _work_of(plan):
             problem = "zkprov's files on the hosts have changed since the plan was made"
-            raise StaleError(problem, place=f"plan {plan.id}", remedy="make a new plan: zkprov plan leave")
+            raise StaleError(
+                problem, place=f"plan {plan.id}", remedy=Suggestion("zkprov plan leave", "makes a new plan")
+            )
 
         self.runner.check_hosts_unfenced(plan)
         self._take_lock(self.ensemble.survey())

@@ -11,7 +11,7 @@ from zkprov.checks.gates.own_disk import is_blank
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import LostVoter
-from zkprov.model.suggestion import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 
@@ -90,7 +90,7 @@ def match_confirmations(servers: Sequence[WithoutData], attested: Attested, othe
         confirmed.append(one.confirmed(why))
 
     if unknown := sorted({*attested.dead, *attested.wiped} - used_keys):
-        status = NarrowSuggestion("zkprov status", "shows all servers")
+        status = Suggestion("zkprov status", "shows all servers")
         raise BadInput(f"{unknown[0]} {otherwise}", place=f"{DEAD}, {WIPED}", remedy=status)
     return Confirmations(confirmed, missing)
 

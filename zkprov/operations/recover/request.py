@@ -15,7 +15,7 @@ from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, only_if, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
@@ -106,7 +106,7 @@ def reconsider_recovery(
         f"{name} has lost the data that the recovery has restored.",
         evidence=(f"its backup {begun.backup} can be restored again; later writes are then lost",),
         next=(
-            manual_step(f"if the disk of {name} is only not mounted, mount it, then: zkprov recover"),
+            *only_if(f"the disk of {name} is only not mounted, mount it, then", "zkprov recover"),
             Suggestion(shell_command("zkprov recover --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
         ),
     )
@@ -167,5 +167,5 @@ def fenced_error(host: Host, holder: str, command: str) -> BusyError:
         )
         return BusyError("another recovery is changing this host", place=host.name, remedy=suggestions)
     # such a run can never continue, but the operator must say so
-    remedy = f"that run cannot continue without a quorum; end it: on {host.name}, {remove}, then: {command}"
+    remedy = step_then(f"that run cannot continue without a quorum; end it: on {host.name}, {remove}", command)
     return BusyError(f"run {holder} is unfinished", place=host.name, remedy=remedy)

@@ -33,7 +33,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Survivor
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, manual_step, suggestion_lines
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host
@@ -52,7 +52,7 @@ from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
 
-CONTINUE = NarrowSuggestion("zkprov recover", "continues from here")
+CONTINUE = Suggestion("zkprov recover", "continues from here")
 
 
 def unfinished_recovery(journal: Journal, ensemble: str) -> UnfinishedRecovery | None:
@@ -403,7 +403,7 @@ def _with_later_voters(runner: Runner, plan: Plan, result: Result, later: Sequen
     clients = clients_after(runner.ensemble, plan, runner.survey_after_run)
     clients = msgspec.structs.replace(clients, members_changed=False, connect_string=None)
     unread = unread_hosts(runner.ensemble.survey(clients=False), later)
-    add = NarrowSuggestion(f"zkprov add-node {' '.join(later)} --wait", "waits for the newcomer period (R2)")
+    add = Suggestion(f"zkprov add-node {' '.join(later)} --wait", "waits for the newcomer period (R2)")
     lines = suggestion_lines((*suggest_reaching(unread), add))
     return msgspec.structs.replace(result, clients=clients, next=(*lines, *result.next))
 
@@ -416,6 +416,6 @@ def _plan_to_add(runner: Runner, survey: Survey, names: Sequence[str], options: 
         planned = check_capacity(ensemble, observation, planned)
     if isinstance(planned, Refusal):
         problem = f"rebuilt, but {', '.join(names)} could not be added: {refusal_text(planned)}"
-        remedy = [NarrowSuggestion(command, purpose) for command, purpose in planned.next]
+        remedy = planned.next
         raise InterruptedRun(problem, place=ensemble.inventory.ensemble, remedy=remedy or STATUS)
     return planned

@@ -20,8 +20,13 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, manual_step
-from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.ledger_entries import (
+    LEFT_BEHIND,
+    Retired,
+    how_to_delete_manually,
+    suggest_clearing,
+)
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
@@ -37,7 +42,7 @@ def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -
     retired = _retired_server(topology, server_id)
     if retired is None:
         problem = "zkprov did not write this entry, and does not use it"
-        raise BadInput(problem, place=_znode(server_id), remedy=how_to_clear(_znode(server_id)))
+        raise BadInput(problem, place=_znode(server_id), remedy=suggest_clearing(_znode(server_id)))
 
     again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
     finding = _look_for_data(ensemble, topology, retired, again)
@@ -61,7 +66,7 @@ def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
         raise BadInput(
             f"the disk of server {server_id} is {retired.fate}, so its server may still vote",
             place=_znode(server_id),
-            remedy=NarrowSuggestion(
+            remedy=Suggestion(
                 f"zkprov retired attest {server_id} --wiped --reason …",
                 "when it is wiped; --destroyed if it no longer exists",
             ),
@@ -90,9 +95,11 @@ def _retired_server(topology: Topology, server_id: int) -> Retired | None:
         raise NotHealthyError(
             f"cannot determine whether server {server_id} was removed: no quorum reported the removed servers",
             place="/zkprov/retired",
-            remedy=NarrowSuggestion("zkprov status", "then try again"),
+            remedy=Suggestion("zkprov status", "then try again"),
         )
-    raise BadInput(f"no removed server has the id {server_id}", place="/zkprov/retired", remedy="zkprov retired list")
+    raise BadInput(
+        f"no removed server has the id {server_id}", place="/zkprov/retired", remedy=Suggestion("zkprov retired list")
+    )
 
 
 def _look_for_data(ensemble: Ensemble, topology: Topology, retired: Retired, again: str) -> str:
@@ -146,7 +153,7 @@ def _data_in_other_folder(host: InventoryHost, retired: Retired) -> BadInput:
 
 def _data_still_there(host: InventoryHost, retired: Retired, folders: Sequence[str], again: str) -> BadInput:
     purpose = "deletes it for good" if host.is_local else f"on {host.name}: deletes it for good"
-    delete = NarrowSuggestion(shell_command("rm -r {}", folders), purpose)
+    delete = Suggestion(shell_command("rm -r {}", folders), purpose)
     problem = f"the data of server {retired.id} is still at " + " and ".join(folders)
     return BadInput(problem, place=host.name, remedy=(delete, Suggestion(again)))
 
@@ -166,10 +173,10 @@ def _check_no_data_in_place(topology: Topology, host: InventoryHost, retired: Re
 
     remedy: Suggestions
     if retired.fate == LEFT_BEHIND and live is not None and topology.member_on(host) is None:
-        remedy = (NarrowSuggestion(f"zkprov remove-node {host.name}", "stops the server and moves its data aside"),)
+        remedy = (Suggestion(f"zkprov remove-node {host.name}", "stops the server and moves its data aside"),)
     else:
         remedy = (
-            NarrowSuggestion("zkprov status", "shows what runs there"),
+            Suggestion("zkprov status", "shows what runs there"),
             manual_step(f"if it is server {retired.id}, stop it and move that folder aside manually"),
         )
     raise BadInput(

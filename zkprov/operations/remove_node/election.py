@@ -90,7 +90,7 @@ def with_possible_election(ensemble: Ensemble, topology: Topology, plan: Plan) -
         plan = obstacles.shown_in(plan)
         if is_removed and (obstacle := obstacles.first_not_accepted(plan)):
             notes = (note for note in plan.notes if note != election_note(step.host, why, is_removed=True))
-            return msgspec.structs.replace(plan, notes=(*notes, stall_warning(why, obstacle)))
+            return msgspec.structs.replace(plan, notes=tuple(notes)).with_warnings(stall_warning(why, obstacle))
     return plan
 
 

@@ -46,7 +46,6 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Leaver, Plan, Refusal
 from zkprov.plan.provenance import Request
-from zkprov.plan.release_notes import WARNING
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
 from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running
 from zkprov.plan.rules.ways_out import replace_members
@@ -287,14 +286,14 @@ def _plan_election(draft: Draft, leader: Leaver, *, is_removed: bool) -> bool:
     if not why:
         return False
     if obstacle := why_must_keep_running(draft.health, draft.inventory, leader.host):
-        draft.notes.append(stall_warning(why, obstacle))
+        draft.warnings.append(stall_warning(why, obstacle))
         return False
     draft.notes.append(election_note(leader.host, why, is_removed=is_removed))
     return True
 
 
 def stall_warning(why: str, obstacle: str) -> str:
-    return f"{WARNING}{why}, which stops writes; an election is not possible: {obstacle}"
+    return f"{why}, which stops writes; an election is not possible: {obstacle}"
 
 
 def election_note(name: str, why: str, *, is_removed: bool) -> str:
@@ -325,7 +324,12 @@ def _append_reconfig(draft: Draft, kind: StepKind, leaver: Leaver, line: Server,
 def _append_retirement(draft: Draft, leaver: Leaver) -> None:
     draft.leavers.append(leaver)
     draft.append(draft.next_step(StepKind.RETIRE, leaver.server.id, leaver.host, draft.members))
-    if note := _leaver_note(draft.health.topology, leaver):
+    if leaver.keeps_running:
+        name = listed([leaver.server.id], names_in(draft.health.topology))
+        draft.warnings.append(
+            f"the host of {name} gives no answer, so its server keeps running; switch it off afterwards (R7)"
+        )
+    elif note := _leaver_note(draft.health.topology, leaver):
         draft.notes.append(note)
 
 
@@ -346,10 +350,6 @@ def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory)
 def _leaver_note(topology: Topology, leaver: Leaver) -> str:
     """What a plan says about the disk of a leaver that is down, or else about its clients; empty if it has none."""
     name = listed([leaver.server.id], names_in(topology))
-    if leaver.keeps_running:
-        return (
-            f"{WARNING}the host of {name} gives no answer, so its server keeps running; switch it off afterwards (R7)"
-        )
     if not leaver.up:
         condition = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
         danger = "can vote" if leaver.server.votes else "keeps the configuration"

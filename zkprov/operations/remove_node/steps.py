@@ -46,7 +46,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Stal
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, STATUS, NarrowSuggestion, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import ABORT, STATUS, Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
 from zkprov.model.text.durations import short_duration
@@ -282,8 +282,9 @@ def _leave_unreachable(leaver: Leaver) -> str:
     """The step's result for a host that zkprov cannot reach. Raises `GateFailed` if its server may still run."""
     if leaver.up and leaver.host and not leaver.keeps_running:
         summary = f"{leaver.host} cannot be reached, but it served when the plan was made: its server may still run"
-        when = f"when {leaver.host} can be reached again; if it never can, first: {_attest_command(leaver)}"
-        raise GateFailed(unknown_gate(Gate.STOPPED, summary, remedy=NarrowSuggestion("zkprov resume", when)))
+        resume = Suggestion("zkprov resume", f"when {leaver.host} can be reached again")
+        attest = only_if("it never can, first", _attest_command(leaver))
+        raise GateFailed(unknown_gate(Gate.STOPPED, summary, remedy=(resume, *attest)))
     return f"recorded; {_how_to_confirm(leaver)}"
 
 
@@ -292,7 +293,7 @@ def _leave_foreign_disk(leaver: Leaver, why: str, facts: ServerFacts | None) -> 
     if facts is None or not facts.up or leaver.keeps_running:
         return f"recorded ({why}); {_how_to_confirm(leaver)}"
     if facts.disk.value is None:
-        resume = NarrowSuggestion("zkprov resume", f"when the disk of {leaver.host} can be read again")
+        resume = Suggestion("zkprov resume", f"when the disk of {leaver.host} can be read again")
         raise GateFailed(unknown_gate(Gate.OWN_DISK, f"{leaver.host}: {why} ({facts.disk.outcome})", remedy=resume))
     compare = Suggestion(f"zkprov render {leaver.host} --diff")
     raise GateFailed(failed_gate(Gate.OWN_DISK, f"{leaver.host}: {why}", remedy=compare))
@@ -489,7 +490,7 @@ class RemoveHandler(Handler):
                 return ServerState("does not serve", needs=(STATUS,))
             return ServerState("remains an observer")
         is_running = run.ensemble.inventory.host(step.host) is not None and run.ensemble.probes.ask(step.host).up
-        stop = NarrowSuggestion(f"zkprov remove-node {step.host}", "stops it and moves its data aside")
+        stop = Suggestion(f"zkprov remove-node {step.host}", "stops it and moves its data aside")
         text = "is no longer a member; its disk is recorded (zkprov retired list)"
         return ServerState(text, more=(stop,) if is_running or was_stopped else ())
 

@@ -34,7 +34,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, step_then
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.steps import install, preflight
@@ -135,7 +135,7 @@ def _check_rules(run: ActiveRun, health: Health, step: Step, server: Server) -> 
     if blocker is not None:
         # a heal remains unfinished, and so blocks every other command
         again = "zkprov resume" if run.plan.split is not None else f"zkprov replace-node {step.host} --same-host"
-        remedy = f"wait until their newcomer period is over, then: {again}"
+        remedy = step_then("wait until their newcomer period is over", again)
         raise GateFailed(failed_gate(Gate.NEWCOMERS, str(blocker), rule=Rule.NEWCOMERS, remedy=remedy))
 
 

@@ -13,6 +13,7 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import Suggestion, manual_step, only_if
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_host_to_add
 from zkprov.operations.member_arguments import members_leaving, named_members, present_members
@@ -39,13 +40,16 @@ def request_replace(
     members, _ = members_leaving(observation.status(), (old,))
     if not members:
         place = topology.survey.ensemble
-        raise BadInput(f"{old} is no longer a member", place=place, remedy=f"zkprov add-node {new}")
+        raise BadInput(f"{old} is no longer a member", place=place, remedy=Suggestion(f"zkprov add-node {new}"))
 
     leaver = member_named(topology, members[0])
     line = topology.live.get(leaver.id) if topology.live and leaver.id is not None else None
     if leaver.name == host.name or (line is not None and is_on_host(line, host, topology.survey)):
         problem = f"{new} is {old}: a server cannot replace itself"
-        remedy = f"name another host; if {old} has a new disk: zkprov replace-node {old} --same-host"
+        remedy = (
+            manual_step("name another host"),
+            *only_if(f"{old} has a new disk", f"zkprov replace-node {old} --same-host"),
+        )
         raise BadInput(problem, place=ensemble.inventory.path, remedy=remedy)
     check_resolves(ensemble, host)
 

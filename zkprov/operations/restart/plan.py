@@ -97,7 +97,7 @@ class RestartRequest(Request, frozen=True):
     `remaining`: differences that the restart does not correct, a line for each host
     `differences`: what the new files change
     `recreates`: whether a container that its restart creates again may get another image, other settings or other members
-    `host_notes`: what the hosts have reported that may delay or stop the run
+    `host_notes`, `host_warnings`: what the hosts have reported that may delay the run, and that may stop it
     `new`: the server that a change by one adds, if the plan must first create its container
     """
 
@@ -113,6 +113,7 @@ class RestartRequest(Request, frozen=True):
     differences: tuple[Difference, ...] = ()
     recreates: bool = False
     host_notes: tuple[str, ...] = ()
+    host_warnings: tuple[str, ...] = ()
     new: NewContainer | None = None
 
     @property
@@ -291,6 +292,7 @@ def _append_recreations(roll: RollingRestart, recreations: Mapping[int, Recreati
         draft.settle(at_least_s=draft.options.soak_s if is_untried else 0.0)
         tried.add(step.release)
     draft.notes += [*container_notes(topology, draft.steps, recreations), *roll.request.host_notes]
+    draft.warnings += roll.request.host_warnings
     draft.differences += container_differences(topology, roll.members)
 
 

@@ -24,7 +24,7 @@ from zkprov.hosts.parts.machine import this_machine
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.boot import Boot
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import STATUS, step_then
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.restart.reboot_rules import Boots, refuse_reboot
 from zkprov.plan.step import Step
@@ -213,7 +213,7 @@ def _await_boot(run: ActiveRun, host: Host, step: Step, why_wait: Callable[[Boot
         now = run.clock.monotonic()
         if now - began > limit_s:
             what = f"{step.host} is not back after {short_duration(limit_s)}: {why} (the limit is --reboot-timeout)"
-            remedy = f"bring {step.host} back, then: zkprov resume"
+            remedy = step_then(f"bring {step.host} back", "zkprov resume")
             raise GateFailed(failed_gate(Gate.REBOOT, what, remedy=remedy))
         if now - reported_at >= REPORT_S:
             left_s = round(limit_s - (now - began), 1)

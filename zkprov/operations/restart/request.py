@@ -139,7 +139,7 @@ def _plan(
     if recreated:
         if refusal := _refuse_other_manager(ensemble, topology.survey, recreated[0], request.command):
             return refusal
-        request = msgspec.structs.replace(request, host_notes=_notes_on_stop(ensemble, topology.survey, recreated[0]))
+        request = _with_notes_on_stop(request, ensemble, topology.survey, recreated[0])
     if lacks_quorum(topology):
         return request_start(ensemble, observation, names, options, request.provenance, every=request.every)
 
@@ -191,15 +191,16 @@ def _refuse_other_manager(ensemble: Ensemble, survey: Survey, name: str, command
     )
 
 
-def _notes_on_stop(ensemble: Ensemble, survey: Survey, name: str) -> tuple[str, ...]:
-    """What would delay or forbid the stop of this server now. A plan may be applied later, and with other permissions."""
+def _with_notes_on_stop(request: RestartRequest, ensemble: Ensemble, survey: Survey, name: str) -> RestartRequest:
+    """Adds what would delay or forbid the stop of this server now. A plan may be applied later, and with other permissions."""
     try:
         why = ask_host(survey, name, ensemble.host(name).service.why_stop_must_wait)
     except ZkprovError as error:
         if is_missed(survey, name, error):
             raise
-        return (f"warning: zkprov could not stop {name} now: {error.problem}",)
-    return (f"the run will wait until {name} may be stopped: {why}",) if why else ()
+        return msgspec.structs.replace(request, host_warnings=(f"zkprov could not stop {name} now: {error.problem}",))
+    notes = (f"the run will wait until {name} may be stopped: {why}",) if why else ()
+    return msgspec.structs.replace(request, host_notes=notes)
 
 
 def _with_changed_files(ensemble: Ensemble, health: Health, request: RestartRequest) -> RestartRequest | Refusal | None:

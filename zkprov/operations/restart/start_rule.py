@@ -23,7 +23,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import History
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.plan.plan import Refusal
 
 SHOW_STATUS = Suggestion("zkprov status", "shows all servers")
@@ -205,17 +205,15 @@ def _newer_stays_down(start: MembersStart) -> Refusal | None:
     accepting = f"{start_command(topology, start.wanted)} --accept {OLDER_DATA}"
     last_resort = Suggestion(accepting, "if it cannot start; what only it has is then lost")
     if unstartable := newer - ids_with(start.parts, MemberState.STARTABLE):
-        first = manual_step(
-            f"bring {topology.names_of(unstartable)} back; if a server hangs, stop it; then: zkprov status"
-        )
+        first = step_then(f"bring {topology.names_of(unstartable)} back; if a server hangs, stop it", "zkprov status")
     else:
-        first = Suggestion(start_command(topology, newer | start.wanted), "starts the newest data first")
+        first = (Suggestion(start_command(topology, newer | start.wanted), "starts the newest data first"),)
     evidence = start.extent_lines((start.together & start.live.voters) | newer)
     return Refusal(
         Rule.EMPTY_JOINER,
         f"newer data is on {topology.names_of(newer)}, which would stay down.",
         evidence=evidence,
-        next=(first, last_resort),
+        next=(*first, last_resort),
     )
 
 

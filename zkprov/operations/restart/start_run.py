@@ -63,7 +63,7 @@ class StartRun(QuorumlessRun):
         fresh = request_start(self.ensemble, observation, plan.hosts, plan.options, provenance)
         if not isinstance(fresh, Plan) or fresh.base != plan.base or fresh.restarted != plan.restarted:
             what = "the members or their data have changed since the plan was made"
-            raise StaleError(what, place=f"plan {plan.id}", remedy=self.traits.command(plan))
+            raise StaleError(what, place=f"plan {plan.id}", remedy=Suggestion(self.traits.command(plan)))
         return None
 
     def check_may_resume(self) -> None:

@@ -8,10 +8,10 @@ from pathlib import Path
 from zkprov.checks.changes.backups import newest_first
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
-from zkprov.model.errors import BadInput, NotHealthyError, Remedy
+from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.repair.backup import Backup, BackupContent
 from zkprov.model.repair.recovery import Recovery
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.backup.manage import find
 

@@ -30,7 +30,7 @@ from zkprov.hosts.paths import place_aside
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError
 from zkprov.model.repair.backup import name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Restore
-from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
@@ -291,7 +291,7 @@ class RestoreRun(RecoverRun):
 
 
 def continuation(recovery: Recovery) -> Suggestion:
-    return NarrowSuggestion(recovery.command, "continues from here")
+    return Suggestion(recovery.command, "continues from here")
 
 
 def restore(
@@ -356,7 +356,7 @@ def _add_members(runner: Runner, recovery: Recovery, unreachable: tuple[str, ...
     if result is None:
         return None
     if result.exit_code:
-        advice = NarrowSuggestion(
+        advice = Suggestion(
             "zkprov status", "the data is restored; add each member that is still missing with add-node"
         )
         return msgspec.structs.replace(result, next=(*result.next, advice.line()))

@@ -16,7 +16,7 @@ import msgspec
 from zkprov.engine.journal import database
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, ReplayOutcome, Why
-from zkprov.model.suggestion import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.system.file_locks import try_lock
 
@@ -213,7 +213,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             seal.update(encode(row))
         seal.update(document)
         if not seal_row or seal_row[0] != seal.digest():
-            remedy = "write it again: zkprov salvage … -o FILE"
+            remedy = Suggestion("zkprov salvage … -o FILE", "writes it again")
             raise BadInput("the file was edited after zkprov wrote it", place=str(self.path), remedy=remedy)
 
         try:
@@ -266,7 +266,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             raise BadInput(
                 f"{path!r} matches no write in {self.path}; {content}",
                 place="--only",
-                remedy=NarrowSuggestion(listing, "# lists the writes"),
+                remedy=Suggestion(listing, "lists the writes"),
             )
 
     def letter(self, number: int) -> tuple[DeadLetter, ReplayOutcome]:

@@ -18,7 +18,7 @@ from zkprov.ensemble.lock import lost_connection_errors
 from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
 from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, ReplayOutcome
-from zkprov.model.suggestion import STATUS, NarrowSuggestion
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.operations.salvage.conflicts import CREATING, LiveZnode, PathHistory, ReplayDecision, conflict, decide
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.storage.acls import acl_of, vector_of
@@ -56,7 +56,7 @@ def safe_to_write(health: Health) -> None:
     raise error_type(
         f"{health.condition.value}: {headline}; zkprov replays writes only if the ensemble is safe",
         place=health.topology.survey.ensemble,
-        remedy="zkprov check",
+        remedy=Suggestion("zkprov check"),
     )
 
 
@@ -148,9 +148,7 @@ class Replayer:
         raise InterruptedRun(
             f"the ensemble does not answer ({error_name}); write {letter.number} may have been replayed",
             place=letter.path,
-            remedy=NarrowSuggestion(
-                "zkprov check", "when it is safe, repeat the same command: it checks this write first"
-            ),
+            remedy=Suggestion("zkprov check", "when it is safe, repeat the same command: it checks this write first"),
         )
 
     def _pause(self, seconds: float) -> None:

@@ -21,6 +21,7 @@ import msgspec
 
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.dead_letter import CutOff
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import Cover, CoverRecorder, DataFiles, Flawed
 from zkprov.operations.salvage.divergence import Body, Divergence, by_logs, by_trees, contradicts, same_transaction
@@ -387,7 +388,10 @@ def _possibly_stranded(same_zxid: list[FoundTransaction]) -> Iterator[FoundTrans
         raise BadInput(
             f"{second_disk} and {first_disk} have different histories: transaction {lost[0].zxid:#x} differs",
             place=second_disk,
-            remedy="salvage each side separately; zkprov status  shows the servers of each side",
+            remedy=(
+                manual_step("salvage each side separately"),
+                Suggestion("zkprov status", "shows the servers of each side"),
+            ),
         )
     for found in same_zxid:
         found.other = len(same_zxid) > 1

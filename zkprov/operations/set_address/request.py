@@ -13,7 +13,7 @@ from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
-from zkprov.model.suggestion import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion, only_if, step_then
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_named_host
@@ -71,15 +71,15 @@ def _member_on_disk(survey: Survey, host: InventoryHost) -> Server:
     if server is not None:
         return server
     problem = f"the data on {host.name} does not belong to a member of {live}"
-    raise BadInput(problem, place=survey.ensemble, remedy=NarrowSuggestion(*SHOW_MEMBERS))
+    raise BadInput(problem, place=survey.ensemble, remedy=Suggestion(*SHOW_MEMBERS))
 
 
 def _unread_disk(host: InventoryHost, facts: ServerFacts | None) -> NotHealthyError:
     why = facts.disk.detail if facts is not None else "it was not read"
-    remedy = f"make its folders readable for zkprov (ansible_become), then: zkprov set-address {host.name}"
+    remedy = step_then("make its folders readable for zkprov (ansible_become)", f"zkprov set-address {host.name}")
     if facts is not None and facts.disk.outcome is FactOutcome.ABSENT:
         add = f"zkprov add-node {host.name}"
-        remedy = f"if its disk is new, remove its old server (zkprov status shows the id), then: {add}"
+        remedy = only_if("its disk is new, remove its old server (zkprov status shows the id), then", add)
     return NotHealthyError(f"its disk could not be read: {why}", place=host.name, remedy=remedy)
 
 
@@ -90,7 +90,7 @@ def _check_inventory_agrees(server: Server, host: InventoryHost, hosts: Sequence
             raise BadInput(
                 f"the configuration has server {server.id} at {server.place}, which is {other.name}",
                 place=host.name,
-                remedy=f"use one host for each server in the inventory; {NarrowSuggestion(*SHOW_MEMBERS)}",
+                remedy=f"use one host for each server in the inventory; {Suggestion(*SHOW_MEMBERS)}",
             )
     if host.id not in (None, server.id):
         problem = f"zkprov_id of {host.name} is {host.id}, but its server has the id {server.id}"

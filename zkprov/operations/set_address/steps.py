@@ -32,7 +32,7 @@ from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Remedy, Suggestion, step_then
 from zkprov.operations.restart.steps import check_proofs
 from zkprov.operations.set_address.plan import former_variables, line_on_disk, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move
@@ -111,13 +111,13 @@ def _check_may_move(run: ActiveRun, health: Health, live: Members, step: Step, m
     raise GateFailed(failed_gate(Gate.PLACE, summary, rule=reason.rule, remedy=remedy))
 
 
-def _suggest_hand_over(step: Step, moved: Moved) -> Suggestion:
+def _suggest_hand_over(step: Step, moved: Moved) -> Remedy:
     command = f"zkprov restart --only {step.host}"
     if client_of(moved.server) == client_of(moved.to):
-        return NarrowSuggestion(command, "hands over leadership")
+        return Suggestion(command, "hands over leadership")
     # `restart` looks for the server only where the inventory has it
     former = former_variables(moved.server, moved.to)
-    return manual_step(f"write its former address into the inventory again ({former}), then: {command}")
+    return step_then(f"write its former address into the inventory again ({former})", command)
 
 
 def _check_ports_free(run: ActiveRun, step: Step, moved: Moved) -> None:

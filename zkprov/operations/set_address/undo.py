@@ -14,7 +14,7 @@ from zkprov.ensemble.surveys.reachability import listening_places
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import InterruptedRun, NotHealthyError
-from zkprov.model.suggestion import ABORT, NarrowSuggestion, Suggestion, manual_step
+from zkprov.model.suggestion import ABORT, Suggestion, manual_step
 from zkprov.operations.set_address.plan import former_variables, line_on_disk
 from zkprov.plan.plan import Moved
 from zkprov.plan.step import Step
@@ -114,6 +114,6 @@ def server_state(run: ActiveRun, step: Step, live: Members) -> ServerState:
 
     start = Suggestion(f"zkprov set-address {step.host}")
     if moved.up:
-        start = NarrowSuggestion(f"zkprov restart --only {step.host}", "with this address in the inventory")
+        start = Suggestion(f"zkprov restart --only {step.host}", "with this address in the inventory")
     read_log = manual_step(log_advice(run.ensemble.inventory_host(moved.host)))
     return ServerState(f"{state}, but does not serve there", needs=(read_log, start))

@@ -17,7 +17,7 @@ from zkprov.operations.sync.member_parts import plan_completion, plan_growth
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Joiner, Plan, Refusal
 from zkprov.plan.provenance import Request, unknown_releases
-from zkprov.plan.release_notes import release_notes
+from zkprov.plan.release_notes import release_notes, release_warnings
 from zkprov.plan.step_kinds import StepKind
 
 
@@ -71,8 +71,9 @@ def plan_creation(health: Health, inventory: Inventory, request: Request, bootst
     releases = [host.release for host in inventory.present_hosts if host.release]
     draft.notes[:0] = [
         "no host of the inventory has data, so this creates a new, empty ensemble",
-        *release_notes(used=releases, installed=releases),
+        *release_notes(releases),
     ]
+    draft.warnings += release_warnings(releases)
     plan = draft.as_plan(PlanKind.CREATE)
     # an earlier attempt may have started the first server, but the plan is made for no running ensemble
     return msgspec.structs.replace(

@@ -28,7 +28,7 @@ from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 
 FIRST_STEP_WITH_QUORUM = 2
-PLAN_AGAIN = "make a new plan: zkprov plan sync"
+PLAN_AGAIN = Suggestion("zkprov plan sync", "makes a new plan")
 
 
 class CreationRun(QuorumlessRun):

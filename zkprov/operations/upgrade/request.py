@@ -56,7 +56,7 @@ def _request_release(
         way_out = replace_lost_hosts(health)
         if is_missed(topology.survey, error.place, error):
             way_out = suggest_giving_up([error.place])
-        error.remedy = (*suggestions_for(error), *way_out)
+        error.next = (*suggestions_for(error), *way_out)
         raise
     return Decision(plan_release_change(health, ensemble.inventory, request), observation)
 

@@ -124,7 +124,7 @@ def _joined_error(errors: Sequence[ZkprovError]) -> ZkprovError:
     problem = first.problem
     for other in others:
         first.also(f"the same on {other.place}" if other.problem == problem else str(other))
-    first.remedy = each_once(*(suggestion for error in errors for suggestion in suggestions_for(error)))
+    first.next = each_once(*(suggestion for error in errors for suggestion in suggestions_for(error)))
     return first
 
 

@@ -138,7 +138,10 @@ def free_id(
     for server_id in USUAL_IDS:
         if server_id not in used:
             return server_id
-    remedy = "confirm that the disk of a removed server is wiped, and reuse its id: zkprov retired list"
+    remedy = (
+        manual_step("confirm that the disk of a removed server is wiped, and reuse its id"),
+        Suggestion("zkprov retired list"),
+    )
     raise BadInput(f"no id from 1 to {USUAL_IDS[-1]} is free", place=inventory.path, remedy=remedy)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -11,7 +11,6 @@ from zkprov.checks.changes.data_size import EMPTY_HEAP_BYTES, DataSize
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.rules import Rule
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.release_notes import WARNING
 from zkprov.plan.rules.next_start import NextStart
 from zkprov.plan.rules.space_for_data import Space
 from zkprov.plan.rules.time_for_data import TAKES_LEADERSHIP, Timing
@@ -57,7 +56,7 @@ def with_capacity(
     if not depends_on_size(plan):
         return plan
     if size is None:
-        return _with_warnings(plan, [NO_SIZE])
+        return plan.with_warnings(NO_SIZE)
 
     starts = resources.starts
     space = Space(size, resources.proven_heaps)
@@ -75,10 +74,4 @@ def with_capacity(
     warnings += timing.warnings()
     if size.bytes is None and not is_small(size):
         warnings.append(NO_BYTES)
-    return _with_warnings(plan, warnings)
-
-
-def _with_warnings(plan: Plan, warnings: Iterable[str]) -> Plan:
-    """The plan with the warnings before its other notes."""
-    notes = [WARNING + text for text in warnings]
-    return msgspec.structs.replace(plan, notes=(*notes, *plan.notes))
+    return plan.with_warnings(*warnings)

@@ -14,7 +14,7 @@ from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Condition, Health
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.model.text.durations import short_duration
 
 
@@ -102,7 +102,7 @@ def replace_lost_hosts(health: Health) -> Suggestions:
 def suggest_giving_up(names: Sequence[str]) -> Suggestions:
     """For members that serve, but lack an answer that a guard needs. No guard needs one from a member that is down."""
     ask = Suggestion(f"zkprov ok-to-stop {' '.join(names)} --accept {NEXT_START}", "if the answer never comes")
-    return ask, manual_step(f"after a yes, switch {', '.join(names)} off, then: zkprov status")
+    return ask, *step_then(f"after a yes, switch {', '.join(names)} off", "zkprov status")
 
 
 def _replace(health: Health, names: Sequence[str]) -> Suggestions:

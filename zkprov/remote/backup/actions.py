@@ -120,7 +120,7 @@ def copy_with_retries(request: Dict[str, Any], target: str) -> Dict[str, Any]:
 
 
 def unusable_data(reason: str) -> Problem:
-    remedy = "back up the data of another server: zkprov backup create --data-of SERVER"
+    remedy = "zkprov backup create --data-of SERVER    backs up the data of another server"
     return Problem("unhealthy", f"cannot back up: {reason}", remedy)
 
 

@@ -170,7 +170,7 @@ def data_files(request: Dict[str, Any]) -> DataFiles:
             if not compressed or len(snapshots) == 2:
                 break
     if not snapshots:
-        remedy = "check the server, or back up the data of another one: zkprov backup create --data-of SERVER"
+        remedy = "check the server\nzkprov backup create --data-of SERVER    backs up the data of another one"
         raise Problem("unhealthy", f"no complete snapshot in {folder}", remedy)
 
     snapshot_zxid, _ = snapshots[-1]

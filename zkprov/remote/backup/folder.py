@@ -118,7 +118,7 @@ def make_target(target: str) -> None:
         make_folder(target)
     except FileExistsError:
         text = f"{target} exists and is incomplete: it is being written, or was interrupted"
-        raise Problem("busy", text, "use another name; zkprov backup list  shows the state") from None
+        raise Problem("busy", text, "use another name\nzkprov backup list    shows the state") from None
 
 
 def give_up(request: Dict[str, Any]) -> None:

@@ -17,11 +17,12 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.run.document import Ending
 from zkprov.reports.run.reader import RESUMED, RunReader
 from zkprov.reports.status.document import GateRow, StatusDocument
-from zkprov.reports.words import commented, next_lines
+from zkprov.reports.words import commented
 
 CHANGES_PENDING = 10
 """The exit code of a plan that has steps. It is no failure."""
@@ -160,7 +161,7 @@ class CiAccount:
         self._unchanged = words
 
     def refused(self, refused: Refusal) -> None:
-        following = tuple(next_lines(refused.next))
+        following = suggestion_lines(refused.next)
         kind = refused.rule or MEANINGS.get(refused.exit_code, "refused")
         self.failure = CaseFailure(kind, str(refused), evidence=refused.evidence, next=following)
 
@@ -203,9 +204,9 @@ class CiAccount:
         kind = MEANINGS.get(code, "failed")
         if isinstance(error, BadInputs):
             each = tuple(f"{one}; {one.remedy}" if one.remedy else str(one) for one in error.each)
-            self.failure = CaseFailure(kind, error.problem, evidence=each, next=(error.remedy,))
+            self.failure = CaseFailure(kind, error.problem, evidence=each, next=suggestion_lines(error.next))
         elif isinstance(error, ZkprovError):
-            self.failure = CaseFailure(kind, str(error), next=(error.remedy,) if error.remedy else ())
+            self.failure = CaseFailure(kind, str(error), next=suggestion_lines(error.next))
         else:
             message = str(getattr(error, "message", "") or error)
             self.failure = CaseFailure(kind, message or type(error).__name__)
@@ -288,5 +289,5 @@ def _gate_case(gate: GateRow) -> Case:
 
 def _of_gate(gate: GateRow) -> CaseFailure:
     kind = "unsafe" if gate.unsafe and gate.verdict is Verdict.FAIL else str(gate.verdict)
-    remedies = (gate.remedy,) if gate.remedy else ()
+    remedies = tuple(gate.remedy.splitlines())
     return CaseFailure(kind, f"gate `{gate.gate}`: {gate.summary}", evidence=tuple(gate.evidence), next=remedies)

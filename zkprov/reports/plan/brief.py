@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Set
+from collections.abc import Iterator, Sequence, Set
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -12,8 +12,8 @@ from zkprov.checks.cluster.releases import with_counted_vulnerabilities
 from zkprov.checks.readiness.risks import NEVER_CHECKED
 from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan
-from zkprov.plan.release_notes import WARNING, warnings_about
+from zkprov.plan.plan import Plan, warning_note
+from zkprov.plan.release_notes import warnings_about
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.summary.complete import as_shown
 from zkprov.reports.plan.heal import show_split
@@ -64,7 +64,7 @@ def _print_differences(out: Console, plan: Plan) -> None:
         hosts = () if set(difference.hosts) == everywhere else difference.hosts
         show_differences(out, [difference_line(msgspec.structs.replace(difference, hosts=hosts))])
         for warning in warnings_about(difference, plan):
-            paragraph(out, warning, "    ", style="yellow")
+            paragraph(out, warning_note(warning), "    ", style="yellow")
     show_differences(out, left_out_lines(plan))
 
 
@@ -85,22 +85,18 @@ def _remarks(plan: Plan) -> Iterator[tuple[str, str]]:
     if plan.split is not None or plan.kind == PlanKind.CONVERT:
         yield from (("note", sentence) for sentence in proof_sentences(plan))
 
-    notes = [note_row(note) for note in _notes(plan)]
-    yield from ((label, text) for label, text in notes if label == "note")
+    of_warnings = set(map(warning_note, plan.warnings))
+    notes = [note for note in plan.notes if note not in of_warnings]
+    yield from (("note", text) for text in _not_yet_shown(plan, notes))
     yield from (("unknown", text) for text in plan.unchecked if text != NEVER_CHECKED)
-    yield from ((label, text) for label, text in notes if label == "warning")
+    yield from (("warning", text) for text in _not_yet_shown(plan, plan.warnings))
     yield from (("risk", text) for text in _risks(plan))
 
 
-def note_row(note: str) -> tuple[str, str]:
-    """The label and the text of a note, which may be a warning."""
-    return ("warning", note.removeprefix(WARNING)) if note.startswith(WARNING) else ("note", note)
-
-
-def _notes(plan: Plan) -> list[str]:
+def _not_yet_shown(plan: Plan, notes: Sequence[str]) -> list[str]:
     """The notes that are not next to a difference, with their vulnerabilities counted."""
     shown = tuple(warning for difference in plan.differences for warning in warnings_about(difference, plan))
-    return [with_counted_vulnerabilities(note) for note in plan.notes if not note.endswith(shown)]
+    return [with_counted_vulnerabilities(note) for note in notes if not note.endswith(shown)]
 
 
 def _risks(plan: Plan) -> Iterator[str]:

@@ -9,11 +9,11 @@ import msgspec
 
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.health import Condition
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.configure.diff import RELEASE
 from zkprov.operations.configure.plan import Drift, HostDrift, Place
 from zkprov.reports.plan.text import data_text
 from zkprov.reports.text import console, labelled, paragraph, table
-from zkprov.reports.words import next_line
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -106,7 +106,7 @@ def _next(drift: Drift) -> Iterator[str]:
         last = ", the leader last" if helped[-1].place is Place.LEADER else ""
         writes = "writes the files and restarts" if any(h.written_files for h in helped) else "restarts"
         hosts = ", ".join(host.host for host in helped)
-        yield next_line("zkprov restart --config", f"{writes}, one at a time{last}: {hosts}")
+        yield Suggestion("zkprov restart --config", f"{writes}, one at a time{last}: {hosts}").line()
     releases = [h.host for h in drift.restarts if any(f.file == RELEASE for f in h.remaining)]
     if releases:
         yield f"a restart does not change the release on {', '.join(releases)}"

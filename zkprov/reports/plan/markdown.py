@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.markdown import fenced, inline, table
 from zkprov.reports.plan.summary import NO_DIFFERENCE, difference_lines, forecast_rows
 from zkprov.reports.plan.text import data_rows, headline, note_rows, origin_text, proof_sentences, step_table
-from zkprov.reports.words import commented, counted, next_lines
+from zkprov.reports.words import commented, counted
 
 # GitHub takes 65,536 characters in a comment. With the differences (`PLAN_DIFFERENCES`), these stay below that.
 LONGEST_TITLE = 200
@@ -60,7 +61,7 @@ def refusal_markdown(refusal: Refusal) -> str:
     outcome = "Refused" if refusal.rule or refusal.exit_code == ExitCode.UNSAFE else "No plan"
     rule = f" ({refusal.rule})" if refusal.rule else ""
     parts = [_heading(f"{outcome}{rule}: {refusal.headline}", LONGEST_LINE)]
-    following = [f"next  {commented(line)}" for line in next_lines(refusal.next)]
+    following = [f"next  {commented(line)}" for line in suggestion_lines(refusal.next)]
     for lines in (refusal.evidence, following):
         shown = _fitting([_cut(line, LONGEST_LINE) for line in lines], ROOM_FOR_DETAILS)
         if len(shown) < len(lines):

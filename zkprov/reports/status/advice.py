@@ -17,7 +17,7 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.hosts import ABSENT, STATE
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
@@ -25,75 +25,72 @@ from zkprov.plan.rules.refusals import start_members
 from zkprov.plan.rules.ways_out import replace_members, unanswered_members
 from zkprov.reports.status.repair_advice import about_repair
 from zkprov.reports.status.run_advice import RunsHere, about_fences, about_unfinished_run
-from zkprov.reports.words import next_lines
 
 MOST_OF_A_KIND = 3
 """Lines of each kind of advice, such as remedies or warnings."""
 BEFORE_SECOND_LEADER = "restart no server until this is fixed: a second leader could be elected"
 
 
-def status_advice(health: Health, here: RunsHere) -> list[str]:
-    """The lines after `next`. Only the most urgent subject is shown."""
-    advice = (
+def status_advice(health: Health, here: RunsHere) -> list[Suggestion]:
+    """What to do next. Only the most urgent subject is shown."""
+    return (
         _about_incidents_and_repair(health, here)
         or _about_standalone_server(health.topology.survey)
         or _about_blocking_run(health, here)
         or _about_gates(health, here)
     )
-    # the remedy of a gate has a line for each of its suggestions
-    return [line for text in advice for line in text.splitlines()]
 
 
-def _about_incidents_and_repair(health: Health, here: RunsHere) -> list[str]:
+def _about_incidents_and_repair(health: Health, here: RunsHere) -> list[Suggestion]:
     unfinished = about_repair(health, here.repair) if here.repair else []
     if not health.incidents:
         return unfinished
-    steps = [ADVICE_DURING_SPLIT] if any(len(incident.sides) > 1 for incident in health.incidents) else []
+    steps = [manual_step(ADVICE_DURING_SPLIT)] if any(len(incident.sides) > 1 for incident in health.incidents) else []
     steps += unfinished
-    steps += [step for incident in health.incidents for step in incident.next]
+    steps += [step for incident in health.incidents for step in incident.steps]
     return list(dict.fromkeys(steps))
 
 
-def _about_standalone_server(survey: Survey) -> list[str]:
+def _about_standalone_server(survey: Survey) -> list[Suggestion]:
     if lone := lone_standalone(survey):
-        return [suggest_conversion(lone).line()]
+        return [suggest_conversion(lone)]
     if stopped := stopped_standalone(survey):
-        return [f"start the standalone server on {stopped.name} manually"]
+        return [manual_step(f"start the standalone server on {stopped.name} manually")]
     return []
 
 
-def _about_blocking_run(health: Health, here: RunsHere) -> list[str]:
+def _about_blocking_run(health: Health, here: RunsHere) -> list[Suggestion]:
     """Until an unfinished run ends, every other change is refused. Only a danger is more urgent."""
     return [] if health.condition is Condition.UNSAFE else about_unfinished_run(health, here)
 
 
-def _about_gates(health: Health, here: RunsHere) -> list[str]:
+def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     topology = health.topology
     is_unsafe = health.condition is Condition.UNSAFE
     failing = [gate for gate in health.gates if gate.verdict is not Verdict.PASS and (gate.stops or gate.unsafe)]
     if unanswered_members(health):
         failing = [gate for gate in failing if gate.gate != Gate.RELEASE]  # an upgrade would be refused
-    remedies = [gate.remedy for gate in failing if gate.remedy]
+    remedies = [gate.next for gate in failing if gate.next]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         # other advice would start servers with the wrong zoo.cfg
         for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
         otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
-        return [step.line() for step in (*for_reinstalled, *otherwise, REPAIR_ZOO_CFG)]
+        return [*for_reinstalled, *otherwise, REPAIR_ZOO_CFG]
     if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable)):
         if here.has_bootstrap_fence:
             return about_fences(health, here)  # only the bootstrap may start its first server
         of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
-        return next_lines((*of_starts, *to_quorum))
+        return [*of_starts, *to_quorum]
 
-    steps = _without_repetitions(remedies)[:MOST_OF_A_KIND]
+    steps = [step for remedy in _without_repetitions(remedies)[:MOST_OF_A_KIND] for step in remedy]
     if health.leaders and (health.spare >= 0 or unheard_servers(topology)):
-        steps += next_lines(start_members(health))
-    steps += [line for line in next_lines(replace_members(health)) if line not in steps]
+        steps += start_members(health)
+    steps += [step for step in replace_members(health) if step not in steps]
     steps += _about_warnings(health)
     if is_unsafe:
         is_latent = [gate.gate for gate in failing if gate.is_danger] == [Gate.ONE_QUORUM]
         first = BEFORE_SECOND_LEADER if is_latent else "keep clients away from the other side"
-        return [first, *steps, *_address_changes(topology)]
+        return [manual_step(first), *steps, *_address_changes(topology)]
 
     steps += _disks_of_others(topology.survey)
     steps += _address_changes(topology)
@@ -101,25 +98,28 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
     steps += _about_unfinished_removals(topology)
     steps += _about_absent_members(topology)
     if _are_all_hosts_empty(topology.survey):
-        return ["these hosts are empty, and no server answers; to create an ensemble on them: zkprov bootstrap"]
+        return [
+            manual_step("these hosts are empty, and no server answers"),
+            Suggestion("zkprov bootstrap", "creates an ensemble on them"),
+        ]
     return steps
 
 
-def _without_repetitions(remedies: list[str]) -> list[str]:
+def _without_repetitions(remedies: list[Suggestions]) -> list[Suggestions]:
     """Leaves out each remedy that another one contains."""
     distinct = list(dict.fromkeys(remedies))
-    return [remedy for remedy in distinct if not any(remedy != other and remedy in other for other in distinct)]
+    return [remedy for remedy in distinct if not any(set(remedy) < set(other) for other in distinct)]
 
 
-def _about_warnings(health: Health) -> list[str]:
-    warnings = [str(warning) for gate in health.gates for warning in gate.warnings[:MOST_OF_A_KIND]]
-    remedies = [gate.remedy for gate in health.gates if gate.gate == Gate.NEXT_START and gate.warnings and gate.remedy]
+def _about_warnings(health: Health) -> list[Suggestion]:
+    warnings = [manual_step(str(warning)) for gate in health.gates for warning in gate.warnings[:MOST_OF_A_KIND]]
+    remedies = [step for gate in health.gates if gate.gate == Gate.NEXT_START and gate.warnings for step in gate.next]
     return warnings + remedies
 
 
-def _disks_of_others(survey: Survey) -> list[str]:
+def _disks_of_others(survey: Survey) -> list[Suggestion]:
     disks = [str(facts.disk) for facts in survey.servers if facts.disk.outcome is FactOutcome.ANOTHERS and not facts.up]
-    return disks[:MOST_OF_A_KIND]
+    return list(map(manual_step, disks[:MOST_OF_A_KIND]))
 
 
 def _are_all_hosts_empty(survey: Survey) -> bool:
@@ -128,15 +128,15 @@ def _are_all_hosts_empty(survey: Survey) -> bool:
     return bool(hosts) and all(not facts.up and facts.disk.outcome is FactOutcome.ABSENT for facts in hosts)
 
 
-def _about_absent_members(topology: Topology) -> list[str]:
+def _about_absent_members(topology: Topology) -> list[Suggestion]:
     absent = [facts for facts in topology.members if facts.is_marked_absent]
     names = [facts.name for facts in absent if BEYOND_REPLICAS not in facts.known_as]
     if not names:
         return []
-    return [Suggestion("zkprov plan sync", f"shows the removal of {', '.join(names)} ({STATE}: {ABSENT})").line()]
+    return [Suggestion("zkprov plan sync", f"shows the removal of {', '.join(names)} ({STATE}: {ABSENT})")]
 
 
-def _about_unfinished_removals(topology: Topology) -> list[str]:
+def _about_unfinished_removals(topology: Topology) -> list[Suggestion]:
     ledger = ledger_of(topology.survey)
     if not ledger:
         return []
@@ -144,21 +144,23 @@ def _about_unfinished_removals(topology: Topology) -> list[str]:
     return [step for retired in left_behind[:MOST_OF_A_KIND] for step in _open_work(retired, topology)]
 
 
-def _open_work(left: Retired, topology: Topology) -> list[str]:
+def _open_work(left: Retired, topology: Topology) -> list[Suggestion]:
     """What is left to do about a server that was removed, but neither stopped nor moved aside."""
-    retire = ": " + shell_command("zkprov remove-node {}", left.host) if can_finish_removal(topology, left) else ""
     if is_out_of_reach(topology.survey.by_name(left.host)):
-        return [suggest_switching_off(left.host).line()]
+        return [suggest_switching_off(left.host)]
+    steps = [manual_step(f"{left.host} was removed, but its disk can still vote")]
+    if can_finish_removal(topology, left):
+        steps.append(Suggestion(shell_command("zkprov remove-node {}", left.host), "finishes its removal"))
     return [
-        f"{left.host} was removed, but its disk can still vote{retire}",
-        f"if that disk was destroyed: zkprov retired attest {left.id} --destroyed --reason …",
-        f"if it was wiped: zkprov retired attest {left.id} --wiped --reason …",
+        *steps,
+        *only_if("that disk was destroyed", f"zkprov retired attest {left.id} --destroyed --reason …"),
+        *only_if("it was wiped", f"zkprov retired attest {left.id} --wiped --reason …"),
     ]
 
 
-def _address_changes(topology: Topology) -> list[str]:
+def _address_changes(topology: Topology) -> list[Suggestion]:
     """For each member that was also asked at another host than its line has. A copy of its disk looks the same."""
-    steps = []
+    steps: list[Suggestion] = []
     for facts in topology.members:
         line = topology.live.get(topology.member_id(facts)) if topology.live else None
         if line is None or facts.client is None or "inventory" not in facts.known_as or is_at(facts, line):
@@ -166,5 +168,5 @@ def _address_changes(topology: Topology) -> list[str]:
         other = next((f for f in topology.members if is_at(f, line)), None)
         if other is not None and other.client is not None and other.client.host != facts.client.host:
             command = shell_command("zkprov set-address {}", facts.name)
-            steps.append(f"if {facts.name} is the server from {other.client.host}, with a new address: {command}")
+            steps += only_if(f"{facts.name} is the server from {other.client.host}, with a new address", command)
     return steps

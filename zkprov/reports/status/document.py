@@ -18,6 +18,7 @@ from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.overall import Overall, Severity
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.journal.events import rfc3339
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.survey.znode_stats import Compared
@@ -169,7 +170,7 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
         servers=sorted(rows, key=lambda r: (r.id is None, r.id or 0, r.name)),
         gates=[gate_row(g) for g in health.gates],
         retired=[_retired_row(entry) for entry in retired],
-        next=status_advice(health, here or RunsHere()),
+        next=list(suggestion_lines(status_advice(health, here or RunsHere()))),
         incidents=[_incident(i) for i in health.incidents],
         time=rfc3339(survey.began),
         trees=trees,

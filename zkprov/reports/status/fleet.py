@@ -12,6 +12,7 @@ from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.overall import Severity
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.sources import ensemble_options
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.text.printable import printable
 from zkprov.operations.fleet.plan import worst_exit_code
 from zkprov.reports.status.document import GateRow, StatusDocument
@@ -91,7 +92,7 @@ def seen_row(status: StatusDocument, *, strict: bool) -> SeenRow:
 
 def error_row(name: str, error: ZkprovError) -> SeenRow:
     """The row of an ensemble that could not be surveyed."""
-    following = [error.remedy] if error.remedy else []
+    following = ["; ".join(suggestion_lines(error.next))] if error.next else []
     return SeenRow(name, ERROR, error.exit_code, str(error), next=following)
 
 

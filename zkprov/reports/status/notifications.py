@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import msgspec
 
 from zkprov.checks.overall import Condition, Severity
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.model.suggestion import Completion, Suggestion, parse_suggestion
 from zkprov.model.text.printable import printable
 from zkprov.reports.status.changes import Notification
 from zkprov.system.notify.message import Level, Message, NotificationText
@@ -24,7 +22,7 @@ MOST_EVIDENCE = 10
 MOST_SUGGESTIONS = 5
 
 
-def watch_message(notification: Notification, complete: Callable[[str], str]) -> Message:
+def watch_message(notification: Notification, complete: Completion) -> Message:
     """`complete`: makes a suggested command work for the reader."""
     status = notification.status
     title = f"ZooKeeper {notification.ensemble} is {notification.verdict.upper()}: {notification.headline}"
@@ -32,8 +30,8 @@ def watch_message(notification: Notification, complete: Callable[[str], str]) ->
     lines = [f"{status.time}: {notification.verdict}{before}, quorum {notification.quorum}"]
     evidence = [line for incident in status.incidents for line in (incident.sentence, *incident.evidence)]
     lines += evidence[:MOST_EVIDENCE]
-    for suggestion in status.next[:MOST_SUGGESTIONS]:
-        lines += _suggestion_lines(complete(suggestion))
+    for suggestion in complete(map(parse_suggestion, status.next[:MOST_SUGGESTIONS])):
+        lines += _suggestion_lines(suggestion)
 
     is_clear = notification.severity is Severity.OK
     problem = Condition.UNSAFE if notification.verdict == Condition.UNSAFE else notification.severity
@@ -48,9 +46,9 @@ def watch_message(notification: Notification, complete: Callable[[str], str]) ->
     return Message(msgspec.json.encode(notification) + b"\n", summary)
 
 
-def _suggestion_lines(line: str) -> list[str]:
+def _suggestion_lines(suggestion: Suggestion) -> list[str]:
     """A command gets a line of its own, so that it can be copied."""
-    command, purpose = parse_suggestion(line)
+    command, purpose = suggestion
     if not command:
         return ["next:", purpose]
     return [f"next: {purpose}".strip(), command]

@@ -11,8 +11,7 @@ from typing import NamedTuple
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.health import Health
-from zkprov.model.suggestion import suggestion_lines
-from zkprov.reports.words import next_line
+from zkprov.model.suggestion import Suggestion
 
 
 class UnfinishedRepair(NamedTuple):
@@ -31,22 +30,22 @@ class UnfinishedRepair(NamedTuple):
     running: bool = False
 
 
-def about_repair(health: Health, repair: UnfinishedRepair) -> list[str]:
+def about_repair(health: Health, repair: UnfinishedRepair) -> list[Suggestion]:
     """What the command needs comes first."""
     if repair.running:
-        return [next_line("zkprov status", f"again in 10 s: {repair.name} is running")]
+        return [Suggestion("zkprov status", f"again in 10 s: {repair.name} is running")]
     first = steps_before(health, repair)
     then = "then " if first else ""
-    steps = [*first, next_line(repair.command, f"{then}continues {repair.name}, which is unfinished")]
+    steps = [*first, Suggestion(repair.command, f"{then}continues {repair.name}, which is unfinished")]
     if repair.may_abort:
-        steps.append(next_line("zkprov abort", "ends it instead"))
+        steps.append(Suggestion("zkprov abort", "ends it instead"))
     return steps
 
 
-def steps_before(health: Health, repair: UnfinishedRepair) -> list[str]:
+def steps_before(health: Health, repair: UnfinishedRepair) -> list[Suggestion]:
     """What the operator must do before the run can continue."""
     if unread := unread_hosts(health.topology.survey, repair.hosts):
-        return list(suggestion_lines(suggest_reaching(unread)))
+        return list(suggest_reaching(unread))
     if repair.needs_leader and not health.leaders:
-        return [suggest_bringing_back(health.topology).line()]
+        return list(suggest_bringing_back(health.topology))
     return []

@@ -11,13 +11,12 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.reports.status.repair_advice import UnfinishedRepair, steps_before
-from zkprov.reports.words import next_line, next_lines
 
 REBUILDS = ("zkprov recover", "zkprov backup restore")
 
@@ -37,7 +36,7 @@ class RunsHere(NamedTuple):
     unfinished: OpenRun | None = None
     repairs: bool = False
     unneeded: frozenset[int] | None = None
-    fences: Mapping[str, str] = {}
+    fences: Mapping[str, Suggestions] = {}
     needs_all_hosts: bool = False
     has_bootstrap_fence: bool = False
     is_aborted: bool = False
@@ -51,7 +50,7 @@ def fence_holders(survey: Survey) -> dict[str, str]:
     }
 
 
-def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
+def about_unfinished_run(health: Health, here: RunsHere) -> list[Suggestion]:
     """What to do about a run that has not ended; empty if there is none. What `resume` needs comes first."""
     ledger = ledger_of(health.topology.survey)
     run = here.unfinished or (ledger.open_run if ledger else None)
@@ -60,21 +59,21 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[str]:
     if run.running:
         operator = ledger.lock_holder.partition(" ")[0] if ledger and ledger.lock_holder else run.who
         state = f"run {run.run} of {operator} is running (step {run.step}), or was just killed"
-        return [next_line("zkprov status", f"again in 10 s: {state}")]
+        return [Suggestion("zkprov status", f"again in 10 s: {state}")]
     if here.is_aborted and health.leaders:
         abort = shell_command("zkprov abort {} --ledger-only", run.run)
-        return [next_line(abort, "ends it in the ledger too; it was aborted here")]
+        return [Suggestion(abort, "ends it in the ledger too; it was aborted here")]
 
     first, later = _repairs_around_resume(health, here)
-    if any(line.startswith(REBUILDS) for line in first):
+    if any(step.command.startswith(REBUILDS) for step in first):
         # these end the run
-        return [*first, next_line("if the quorum returns without that: zkprov resume", f"continues run {run.run}")]
+        return [*first, *only_if(f"the quorum returns without that, continue run {run.run}", "zkprov resume")]
     then = "then " if first else ""
-    resume = next_line("zkprov resume", f"{then}continues run {run.run}, which stopped at step {run.step}")
-    return [*first, resume, next_line("zkprov abort", "ends that run"), *later, *next_lines(replace_lost_hosts(health))]
+    resume = Suggestion("zkprov resume", f"{then}continues run {run.run}, which stopped at step {run.step}")
+    return [*first, resume, Suggestion("zkprov abort", "ends that run"), *later, *replace_lost_hosts(health)]
 
 
-def repairs_before_resume(health: Health, here: RunsHere) -> list[str]:
+def repairs_before_resume(health: Health, here: RunsHere) -> list[Suggestion]:
     if here.repair is not None:
         return steps_before(health, here.repair)
     if health.topology.live is None:
@@ -83,33 +82,31 @@ def repairs_before_resume(health: Health, here: RunsHere) -> list[str]:
     return required
 
 
-def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], list[str]]:
+def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[Suggestion], list[Suggestion]]:
     """What the operator must repair before `resume`, and what the operator may have to repair."""
     topology = health.topology
     leader = health.gate(Gate.ONE_LEADER)
     unneeded = here.unneeded or frozenset()
     if leader.stops and (health.unstartable or not here.repairs):
-        repairs = next_lines(ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else ()))
-        if not repairs and leader.remedy:
-            repairs = [leader.remedy]
-        return repairs, []
+        repairs = ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else ())
+        return list(repairs or leader.next), []
 
     if not not_serving(topology) - unneeded:
         return [], []
-    bring_back = suggest_bringing_back(topology, unneeded).line()
+    bring_back, *otherwise = suggest_bringing_back(topology, unneeded)
     if leader.stops or here.unneeded is None:
-        return [], [f"if resume cannot continue: {bring_back}"]
-    return [bring_back], []
+        return [], [manual_step(f"if resume cannot continue: {bring_back}"), *otherwise]
+    return [bring_back, *otherwise], []
 
 
-def about_fences(health: Health, here: RunsHere) -> list[str]:
+def about_fences(health: Health, here: RunsHere) -> list[Suggestion]:
     """What to do about the fences on hosts, and about an unfinished bootstrap, which may have no fence at the moment."""
     survey = health.topology.survey
     ledger = ledger_of(survey)
     is_founding = ledger is not None and ledger.founding
-    steps = list(dict.fromkeys(line for remedy in here.fences.values() for line in remedy.splitlines()))
+    steps = [step for remedy in dict.fromkeys(here.fences.values()) for step in remedy]
     if is_founding and not steps:
-        steps = [next_line("zkprov bootstrap", "continues the bootstrap, which is unfinished")]
+        steps = [Suggestion("zkprov bootstrap", "continues the bootstrap, which is unfinished")]
     needed = [facts.name for facts in survey.servers] if is_founding or here.needs_all_hosts else []
     reach_hosts = suggest_reaching(unread_hosts(survey, needed))
-    return [*suggestion_lines(reach_hosts), *steps]
+    return [*reach_hosts, *steps]

@@ -12,14 +12,19 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Verdict
-from zkprov.model.inventory.statefulset_commands import possible_with_statefulset, suggests_other_command
+from zkprov.model.inventory.statefulset_commands import (
+    needs_inventory,
+    possible_with_statefulset,
+    without_needless_conditions,
+)
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.pod import zookeeper_container
 from zkprov.model.kubernetes.pod_state import PodObstacle, PodPhase, PodState
 from zkprov.model.kubernetes.statefulset import StatefulSet, UpdateStrategy
-from zkprov.model.suggestion import Suggestion, manual_step, suggestion_lines
+from zkprov.model.suggestion import Suggestion, manual_step, parse_suggestions, remedy_text, suggestion_lines
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
+from zkprov.reports.status.advice import status_advice
 from zkprov.reports.status.document import StatusDocument
 from zkprov.reports.status.run_advice import RunsHere, about_unfinished_run
 
@@ -46,46 +51,41 @@ class Workload(NamedTuple):
 
 def for_statefulset(document: StatusDocument, health: Health, here: RunsHere, workload: Workload) -> StatusDocument:
     """The document, with advice that can be followed on Kubernetes."""
-    advice = _advice(document.next, health, here, workload)
+    advice = list(suggestion_lines(_advice(status_advice(health, here), health, here, workload)))
     incidents = [
-        msgspec.structs.replace(row, next=advice if any(map(suggests_other_command, row.next)) else row.next)
-        for row in document.incidents
+        msgspec.structs.replace(row, next=advice) if any(map(needs_inventory, incident.steps)) else row
+        for row, incident in zip(document.incidents, health.incidents, strict=True)
     ]
     gates = [
-        msgspec.structs.replace(row, remedy="\n".join(_possible(row.remedy.splitlines()))) for row in document.gates
+        msgspec.structs.replace(row, remedy=remedy_text(possible_with_statefulset(parse_suggestions(row.remedy))))
+        for row in document.gates
     ]
     return msgspec.structs.replace(document, next=advice, incidents=incidents, gates=gates)
 
 
-def _possible(lines: Sequence[str]) -> list[str]:
-    return list(dict.fromkeys(map(possible_with_statefulset, lines)))
-
-
-def _advice(usual: Sequence[str], health: Health, here: RunsHere, workload: Workload) -> list[str]:
+def _advice(usual: Sequence[Suggestion], health: Health, here: RunsHere, workload: Workload) -> list[Suggestion]:
     """`usual`: the advice for an ensemble with an inventory."""
-    others = [line for line in usual if not suggests_other_command(line)]
+    others = [step for step in without_needless_conditions(usual) if not needs_inventory(step)]
     sides = list({side.name: side for incident in health.incidents for side in incident.sides}.values())
     if len(sides) > 1:
-        return [ADVICE_DURING_SPLIT, *suggestion_lines(_repair_of_split(sides, health, workload))]
+        return [manual_step(ADVICE_DURING_SPLIT), *_repair_of_split(sides, health, workload)]
     if health.condition is Condition.UNSAFE:
-        return [*suggestion_lines(_stop_rollout(workload)), *(others or suggestion_lines(_save_all(health, workload)))]
+        return [*_stop_rollout(workload), *(others or _save_all(health, workload))]
     if about_unfinished_run(health, here):
-        return [*suggestion_lines(_about_endless_election(health, workload)), *_possible(usual)]
+        return [*_about_endless_election(health, workload), *possible_with_statefulset(usual)]
     # what starts a server on a host cannot start one that Kubernetes fails to start
-    about_pods = suggestion_lines(
-        (
-            *_about_stopped_pods(workload),
-            *_about_scaled_members(health, workload),
-            *_about_unread_pods(health, workload),
-        )
+    about_pods = (
+        *_about_stopped_pods(workload),
+        *_about_scaled_members(health, workload),
+        *_about_unread_pods(health, workload),
     )
     failed = [gate for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
-    losses = [line for gate in failed for line in gate.remedy.splitlines()]
+    losses = [step for gate in failed for step in gate.next]
     if (failed or about_pods) and not health.incidents:
-        return [*suggestion_lines(_stop_rollout(workload) if failed else ()), *losses, *about_pods]
-    if about_change := suggestion_lines(_about_change(health, workload)):
+        return [*(_stop_rollout(workload) if failed else ()), *losses, *about_pods]
+    if about_change := tuple(_about_change(health, workload)):
         return list(about_change)
-    return [*_possible(usual), *suggestion_lines(_about_outdated_pods(health, workload))]
+    return [*possible_with_statefulset(usual), *_about_outdated_pods(health, workload)]
 
 
 def _about_change(health: Health, workload: Workload) -> Iterator[Suggestion]:

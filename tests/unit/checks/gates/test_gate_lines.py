@@ -5,7 +5,7 @@ import msgspec
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate, gate_result, unknown_gate
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step, parse_suggestion
 
 
 def test_the_lines_of_a_gate_have_its_evidence_once() -> None:
@@ -26,11 +26,11 @@ def test_the_remedy_is_the_text_of_the_suggestions() -> None:
     repeat = Suggestion("zkprov check", "repeat it")
     result = failed_gate(Gate.FILES, "they differ", remedy=[repeat, manual_step("ask")])
     assert result.remedy == "zkprov check    repeat it\nask"
-    assert result.with_next("zkprov status").next == (STATUS,)
+    assert result.with_next(STATUS).next == (STATUS,)
     assert result.with_next(()).remedy == ""
 
 
-def test_a_remedy_with_two_blanks_keeps_them() -> None:
-    (suggestion,) = failed_gate(Gate.FILES, "they differ", remedy="zkprov abort  ends the run").next
+def test_a_stored_line_may_have_two_blanks() -> None:
+    suggestion = parse_suggestion("zkprov abort  ends the run")
     assert suggestion == Suggestion("zkprov abort", "ends the run")
-    assert suggestion.line() == "zkprov abort  ends the run"
+    assert suggestion.line() == "zkprov abort    ends the run"

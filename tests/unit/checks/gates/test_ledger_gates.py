@@ -87,7 +87,7 @@ class TestLedger:
             1, ledger=Fact("/zkprov", FactOutcome.OK, entries, detail="/zkprov/retired/6: invalid entry")
         )
         gate = of(ledger_read, made)
-        assert gate.stops and gate.remedy.startswith("zkprov retired clear 6  ")
+        assert gate.stops and gate.remedy.startswith("zkprov retired clear 6    ")
 
     def test_check_warns_of_an_invalid_entry(self) -> None:
         entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/members/6",), open=())

@@ -12,12 +12,13 @@ from click.testing import CliRunner
 from tests.support.plans import plan
 from tests.support.surveys import healthy
 from zkprov.cli import zkprov
-from zkprov.cli.common.suggested import as_preview, completed, completed_refusal, remember, typed_target
+from zkprov.cli.common.suggested import as_preview, completed_lines, completed_refusal, remember, typed_target
 from zkprov.cli.inspect.status import status
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.lock import busy_with
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
@@ -27,6 +28,11 @@ from zkprov.reports.status.document import status_document
 
 TARGET = {"inventory": "my hosts.yml", "ensemble": "kafka"}
 ADDED = " -i 'my hosts.yml' -E kafka"
+
+
+def completed(line: str) -> str:
+    (shown,) = completed_lines([line])
+    return shown
 
 
 def context(**typed: str) -> click.Context:
@@ -41,9 +47,9 @@ def context(**typed: str) -> click.Context:
     ("text", "shown"),
     [
         ("zkprov status", f"zkprov status{ADDED}"),
-        ("zkprov add-node zk4 --wait  when zk3 is back", f"zkprov add-node zk4 --wait{ADDED}  when zk3 is back"),
-        ("bring zk2 back, then: zkprov resume", f"bring zk2 back, then: zkprov resume{ADDED}"),
-        ("zkprov status  then: zkprov resume", f"zkprov status{ADDED}  then: zkprov resume{ADDED}"),
+        ("zkprov add-node zk4 --wait    when zk3 is back", f"zkprov add-node zk4 --wait{ADDED}    when zk3 is back"),
+        ("zkprov pause --reason 'a, b; c'", f"zkprov pause --reason 'a, b; c'{ADDED}"),
+        ("zkprov pause --reason 'a", "zkprov pause --reason 'a"),
         ("zkprov salvage zk5:/data -o dead-letters-B", f"zkprov salvage zk5:/data -o dead-letters-B{ADDED}"),
         ("zkprov runbook run night.yml", f"zkprov runbook run night.yml{ADDED}"),
         ("zkprov restart --only zk1,zk2", f"zkprov restart --only zk1,zk2{ADDED}"),
@@ -54,7 +60,7 @@ def context(**typed: str) -> click.Context:
         ("zkprov status, then zkprov resume", "zkprov status, then zkprov resume"),
         ("zkprov heal --nothing", "zkprov heal --nothing"),
         ("start the server", "start the server"),
-        ("once: ZKPROV_SUPER_PASSWORD=… zkprov grant", f"once: ZKPROV_SUPER_PASSWORD=… zkprov grant{ADDED}"),
+        ("ZKPROV_SUPER_PASSWORD=… zkprov grant    once", f"ZKPROV_SUPER_PASSWORD=… zkprov grant{ADDED}    once"),
     ],
 )
 def test_commands_get_the_typed_inventory(text: str, shown: str) -> None:
@@ -63,12 +69,13 @@ def test_commands_get_the_typed_inventory(text: str, shown: str) -> None:
 
 
 def test_commands_of_a_refusal_get_the_typed_options() -> None:
-    ways = (("zkprov status", "shows all servers"), ("", "stop Puppet there; then: zkprov adopt"))
+    ways = (Suggestion("zkprov status", "shows all servers"), *step_then("stop Puppet there", "zkprov adopt"))
     with context(**TARGET):
         shown = completed_refusal(Refusal("R8", "no", next=ways)).next
     assert shown == (
         (f"zkprov status{ADDED}", "shows all servers"),
-        ("", f"stop Puppet there; then: zkprov adopt{ADDED}"),
+        ("", "stop Puppet there"),
+        (f"zkprov adopt{ADDED}", "after that"),
     )
 
 
@@ -88,7 +95,7 @@ def test_the_remedy_of_an_error_gets_the_typed_options(tmp_path: Path, monkeypat
     """`-i` after the command adds to the one before it."""
 
     def fail(*_: object, **__: object) -> None:
-        raise BadInput("wrong", remedy="zkprov check\nor ask")
+        raise BadInput("wrong", remedy=(Suggestion("zkprov check"), manual_step("or ask")))
 
     monkeypatch.setattr("zkprov.cli.inspect.status._watcher", fail)
     done = CliRunner().invoke(zkprov, ["-i", "a.yml", "-E", "b", "status", "-i", "c.yml"])
@@ -109,7 +116,7 @@ def test_commands_for_an_unfinished_run_get_the_typed_options(tmp_path: Path) ->
         for remedy in remedies:
             lines = [completed(line) for line in remedy.splitlines()]
             assert f"zkprov resume{ADDED}" in lines[0] and lines[1] == f"zkprov abort{ADDED}    ends it instead"
-        assert completed(busy_with("bob", "/zkprov/lock").remedy).endswith(f": zkprov pause --reason …{ADDED}")
+        assert completed(busy_with("bob", "/zkprov/lock").next[-1].command) == f"zkprov pause --reason …{ADDED}"
 
 
 def test_a_held_lock_names_the_option_that_waits() -> None:
@@ -120,7 +127,7 @@ def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None
     left = Retired(6, "zk6", None, 1, "zk6:/var/lib/zookeeper", LEFT_BEHIND)
     following = status_document(healthy(3).ledger((1, 2, 3), {}, (left,)).health()).next
     with context(**TARGET):
-        commands = [completed(step).partition(": ")[2] for step in following[-2:]]
+        commands = [completed(step) for step in following[-3::2]]
     assert commands == [f"zkprov retired attest 6 --{fate} --reason …{ADDED}" for fate in ("destroyed", "wiped")]
 
 
@@ -140,14 +147,14 @@ def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None
 )
 def test_a_refused_preview_suggests_a_preview(typed: str, suggested: str, shown: str) -> None:
     with typed_context(typed):
-        refused = completed_refusal(Refusal("R8", "no", next=((f"zkprov {suggested}", "again"),)))
+        refused = completed_refusal(Refusal("R8", "no", next=(Suggestion(f"zkprov {suggested}", "again"),)))
     assert refused.next == ((f"zkprov {shown}", "again"),)
     typed_context(shown)  # raises for an option that the command lacks
 
 
 def test_heal_with_plan_is_a_preview(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "zkprov.cli.repair.heal.plan_and_run", lambda *_: click.echo(as_preview("zkprov heal --keep A"))
+        "zkprov.cli.repair.heal.plan_and_run", lambda *_: click.echo(as_preview(Suggestion("zkprov heal --keep A")))
     )
     assert CliRunner().invoke(zkprov, ["heal", "--plan"]).output == "zkprov heal --keep A --dry-run\n"
 

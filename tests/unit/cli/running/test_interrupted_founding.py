@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.bootstrap.first_server import resumable
 from zkprov.operations.bootstrap.steps import CONTINUE
 
@@ -17,8 +18,10 @@ AGAIN = CONTINUE.line()
         (UnreachableError("not reached", outcome="timeout", place="zk2", remedy="look"), f"look\n{AGAIN}"),
         (NotHealthyError("not reached", place="zk2"), AGAIN),
         (
-            NotHealthyError("not reached", place="zk2", remedy="zkprov bootstrap  checks the hosts again"),
-            "zkprov bootstrap  checks the hosts again",
+            NotHealthyError(
+                "not reached", place="zk2", remedy=Suggestion("zkprov bootstrap", "checks the hosts again")
+            ),
+            "zkprov bootstrap    checks the hosts again",
         ),
     ],
 )

@@ -69,7 +69,7 @@ def test_a_run_that_is_not_in_the_journal_is_confirmed_first(runner: Runner) -> 
     run = found(roll())
     with pytest.raises(BadInput, match="not in this machine's journal") as refused:
         accepted(runner, run)
-    assert f"resume {run.run};" in refused.value.remedy
+    assert f"resume {run.run}\n" in refused.value.remedy
     assert accepted(runner, run, run.run) == run
     with pytest.raises(BusyError):
         accepted(runner, run, "another")

@@ -25,6 +25,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_commands import possible_with_statefulset
 from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.suggestion import manual_step
 
 pytestmark = pytest.mark.programs
 
@@ -279,8 +280,8 @@ def test_the_options_for_a_login_are_checked_and_suggested(zk: FakeStatefulSet, 
 
 
 def test_no_advice_names_an_inventory() -> None:
-    assert "--kerberos-service" in possible_with_statefulset(GIVE_CREDENTIALS.purpose)
-    assert possible_with_statefulset(ASK_ALL).startswith("correct the manifest")
+    assert "--kerberos-service" in possible_with_statefulset([GIVE_CREDENTIALS])[0].purpose
+    assert possible_with_statefulset([manual_step(ASK_ALL)])[0].purpose.startswith("correct the manifest")
 
 
 def test_a_wrong_name_lists_the_statefulsets(zk: FakeStatefulSet, zkprov: Commands) -> None:

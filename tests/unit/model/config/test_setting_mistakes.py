@@ -30,7 +30,7 @@ def warnings(name: str, release: str = "3.9.7") -> list[str]:
     ],
 )
 def test_names_the_likely_setting(name: str, likely: str) -> None:
-    assert warnings(name) == [f"warning: ZooKeeper has no setting {name}; did you mean {likely}?"]
+    assert warnings(name) == [f"ZooKeeper has no setting {name}; did you mean {likely}?"]
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,7 @@ def test_right_names_and_those_of_plug_ins_get_no_warning(name: str) -> None:
     ],
 )
 def test_warns_if_the_release_lacks_the_setting(name: str, without: str, having: str) -> None:
-    assert warnings(name, without) == [f"warning: ZooKeeper {without} has no setting {name}, and ignores it"]
+    assert warnings(name, without) == [f"ZooKeeper {without} has no setting {name}, and ignores it"]
     assert not warnings(name, having)
 
 
@@ -67,4 +67,5 @@ def test_a_plan_that_writes_the_setting_warns_once() -> None:
     hosts = tuple(InventoryHost(name, name, settings={"maxClientCnxn": "77"}) for name in made.hosts)
     inventory = Inventory("zk", "hosts.yml", hosts, "")
     warned = with_setting_warnings(with_setting_warnings(made, inventory), inventory)
-    assert list(warned.notes[len(made.notes) :]) == warnings("maxClientCnxn")
+    assert list(warned.warnings) == warnings("maxClientCnxn")
+    assert warned.notes == (*made.notes, f"warning: {warned.warnings[0]}")

@@ -56,7 +56,7 @@ def founded(founding: bool) -> FakeSurvey:
     ],
 )
 def test_the_advice_after_a_refusal_leaves_out_add_node(ways: tuple[tuple[str, str], ...], said: str) -> None:
-    assert first_advice(Refusal("R8", "no", next=ways)) == said
+    assert first_advice(Refusal("R8", "no", next=ways)).line() == said
 
 
 def test_empty_hosts_begin_with_the_first_one() -> None:

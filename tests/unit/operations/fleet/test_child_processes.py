@@ -63,11 +63,8 @@ class Fake:
     def events(self) -> list[object]:
         return []
 
-    def read_notes(self) -> tuple[str, ...]:
-        return ("zk9 is switched off",)
-
-    def read_error(self) -> tuple[str, tuple[str, ...]]:
-        return "it broke", ("zkprov status",)
+    def read_last_message(self) -> str:
+        return "it broke"
 
 
 @pytest.fixture
@@ -142,7 +139,7 @@ def test_the_commands_of_a_refused_plan_select_its_ensemble(capsys: pytest.Captu
 
 
 def test_ensembles_run_in_order_and_their_results_form_a_table(fakes: type[Fake], write) -> None:
-    fakes.ends |= {"test": ended(0, "done: {1,2}"), "beta": ended(7, "Stopped", "zkprov resume  goes on")}
+    fakes.ends |= {"test": ended(0, "done: {1,2}"), "beta": ended(7, "Stopped", "zkprov resume    goes on")}
     command = ["-i", write(FLEET), "restart", "--all", "--yes", "--output", "json"]
     done = CliRunner().invoke(zkprov, command)
     document = msgspec.json.decode(done.stdout, type=FleetChangeDocument)
@@ -150,7 +147,7 @@ def test_ensembles_run_in_order_and_their_results_form_a_table(fakes: type[Fake]
     assert [(r.ensemble, r.outcome, r.exit_code, r.run) for r in document.ensembles] == [
         ("test", "done", 0, "4f1c00"), ("beta", "interrupted", 7, "4f1c00"), ("alpha", "not begun", None, ""),
     ]  # fmt: skip
-    assert document.ensembles[1].next == [f"zkprov resume -i {command[1]} -E beta  goes on"]
+    assert document.ensembles[1].next == [f"zkprov resume -i {command[1]} -E beta    goes on"]
     assert document.next == ["for the 1 that did not start, add --limit 'alpha'"]
     done = CliRunner().invoke(zkprov, [*command[:-2], "--max-fail", "1", "--canary", "alpha"])
     assert done.exit_code == 7
@@ -176,7 +173,7 @@ def test_until_is_one_time_for_all_and_no_ensemble_starts_after_it(
     assert {r.outcome for r in msgspec.json.decode(done.stdout, type=FleetChangeDocument).ensembles} == {"not begun"}
 
 
-IN_SYNC = (0, ChangeOutput())
+IN_SYNC = (0, ChangeOutput(notes=("zk9 is switched off",)))
 REFUSED = (3, ChangeOutput(refusal=Refusal("R4", "too few voters.")))
 
 
@@ -297,12 +294,12 @@ def test_running_processes_are_asked_to_stop_and_killed_if_they_do_not(
     assert f"signal {signal.SIGKILL:d}" in ends[1].headline and ends[1].next == ("zkprov resume",)
 
 
-def test_the_error_message_of_a_process_is_read(program, tmp_path: Path) -> None:
-    said = "error: i.yml: 2 things are wrong:\\n  one\\n  two\\nnext   correct them\\n       then: zkprov status\\n"
+def test_the_last_message_of_a_process_without_a_document_is_read(program, tmp_path: Path) -> None:
+    said = "Traceback:\\n  one\\nMemoryError\\n"
     program(f"import sys; sys.stderr.write('a warning\\n{said}'); print('no json'); sys.exit(2)")
     child = ChildZkprov([], tmp_path / "c")
     until = time.monotonic() + patient(20)
     while child.code is None and time.monotonic() < until:
         time.sleep(0.02)
     assert child.code == 2 and child.read_document() == ChangeOutput() and child.events() == []
-    assert child.read_error() == ("i.yml: 2 things are wrong:; one; two", ("correct them", "then: zkprov status"))
+    assert child.read_last_message() == "MemoryError"

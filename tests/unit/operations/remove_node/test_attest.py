@@ -80,7 +80,7 @@ def test_data_that_a_server_could_start_with_is_an_error(either: Host) -> None:
     gone = ensemble(members([2, 3, 4]), 2).also(facts("zk1", None, disk=files))
     with pytest.raises(BadInput, match="where a server can start with it") as refused:
         _look_for_data(*world(either, gone.survey), removed(either.host, where="", fate=LEFT_BEHIND), AGAIN)
-    assert refused.value.remedy.startswith("zkprov remove-node zk1  ")
+    assert refused.value.remedy.startswith("zkprov remove-node zk1    ")
     put(either.host.data_dir, {"version-2/snapshot.0": ""})
     for entry in (removed(either.host), removed(either.host, where="")):  # put back, or forged
         with pytest.raises(BadInput, match="where a server can start with it") as refused:

@@ -19,6 +19,7 @@ from zkprov.cli.common.ci_reports import Reports, report_options
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInput, BadInputs, StaleError
+from zkprov.model.suggestion import Suggestion
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.ci.account import CaseOutcome, CiAccount
@@ -145,7 +146,7 @@ def test_refusal_or_exception_is_one_failed_case() -> None:
             "R2",
             "the newest voters could elect a leader on their own.",
             ("4 and 5",),
-            (("zkprov add-node zk7 --wait", "goes on"),),
+            (Suggestion("zkprov add-node zk7 --wait", "goes on"),),
         )
     )
     failure = next(parsed(refused).iter("failure"))
@@ -318,14 +319,14 @@ def test_a_table_in_a_log_has_no_blanks_at_the_ends_of_its_lines(capsys: pytest.
         (
             "",
             [
-                "zkprov resume  continues run 4f1c00, which stopped at step 2",
-                "zkprov abort  ends that run",
+                "zkprov resume    continues run 4f1c00, which stopped at step 2",
+                "zkprov abort    ends that run",
                 "if resume cannot continue: bring zk2 back",
             ],
         ),
         (
             "ann@here run 4f1c00",
-            ["zkprov status  again in 10 s: run 4f1c00 of ann@here is running (step 2), or was just killed"],
+            ["zkprov status    again in 10 s: run 4f1c00 of ann@here is running (step 2), or was just killed"],
         ),
     ],
 )

@@ -11,6 +11,7 @@ from tests.support.surveys import outage
 from zkprov.cli import zkprov
 from zkprov.cli.running.monitoring_options import Outlets, notifying
 from zkprov.cli.running.notified_commands import from_any_folder
+from zkprov.model.suggestion import RESUME, Suggestion, manual_step
 from zkprov.reports.status.document import status_document
 from zkprov.system.notify import lane
 from zkprov.system.notify.receiver import Receiver
@@ -83,8 +84,8 @@ def test_the_commands_for_people_work_from_any_folder(tmp_path, monkeypatch):
     told = []
     with click.Context(zkprov, obj={"journal": "j.db"}):
         Outlets(None, told.append).notify_of_change(status_document(outage().health()), 0.0)
-        assert from_any_folder("or else: zkprov resume") == f"or else: {prefix}zkprov resume"
-        assert from_any_folder("zkprov follows no link") == "zkprov follows no link"
+        assert from_any_folder([RESUME]) == (Suggestion(f"{prefix}zkprov resume"),)
+        assert from_any_folder([manual_step("zkprov follows no link")]) == (("", "zkprov follows no link"),)
     assert f"{prefix}zkprov heal --plan" in told[0].summary.lines
 
 

@@ -48,7 +48,7 @@ def watched(*surveys):
     for number, survey in enumerate(surveys):
         document = status_document(survey.health())
         notification = changes.seen(document, 100 * number) or changes.seen(document, 100 * number + SHAKY_S)
-        message = watch_message(notification, str)
+        message = watch_message(notification, tuple)
         assert message.body == msgspec.json.encode(notification) + b"\n"
         found.append(message.summary)
     return found

@@ -17,7 +17,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import ABORT, RESUME, NarrowSuggestion, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.conversion.steps import ConversionSteps, serves_as_member
 from zkprov.operations.adopt.obstacles import COMMAND
@@ -57,7 +57,7 @@ class ConversionRun(ConversionSteps):
 
     def _keep_member(self, record: Run) -> RunOutcome:
         self.runner.end_in_ledger(self.plan, record.head, self.attempt)
-        check = NarrowSuggestion(COMMAND, "checks it")
+        check = Suggestion(COMMAND, "checks it")
         return aborted(self.plan)._replace(stands=f"{self.name} leads an ensemble of one", next=(check,))
 
     def _roll_back_for_abort(self) -> RunOutcome:
@@ -136,7 +136,7 @@ class ConversionHandler(Handler):
         others = [host.name for host in run.ensemble.inventory.hosts if host.name not in run.plan.hosts]
         if others:
             # two newcomers of three voters would be a quorum, so the second one must wait (R2)
-            grow = Suggestion(f"zkprov add-node {' '.join(others[:2])} --wait")
+            grow: Suggestions = (Suggestion(f"zkprov add-node {' '.join(others[:2])} --wait"),)
         else:
-            grow = manual_step(f"add two hosts to {run.ensemble.inventory.path}, then: zkprov add-node")
-        return Summary("it tolerates no failure yet", next=(grow,))
+            grow = step_then(f"add two hosts to {run.ensemble.inventory.path}", "zkprov add-node --all-missing --wait")
+        return Summary("it tolerates no failure yet", next=grow)

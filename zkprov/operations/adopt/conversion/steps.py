@@ -28,13 +28,14 @@ from zkprov.hosts.acts.files import ForgetDynamicConfig, RestoreMyid, WriteMyid
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.conversion.plan import MYID
 from zkprov.operations.adopt.conversion.request import request_conversion
 from zkprov.operations.adopt.steps import settings_of
 from zkprov.operations.backup.copy_progress import copy_progress
+from zkprov.operations.backup.steps import SKIP_BACKUP
 from zkprov.operations.start_checks import check_start, why_former_start_fails
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
@@ -43,7 +44,7 @@ from zkprov.plan.rules.start_checks import start_of_step
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
-PLAN_AGAIN = "make a new plan: zkprov plan adopt"
+PLAN_AGAIN = Suggestion("zkprov plan adopt", "makes a new plan")
 
 
 def serves_as_member(facts: ServerFacts) -> bool:
@@ -117,7 +118,7 @@ class ConversionSteps(QuorumlessRun):
         except InterruptedRun:
             raise
         except ZkprovError as problem:
-            problem.remedy = "; or ".join(filter(None, (problem.remedy, "skip the backup: --no-backup")))
+            problem.next += (SKIP_BACKUP,)
             raise
         self.events.emit(
             BackupCompleted(name=name, hosts={self.name: saved.what}, size=saved.size, zxid=f"{saved.zxid:#x}")
@@ -217,7 +218,7 @@ class ConversionSteps(QuorumlessRun):
         if not self.ensemble.probes.ask(self.name).serving:
             return
         if why := why_former_start_fails(self, step, topology_of(self.ensemble.survey(clients=False))):
-            raise NotHealthyError(f"{self.name} keeps running: {why}", remedy="zkprov check")
+            raise NotHealthyError(f"{self.name} keeps running: {why}", remedy=Suggestion("zkprov check"))
 
     def _check_has_data(self) -> None:
         """Raises `NotHealthyError` if the data is gone. With its former zoo.cfg, the server would start empty."""

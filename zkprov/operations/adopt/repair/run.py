@@ -52,7 +52,7 @@ class RepairRun(RepairSteps):
         planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey))
         if not isinstance(fresh, Plan) or _acts_of(fresh) != _acts_of(planned):
             what = "the members or their zoo.cfg have changed since the plan was made"
-            raise StaleError(what, place=f"plan {plan.id}", remedy="make a new plan: zkprov plan adopt")
+            raise StaleError(what, place=f"plan {plan.id}", remedy=Suggestion("zkprov plan adopt", "makes a new plan"))
         self.check_no_signal()
         return None
 

@@ -39,7 +39,7 @@ from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, NarrowSuggestion, Suggestion, manual_step
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.obstacles import COMMAND
@@ -315,7 +315,7 @@ class RepairSteps(QuorumlessRun):
                 raise GateFailed(danger)
             failed = why_not(survey)
             if sides := second_side(health.topology):
-                failed = unknown_gate(Gate.ONE_LEADER, "; ".join(sides), remedy="zkprov heal --plan")
+                failed = unknown_gate(Gate.ONE_LEADER, "; ".join(sides), remedy=Suggestion("zkprov heal --plan"))
             passed_in_a_row = 0 if failed else passed_in_a_row + 1
             if passed_in_a_row >= self.plan.options.samples:
                 return survey
@@ -336,12 +336,12 @@ def _why_not_repaired(survey: Survey, names: Sequence[str]) -> GateResult | None
     problems = list[str]()
     suggestions = list[Suggestion]()
     # `resume` would only check again, so another plan must restart a server or write its file
-    plan_again = [ABORT, NarrowSuggestion(COMMAND, "plans the rest of the repair")]
+    plan_again = [ABORT, Suggestion(COMMAND, "plans the rest of the repair")]
     for name in names:
         facts = survey.by_name(name)
         if facts is None or live is None or not facts.serving:
             problems.append(f"{name} does not serve")
-            suggestions += [suggest_bringing_back(topology), RESUME, *plan_again]
+            suggestions += [*suggest_bringing_back(topology), RESUME, *plan_again]
         elif started_static(facts):
             problems.append(f"{name} runs with a static configuration")
             suggestions += plan_again

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -19,10 +18,6 @@ from zkprov.reports.documents import ChangeDocument
 from zkprov.reports.status.document import StatusDocument
 
 T = TypeVar("T")
-
-_COMMAND = re.compile(r"(?:^|: )zkprov (.+)$")
-"""As in `cli/common/suggested.py`: a command is a whole suggestion, or its end after a colon."""
-_END_OF_CLAUSE = re.compile(r"; | {2,}")
 
 
 def from_command_on(words: Sequence[str]) -> tuple[str, ...]:
@@ -107,10 +102,8 @@ class CommandOutcome:
     @property
     def commands(self) -> tuple[str, ...]:
         """The zkprov commands among the suggestions, in their order, without `zkprov` and without their purpose."""
-        # a purpose or a manual step may name commands too
-        texts = [text for suggestion in self.suggestions for text in (suggestion.command, suggestion.purpose)]
-        clauses = [clause for text in texts for clause in _END_OF_CLAUSE.split(text)]
-        return tuple(match[1] for clause in clauses if (match := _COMMAND.search(clause)))
+        commands = (suggestion.command for suggestion in self.suggestions)
+        return tuple(command.removeprefix("zkprov ") for command in commands if command.startswith("zkprov "))
 
     def _last(self, kind: type[T]) -> T | None:
         for value in reversed(self.shown):

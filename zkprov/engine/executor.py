@@ -39,13 +39,13 @@ from zkprov.engine.run.ending import End, Ending, RunStop, carry_out, report_fai
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.signals import signal_error
-from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for, suggestions_then, without_refused_resume
+from zkprov.engine.run.suggestions import RunError, suggestions_for, suggestions_then, without_refused_resume
 from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, each_once, manual_step
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
 from zkprov.plan.rules.ways_out import replace_lost_hosts

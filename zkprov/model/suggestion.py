@@ -47,7 +47,7 @@ class InventoryEdit(Suggestion):
 
 
 class Precondition(Suggestion):
-    """The condition of the command that follows it."""
+    """The condition of the command that follows it. Its line ends with a colon."""
 
     __slots__ = ()
 
@@ -85,6 +85,36 @@ def as_suggestions(remedy: Remedy) -> Suggestions:
     return tuple(remedy)
 
 
+def with_their_conditions(suggestions: Iterable[Suggestion]) -> list[Suggestions]:
+    """Each suggestion, after its condition if it has one. A filter must keep or drop both."""
+    groups: list[Suggestions] = []
+    for suggestion in suggestions:
+        if groups and isinstance(groups[-1][-1], Precondition):
+            groups[-1] += (suggestion,)
+        else:
+            groups.append((suggestion,))
+    return groups
+
+
+def without(suggestions: Iterable[Suggestion], is_unwanted: Callable[[Suggestion], object]) -> Suggestions:
+    """Leaves out the unwanted suggestions, and their conditions."""
+    return tuple(step for group in with_their_conditions(suggestions) if not is_unwanted(group[-1]) for step in group)
+
+
+def without_commands(suggestions: Iterable[Suggestion]) -> Suggestions:
+    return without(suggestions, lambda suggestion: suggestion.command)
+
+
+def each_once(*suggestions: Suggestion) -> Suggestions:
+    """The suggestions without repetitions, in their order. A command is repeated only for another purpose or condition."""
+    kept: list[Suggestion] = []
+    for group in dict.fromkeys(with_their_conditions(suggestions)):
+        command, purpose = group[0]
+        if purpose or all(command != earlier.command for earlier in kept):
+            kept += group
+    return tuple(kept)
+
+
 def suggestion_lines(suggestions: Iterable[Suggestion]) -> tuple[str, ...]:
     return tuple(suggestion.line() for suggestion in suggestions)
 
@@ -94,12 +124,18 @@ def parse_suggestion(line: str) -> Suggestion:
     command, _, purpose = line.partition(GAP if GAP in line else _SHORTEST_GAP)
     if purpose or command.startswith("zkprov "):
         return Suggestion(command, purpose.strip())
-    return manual_step(line)
+    return Precondition(command="", purpose=line) if line.endswith(":") else manual_step(line)
 
 
 def parse_suggestions(text: str) -> Suggestions:
     """One suggestion for each line."""
     return tuple(parse_suggestion(line) for line in text.splitlines())
+
+
+def up_to_first_command(lines: Sequence[str]) -> Sequence[str]:
+    """Only the first line if none is a command."""
+    ends = (number for number, line in enumerate(lines, 1) if parse_suggestion(line).command)
+    return lines[: next(ends, 1)]
 
 
 def remedy_text(suggestions: Iterable[Suggestion]) -> str:

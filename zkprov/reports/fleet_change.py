@@ -13,7 +13,7 @@ import msgspec
 
 from zkprov.engine.journal.event_kinds import Fixing, RunEnded, StepBegun, StepDone, StepFailed, Undoing
 from zkprov.model.inventory.sources import ensemble_options
-from zkprov.model.suggestion import Suggestion, parse_suggestion
+from zkprov.model.suggestion import Suggestion, parse_suggestion, up_to_first_command
 from zkprov.model.survey.clients import Clients, client_lines
 from zkprov.operations.fleet.change import NOT_BEGUN, NOTHING_TO_DO, EnsembleResult, Planned
 from zkprov.plan.difference import merged
@@ -225,7 +225,7 @@ def show_ends(document: FleetChangeDocument) -> None:
     labelled(out, [("warning", f"{row.ensemble}: {text}") for row in document.ensembles for text in row.warnings])
     labelled(out, [("unknown", f"{row.ensemble}: {text}") for row in document.ensembles for text in row.unchecked])
     advised = [row for row in document.ensembles if row.next]
-    steps = [f"{row.ensemble}: {line}" for row in advised[:8] for line in _up_to_first_command(row.next)]
+    steps = [f"{row.ensemble}: {line}" for row in advised[:8] for line in up_to_first_command(row.next)]
     labelled(out, [("next", step) for step in (*steps, *document.next)])
 
 
@@ -276,9 +276,3 @@ class FleetProgress(LiveLine):
     def _line(self, text: str) -> None:
         for line in wrapped(text, self._out.width, "", " " * 6):
             self._out.print(line, soft_wrap=True)
-
-
-def _up_to_first_command(lines: Sequence[str]) -> Sequence[str]:
-    """Only the first line if none is a command."""
-    ends = (number for number, line in enumerate(lines, 1) if parse_suggestion(line).command)
-    return lines[: next(ends, 1)]

@@ -53,12 +53,3 @@ def has_command(suggestions: Iterable[Suggestion], wanted: Suggestion) -> bool:
     """Whether a suggestion has the zkprov command of `wanted`, perhaps with further arguments."""
     words = wanted.arguments
     return bool(words) and any(suggestion.arguments[: len(words)] == words for suggestion in suggestions)
-
-
-def each_once(*suggestions: Suggestion) -> Suggestions:
-    """The suggestions without repetitions, in their order. A command is not repeated without its purpose either."""
-    kept: list[Suggestion] = []
-    for suggestion in dict.fromkeys(suggestions):
-        if suggestion.purpose or all(suggestion.command != earlier.command for earlier in kept):
-            kept.append(suggestion)
-    return tuple(kept)

@@ -17,7 +17,7 @@ from zkprov.ensemble.surveys.dependents import KAFKA, systems_to_watch
 from zkprov.model.errors import BadInput, InterruptedRun
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.dependents import Dependent
-from zkprov.model.suggestion import RESUME, Suggestion, manual_step
+from zkprov.model.suggestion import RESUME, Suggestion, manual_step, without_commands
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import ADDING, PASSIVE, STOPPING, StepKind
 from zkprov.plan.summary.watching import COMMAND_S
@@ -152,8 +152,7 @@ def _ask_brokers(run: ActiveRun, step: Step) -> None:
         waiting_helps = refusal.exit_code == ExitCode.NOT_HEALTHY
         if not waiting_helps or limit.is_over:
             problem = "; ".join((refusal.headline.rstrip("."), *refusal.evidence))
-            manual_steps = [manual_step(purpose) for command, purpose in refusal.next if not command]
-            raise InterruptedRun(problem, remedy=(*manual_steps, RESUME))
+            raise InterruptedRun(problem, remedy=(*without_commands(refusal.next), RESUME))
         meter.report("waiting for the Kafka brokers")
         run.pause(POLL_S)
 

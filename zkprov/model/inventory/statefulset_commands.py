@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
-from itertools import pairwise
+from collections.abc import Iterable
 
 from zkprov.model.suggestion import (
-    STATUS,
-    Precondition,
     Remedy,
     Suggestion,
     Suggestions,
     as_suggestions,
+    each_once,
     manual_step,
     step_then,
 )
@@ -86,15 +84,9 @@ def _command_name(suggestion: Suggestion) -> str:
     return next((word for word in suggestion.arguments if word != "plan"), "")
 
 
-def without_needless_conditions(suggestions: Sequence[Suggestion]) -> list[Suggestion]:
-    """Leaves out the conditions of the commands that need an inventory."""
-    pairs = pairwise((*suggestions, STATUS))
-    return [step for step, following in pairs if not (isinstance(step, Precondition) and needs_inventory(following))]
-
-
 def possible_with_statefulset(suggestions: Iterable[Suggestion]) -> Suggestions:
     """The suggestions, with replacements for the commands and variables that need an inventory."""
-    return tuple(dict.fromkeys(step for suggestion in suggestions for step in _replacements(suggestion)))
+    return each_once(*(step for suggestion in suggestions for step in _replacements(suggestion)))
 
 
 def _replacements(suggestion: Suggestion) -> Suggestions:

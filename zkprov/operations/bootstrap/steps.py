@@ -22,7 +22,16 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.suggestion import RESUME, STATUS, Suggestion, manual_step, parse_suggestion
+from zkprov.model.suggestion import (
+    RESUME,
+    STATUS,
+    Suggestion,
+    each_once,
+    manual_step,
+    parse_suggestion,
+    suggestion_lines,
+    without_commands,
+)
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
@@ -81,7 +90,7 @@ class BootstrapRun(FirstServerRun):
         if planned is None:
             raise NotHealthyError("every host is a member already", place=self.plan.ensemble, remedy=CHECK_AGAIN)
         if isinstance(planned, Refusal):
-            manual_steps = [_without_lead_in(purpose) for command, purpose in planned.next if not command]
+            manual_steps = [_without_lead_in(step.purpose) for step in without_commands(planned.next)]
             raise NotHealthyError(refusal_text(planned), place=self.plan.ensemble, remedy=(*manual_steps, CHECK_AGAIN))
         return planned
 
@@ -190,8 +199,8 @@ def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result
 
 def _continued_by_bootstrap(result: Result) -> Result:
     """Suggest `bootstrap` instead of `resume` or `add-node`, which would not complete the bootstrap."""
-    lines = []
-    for line in result.next:
-        is_replaced = parse_suggestion(line).command.startswith((RESUME.command, ADD_NODE))
-        lines.append(CONTINUE.line() if is_replaced else line)
-    return msgspec.structs.replace(result, next=tuple(dict.fromkeys((*lines, CONTINUE.line()))))
+    steps = []
+    for step in map(parse_suggestion, result.next):
+        is_replaced = step.command.startswith((RESUME.command, ADD_NODE))
+        steps.append(CONTINUE if is_replaced else step)
+    return msgspec.structs.replace(result, next=suggestion_lines(each_once(*steps, CONTINUE)))

@@ -18,7 +18,7 @@ from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
+from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.ensemble.ledger.store import Ledger
@@ -26,7 +26,7 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, each_once
 from zkprov.operations.heal.brokers import record_brokers_to_restart
 from zkprov.operations.heal.request import HEAL_AGAIN, survey_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end

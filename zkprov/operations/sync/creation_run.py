@@ -12,10 +12,10 @@ from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, RunStop, aborted, report_failure
-from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
+from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotHealthyError, StaleError
-from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, each_once
 from zkprov.operations.bootstrap.first_server import refusal_text
 from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, Stage, plan_bootstrap
 from zkprov.operations.bootstrap.request import request_bootstrap

@@ -14,7 +14,7 @@ from zkprov.engine.handler import StepHandler, Summary, nothing_to_undo
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.suggestions import each_once, suggestions_for
+from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.engine.run.texts import server_names
 from zkprov.engine.steps.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
@@ -23,7 +23,7 @@ from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotSwitchable, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import DefinedRelease, Release
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.handler import RollingHandler
 from zkprov.operations.restart.releases import present_releases

@@ -17,7 +17,7 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.hosts import ABSENT, STATE
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
+from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step, only_if
 from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
@@ -48,7 +48,7 @@ def _about_incidents_and_repair(health: Health, here: RunsHere) -> list[Suggesti
     steps = [manual_step(ADVICE_DURING_SPLIT)] if any(len(incident.sides) > 1 for incident in health.incidents) else []
     steps += unfinished
     steps += [step for incident in health.incidents for step in incident.steps]
-    return list(dict.fromkeys(steps))
+    return list(each_once(*steps))
 
 
 def _about_standalone_server(survey: Survey) -> list[Suggestion]:

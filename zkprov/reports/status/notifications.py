@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.checks.overall import Condition, Severity
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.suggestion import Completion, Suggestion, parse_suggestion
+from zkprov.model.suggestion import Completion, Suggestion, parse_suggestion, with_their_conditions
 from zkprov.model.text.printable import printable
 from zkprov.reports.status.changes import Notification
 from zkprov.system.notify.message import Level, Message, NotificationText
@@ -30,7 +30,8 @@ def watch_message(notification: Notification, complete: Completion) -> Message:
     lines = [f"{status.time}: {notification.verdict}{before}, quorum {notification.quorum}"]
     evidence = [line for incident in status.incidents for line in (incident.sentence, *incident.evidence)]
     lines += evidence[:MOST_EVIDENCE]
-    for suggestion in complete(map(parse_suggestion, status.next[:MOST_SUGGESTIONS])):
+    shown = with_their_conditions(map(parse_suggestion, status.next))[:MOST_SUGGESTIONS]
+    for suggestion in complete(step for group in shown for step in group):
         lines += _suggestion_lines(suggestion)
 
     is_clear = notification.severity is Severity.OK

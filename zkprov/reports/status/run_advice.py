@@ -11,7 +11,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
+from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
@@ -104,9 +104,9 @@ def about_fences(health: Health, here: RunsHere) -> list[Suggestion]:
     survey = health.topology.survey
     ledger = ledger_of(survey)
     is_founding = ledger is not None and ledger.founding
-    steps = [step for remedy in dict.fromkeys(here.fences.values()) for step in remedy]
+    steps = each_once(*(step for remedy in here.fences.values() for step in remedy))
     if is_founding and not steps:
-        steps = [Suggestion("zkprov bootstrap", "continues the bootstrap, which is unfinished")]
+        steps = (Suggestion("zkprov bootstrap", "continues the bootstrap, which is unfinished"),)
     needed = [facts.name for facts in survey.servers] if is_founding or here.needs_all_hosts else []
     reach_hosts = suggest_reaching(unread_hosts(survey, needed))
     return [*reach_hosts, *steps]

@@ -15,13 +15,12 @@ from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.statefulset_commands import (
     needs_inventory,
     possible_with_statefulset,
-    without_needless_conditions,
 )
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.pod import zookeeper_container
 from zkprov.model.kubernetes.pod_state import PodObstacle, PodPhase, PodState
 from zkprov.model.kubernetes.statefulset import StatefulSet, UpdateStrategy
-from zkprov.model.suggestion import Suggestion, manual_step, parse_suggestions, remedy_text, suggestion_lines
+from zkprov.model.suggestion import Suggestion, manual_step, parse_suggestions, remedy_text, suggestion_lines, without
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.reports.status.advice import status_advice
@@ -65,7 +64,7 @@ def for_statefulset(document: StatusDocument, health: Health, here: RunsHere, wo
 
 def _advice(usual: Sequence[Suggestion], health: Health, here: RunsHere, workload: Workload) -> list[Suggestion]:
     """`usual`: the advice for an ensemble with an inventory."""
-    others = [step for step in without_needless_conditions(usual) if not needs_inventory(step)]
+    others = without(usual, needs_inventory)
     sides = list({side.name: side for incident in health.incidents for side in incident.sides}.values())
     if len(sides) > 1:
         return [manual_step(ADVICE_DURING_SPLIT), *_repair_of_split(sides, health, workload)]

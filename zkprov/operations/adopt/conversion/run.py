@@ -14,10 +14,10 @@ from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, describe_failure, report_failure
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
+from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, step_then
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, each_once, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.conversion.steps import ConversionSteps, serves_as_member
 from zkprov.operations.adopt.obstacles import COMMAND

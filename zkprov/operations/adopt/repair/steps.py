@@ -22,7 +22,6 @@ from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import each_once
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.effects import prove_on
@@ -39,7 +38,7 @@ from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, each_once, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.obstacles import COMMAND

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import signal
 import time
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 pytestmark = [pytest.mark.real, pytest.mark.timeout(3000)]
 LONG_S = 600
 PERIOD_S = 40
+CONFIRMED = ("--yes",)
 
 
 class Week:
@@ -47,6 +49,16 @@ class Week:
         if done.code == 0:
             self.changed_at = time.monotonic()
         return done
+
+    def kill_restart(self, name: str) -> None:
+        """zkprov dies while the server is down."""
+        running = self.old.zkprov.start("restart", name, *QUICK)
+        try:
+            wait_for(lambda: not mode(self.host(name)), 180, "the stop of the server")
+        finally:
+            running.signal(signal.SIGKILL)
+            running.wait()
+        self.await_status(0, "zkprov resume", "zkprov abort")
 
     def host(self, name: str) -> InventoryHost:
         return next(host for host in self.old.hosts if host.name == name)
@@ -85,6 +97,35 @@ def crash_process(week: Week) -> None:
     week.machines["zk1"].shell("pkill -KILL java")
     week.await_status(0, "DEGRADED", "restart --only zk1")
     week.zkprov("restart", "zk1", *QUICK).expect(0)
+
+
+def lose_quorum(week: Week) -> None:
+    for name in ("zk2", "zk3"):
+        week.machines[name].shell("pkill -KILL java")
+    week.await_status(4, "quorum lost", "restart --only zk2,zk3")
+    week.zkprov("restart", "--only", "zk2,zk3", *QUICK).expect(0)
+
+
+def resume_killed_run(week: Week) -> None:
+    week.kill_restart("zk2")
+    week.zkprov("resume").expect(0, "Done")
+
+
+def abort_killed_run(week: Week) -> None:
+    week.kill_restart("zk3")
+    week.zkprov("abort", *CONFIRMED).expect(0)
+
+
+def split_off_member(week: Week) -> None:
+    """A wrong runbook deletes the other servers from the configuration of zk3."""
+    week.machines["zk3"].shell(f"""
+        systemctl stop {week.layout.unit}
+        sed -i '/^server.[12]=/d' "$(sed -n 's/^dynamicConfigFile=//p' {week.layout.zoo_cfg})"
+        systemctl start {week.layout.unit}
+    """)
+    week.await_status(3, "UNSAFE", "heal --plan")
+    week.zkprov("heal", "--plan").expect(0, "fence side")
+    week.change_members("heal", "--keep", "zk1").expect(0, "{1,2,3}")
 
 
 def lose_disk(week: Week) -> None:
@@ -164,6 +205,21 @@ def restore_backup(week: Week) -> None:
         assert not session.exists("/damage")
 
 
+DAYS = (
+    crash_process,
+    lose_quorum,
+    resume_killed_run,
+    abort_killed_run,
+    split_off_member,
+    lose_disk,
+    lose_machine,
+    let_machine_return,
+    reinstall_machine,
+    upgrade,
+)
+"""zk1 keeps its data on these days."""
+
+
 @pytest.mark.parametrize("layout", [DEBIAN._replace(has_names=False), CONFLUENT], ids=str)
 def test_the_manual_leads_through_a_bad_week(make_machines: MakeMachines, tmp_path: Path, layout: Layout) -> None:
     week = Week(make_machines, tmp_path, layout)
@@ -173,7 +229,7 @@ def test_the_manual_leads_through_a_bad_week(make_machines: MakeMachines, tmp_pa
     week.zkprov("sync", *QUICK).expect(0)
     # a client that reached the standalone server of a reinstalled package would write there
     with Load([week.host("zk1")], per_s=10) as load:
-        for day in (crash_process, lose_disk, lose_machine, let_machine_return, reinstall_machine, upgrade):
+        for day in DAYS:
             written = len(load.acknowledged)
             day(week)
             week.await_status(0, "SAFE", "3 of 3")

@@ -185,7 +185,14 @@ def test_if_the_last_member_does_not_start_abort_reverts_all(make_machines: Make
     with Load(old.hosts, per_s=20) as load:
         old.made.variables["host_vars"][leader]["zkprov_releases"] = release_without_server(tmp_path)
         zkprov = old.made.of(3)
-        failed = zkprov(*ADOPT, "--accept", "next-start", "--step-timeout", "30", timeout_s=600)
+        adopt = (*ADOPT, "--accept", "next-start", "--step-timeout", "30")
+        # the first plan cannot show the failed trial, because its run installs the jars
+        pid = old.made.machines[leader].shell("pgrep java")
+        zkprov(*adopt, timeout_s=600).expect(7, f"{leader} fails in a trial start", "abort, and repeat the change")
+        assert old.made.machines[leader].shell("pgrep java") == pid
+        zkprov("abort", timeout_s=400).expect(0, "as before the adoption")
+
+        failed = zkprov(*adopt, timeout_s=600)
         failed.expect(7, f"{leader} is back on 3.8.0", "zkprov abort")
         old.wait_until_all_serve()
         assert sorted(old.running()) == ["3.8.0", "3.9.7", "3.9.7"]

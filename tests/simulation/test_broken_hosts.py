@@ -32,6 +32,11 @@ def test_a_new_obstacle_needs_a_new_plan():
     assert "abort, and repeat the change with --accept next-start" in stopped.result.next[-1]
 
 
+def test_a_run_says_why_its_accept_does_not_cover_a_new_obstacle():
+    stopped = Scene("healthy 3", "restart --accept next-start", "after step 1: lose java zk2").last
+    assert "--accept covers only what the plan has shown" in stopped.result.next[-1]
+
+
 def test_an_edit_of_the_inventory_is_not_followed_by_resume():
     edit = inventory_edit("correct zkprov_data_dir")
     assert [step.command for step in without_refused_resume((edit, RESUME, ABORT))] == [ABORT.command, ""]

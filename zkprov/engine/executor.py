@@ -26,6 +26,7 @@ import msgspec
 
 from zkprov.checks.changes.ok_to import OF_READINESS
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
+from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.write_access import WriteAccess
@@ -57,6 +58,9 @@ from zkprov.system.tasks import at_once
 UNKNOWN_STATE = "unknown: see zkprov status"
 ACCEPT_IN_NEW_PLAN = manual_step(
     "if you know that it would work, abort, and repeat the change with --accept next-start"
+)
+SHOW_IN_NEW_PLAN = manual_step(
+    "--accept covers only what the plan has shown; to accept this too, abort, and repeat the change"
 )
 NO_LEADER_S = 0.5
 """Time limit for a write to the ledger while the ensemble is known to have no leader."""
@@ -375,7 +379,8 @@ class Executor(ActiveRun):
             alternatives = (ABORT,)
         gate = failure.error.gate if isinstance(failure.error, GateFailed) else None
         if gate is not None and gate.gate in OF_READINESS and gate.rule in (Rule.NONE, Rule.ASK_EVERY_SERVER):
-            alternatives = (*(alternatives or (ABORT,)), ACCEPT_IN_NEW_PLAN)
+            new_plan = SHOW_IN_NEW_PLAN if NEXT_START in self.plan.options.accepted else ACCEPT_IN_NEW_PLAN
+            alternatives = (*(alternatives or (ABORT,)), new_plan)
         return each_once(*failure.advice, RESUME, *alternatives)
 
     def _without_lost_hosts(self) -> Suggestions:

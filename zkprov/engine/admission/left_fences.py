@@ -106,7 +106,7 @@ def remedy_of_unknown_run(holder: str, name: str) -> Suggestions:
     abort = shell_command("zkprov abort {}", holder)
     return (
         manual_step(f"if run {holder} is unfinished on another machine, continue or abort it there"),
-        *only_if(f"it is certainly over, release {name}", abort),
+        *only_if(f"run {holder} is certainly over, release {name}", abort),
     )
 
 

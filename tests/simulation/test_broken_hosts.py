@@ -2,7 +2,7 @@
 
 from tests.simulation.scene import Scene
 from zkprov.engine.run.suggestions import without_refused_resume
-from zkprov.model.suggestion import ABORT, RESUME, inventory_edit, manual_step
+from zkprov.model.suggestion import ABORT, RESUME, inventory_edit, manual_step, only_if, step_then
 
 REMOVE_LEADER = "remove zk3 --override R4 --reason x"
 
@@ -41,6 +41,13 @@ def test_an_edit_of_the_inventory_is_not_followed_by_resume():
     edit = inventory_edit("correct zkprov_data_dir")
     assert [step.command for step in without_refused_resume((edit, RESUME, ABORT))] == [ABORT.command, ""]
     assert RESUME in without_refused_resume((manual_step("mount it"), RESUME))
+
+
+def test_an_edit_of_the_inventory_rules_out_every_form_of_resume():
+    edit = inventory_edit("correct zkprov_data_dir")
+    mount, then_resume = step_then("mount it", RESUME.command)
+    assert without_refused_resume((edit, mount, then_resume))[1:] == (edit, mount)
+    assert without_refused_resume((edit, *only_if("it is slow", "zkprov resume --step-timeout 10m")))[1:] == (edit,)
 
 
 def test_an_edited_dynamic_file_gets_its_correction():

@@ -13,6 +13,7 @@ from zkprov.model.suggestion import (
     Suggestion,
     Suggestions,
     manual_step,
+    without,
 )
 
 RunError = ZkprovError | GateFailed
@@ -43,9 +44,10 @@ def suggestions_then(error: RunError, *following: Suggestion) -> Suggestions:
 
 def without_refused_resume(suggestions: Suggestions) -> Suggestions:
     """If the inventory must change, the run must end first."""
-    if RESUME not in suggestions or not any(isinstance(suggestion, InventoryEdit) for suggestion in suggestions):
+    needs_edit = any(isinstance(suggestion, InventoryEdit) for suggestion in suggestions)
+    if not needs_edit or not has_command(suggestions, RESUME):
         return suggestions
-    others = (suggestion for suggestion in suggestions if suggestion.command not in (RESUME.command, ABORT.command))
+    others = without(suggestions, lambda step: has_command([step], RESUME) or has_command([step], ABORT))
     return Suggestion(ABORT.command, "first, because the run cannot continue with another inventory"), *others
 
 

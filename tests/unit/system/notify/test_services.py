@@ -13,7 +13,7 @@ from tests.support.surveys import healthy, outage
 from zkprov.model.errors import BadInput
 from zkprov.reports.status.changes import SHAKY_S, Changes
 from zkprov.reports.status.document import status_document
-from zkprov.reports.status.notifications import watch_message
+from zkprov.reports.status.notifications import MOST_SUGGESTIONS, watch_message
 from zkprov.system.notify import service
 from zkprov.system.notify.attempt import deliver
 from zkprov.system.notify.failure import FailureKind
@@ -52,6 +52,17 @@ def watched(*surveys):
         assert message.body == msgspec.json.encode(notification) + b"\n"
         found.append(message.summary)
     return found
+
+
+def test_long_advice_is_not_cut_between_a_condition_and_its_command():
+    steps = [f"look at zk{number}" for number in range(1, MOST_SUGGESTIONS)]
+    advice = [*steps, "if it was wiped:", "zkprov replace-node zk1 --same-host", "zkprov history"]
+    document = msgspec.structs.replace(status_document(outage().health()), next=advice)
+    changes = Changes()
+    notification = changes.seen(document, 0) or changes.seen(document, SHAKY_S)
+    *_, condition, _label, command = watch_message(notification, tuple).summary.lines
+    assert "if it was wiped:" in condition
+    assert "zkprov replace-node zk1 --same-host" in command
 
 
 @pytest.mark.programs

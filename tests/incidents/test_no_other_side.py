@@ -23,6 +23,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.writers import stop_writers
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import parse_suggestion
 
 pytestmark = pytest.mark.real
 
@@ -82,6 +83,19 @@ def make_room(host: InventoryHost) -> None:
         resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (most, most))
 
 
+def replace_data_if_told(zkprov: Zkprov, host: InventoryHost) -> None:
+    """A server that keeps running writes on behind a torn transaction, where its next start would stop reading."""
+    wait_for(lambda: not zkprov("status", "--output", "json").json["incidents"], 60, "the incident is over")
+    checked = zkprov("check", "--output", "json")
+    if "has a damaged transaction" not in checked.said:
+        return
+    stop, move, replace = map(parse_suggestion, checked.json["next"])
+    assert stop.purpose.startswith(f"stop {host.name} ")
+    LocalHost(host).service.stop(patient(30))
+    subprocess.run(["sh", "-c", move.command], check=True)
+    zkprov(*replace.arguments, *QUICK).expect(0)
+
+
 def test_the_advice_for_a_full_disk_repairs_the_ensemble(broken: Broken, tmp_path: Path) -> None:
     lab, incident = broken("full-disk-leader")
     matches_its_description(lab, incident, "full-disk-leader")
@@ -95,6 +109,7 @@ def test_the_advice_for_a_full_disk_repairs_the_ensemble(broken: Broken, tmp_pat
         make_room(host)
     if not LocalHost(host).service.is_active():
         told.restart(zkprov)
+    replace_data_if_told(zkprov, host)
     well, writes = well_again(lab, zkprov)
     outcomes.keep(shape="full-disk-leader", named="full-disk", seen_s=told.seen_s, healed_s=well - began, **writes)
 

@@ -115,7 +115,7 @@ def suggest_freeing_space(member: FullDisk) -> Suggestions:
     name = member.facts.name
     measure = shell_command("df -h {}", member.where) if member.where else "df -h"
     restart = f"zkprov restart --only {name}"
-    check = Suggestion("zkprov check")
+    check = Suggestion("zkprov check", "after that, because a failed write may have damaged its transaction log")
 
     if member.has_space:
         limit = "if it still cannot write, raise ulimit -f or the quota of the server's user"
@@ -124,7 +124,7 @@ def suggest_freeing_space(member: FullDisk) -> Suggestions:
     else:
         how = "move away files of other programs, and files in version-2 older than the 3 newest snapshots"
         free = manual_step(f"free disk space on {name} ({measure}): {how}")
-        start = Suggestion(restart, "if it has stopped; a server that runs recovers by itself")
+        start = Suggestion(restart, "if it has stopped; a running server joins again by itself")
 
     if member.ended:
         return manual_step(f"check that there is disk space on {name} ({measure})"), start, check

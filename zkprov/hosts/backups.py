@@ -25,10 +25,14 @@ PIECE = 2_000_000
 MANIFEST = "manifest.json"
 
 
+class UnusableDataError(NotHealthyError):
+    """The data on the host `place` is damaged or incomplete. That of another member may be intact."""
+
+
 def copy(host: Host, name: str, run: str, *, data: bool, keep_damaged: bool = False) -> Saved:
     """Copies files for the backup `name`, which is incomplete until `seal`. If it fails, nothing is left.
 
-    Raises `NotHealthyError` for damaged data. With `keep_damaged`, the backup gets the state `damaged` instead.
+    Raises `UnusableDataError` for damaged data. With `keep_damaged`, the backup gets the state `damaged` instead.
     """
     saved = host.transport.perform(acts.CopyBackup(name, run, data))
     if saved.damage and not keep_damaged:
@@ -37,9 +41,9 @@ def copy(host: Host, name: str, run: str, *, data: bool, keep_damaged: bool = Fa
     return saved
 
 
-def unusable_data_error(host: Host, reason: str) -> NotHealthyError:
+def unusable_data_error(host: Host, reason: str) -> UnusableDataError:
     problem = unusable_data(reason)
-    return NotHealthyError(problem.text, place=host.name, remedy=parse_suggestions(problem.remedy))
+    return UnusableDataError(problem.text, place=host.name, remedy=parse_suggestions(problem.remedy))
 
 
 def data_size(host: Host) -> int:

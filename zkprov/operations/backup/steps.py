@@ -61,18 +61,8 @@ def back_up(run: ActiveRun, step: Step) -> str:
     run.raise_if_interrupted()
     run.confirm_ownership(step)
     run.events.emit(Acting(what="back up configs, epochs and data on their hosts"))
-    listed = {host.name for host in run.ensemble.inventory.hosts}
     try:
-        backup = make_backup(
-            run.ensemble,
-            health,
-            by=run.who,
-            now=run.clock.now(),
-            run=run.plan.id,
-            leaving=run.whole_plan.leaving,
-            source=data_source(health, listed, run.whole_plan.leaving, step.host),
-            meters=run.meters,
-        )
+        backup, unusable = _back_up_intact_data(run, health, step.host)
     except InterruptedRun:
         raise
     except ZkprovError as error:
@@ -82,7 +72,42 @@ def back_up(run: ActiveRun, step: Step) -> str:
     contents = {part.host: part.what for part in backup.backups}
     zxid = f"{backup.data.zxid:#x}" if backup.data else ""
     run.events.emit(BackupCompleted(name=backup.name, hosts=contents, size=backup.size, zxid=zxid))
-    return str(backup)
+    return "; ".join(map(str, (backup, *unusable)))
+
+
+def _back_up_intact_data(run: ActiveRun, health: Health, planned: str) -> tuple[MadeBackup, list[ZkprovError]]:
+    """Try one serving member after another as the source, so that a damaged one does not block the repair of another.
+
+    Also returns the errors of those that were passed over. Raises that of the last one.
+    """
+    candidates = {host.name for host in run.ensemble.inventory.hosts}
+    leaving = run.whole_plan.leaving
+    source = data_source(health, candidates, leaving, planned)
+    unusable: list[ZkprovError] = []
+    now = run.clock.now()
+    while True:
+        try:
+            backup = make_backup(
+                run.ensemble,
+                health,
+                by=run.who,
+                now=now,
+                run=run.plan.id,
+                leaving=leaving,
+                source=source,
+                meters=run.meters,
+            )
+        except backups.UnusableDataError as error:
+            candidates.remove(error.place)
+            source = data_source(health, candidates, leaving)
+            if source is None:
+                raise
+            unusable.append(error)
+        else:
+            return backup, unusable
+        run.raise_if_interrupted()
+        # the name contains the second, and a host refuses a name that was given up
+        now = max(run.clock.now(), now + 1)
 
 
 def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defaults

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@b6bd5b942257b8516da3ef7f285dc6f282e291f2'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c9810efe01b37617d94d99033360aac0f2d9627a'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

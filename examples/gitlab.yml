@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@b6bd5b942257b8516da3ef7f285dc6f282e291f2'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c9810efe01b37617d94d99033360aac0f2d9627a'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

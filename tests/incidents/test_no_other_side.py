@@ -24,6 +24,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.writers import stop_writers
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import parse_suggestion
+from zkprov.remote.files.history import history_at
 
 pytestmark = pytest.mark.real
 
@@ -83,12 +84,13 @@ def make_room(host: InventoryHost) -> None:
         resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (most, most))
 
 
-def replace_data_if_told(zkprov: Zkprov, host: InventoryHost) -> None:
+def replace_damaged_data(zkprov: Zkprov, host: InventoryHost) -> None:
     """A server that keeps running writes on behind a torn transaction, where its next start would stop reading."""
     wait_for(lambda: not zkprov("status", "--output", "json").json["incidents"], 60, "the incident is over")
-    checked = zkprov("check", "--output", "json")
-    if "has a damaged transaction" not in checked.said:
+    history = history_at(f"{host.data_dir}/version-2", f"{host.data_log_dir}/version-2", read_log=True)
+    if not history.get("has_damaged_log"):
         return
+    checked = zkprov("check", "--output", "json").expect(4, "has a damaged transaction")
     stop, move, replace = map(parse_suggestion, checked.json["next"])
     assert stop.purpose.startswith(f"stop {host.name} ")
     LocalHost(host).service.stop(patient(30))
@@ -109,7 +111,7 @@ def test_the_advice_for_a_full_disk_repairs_the_ensemble(broken: Broken, tmp_pat
         make_room(host)
     if not LocalHost(host).service.is_active():
         told.restart(zkprov)
-    replace_data_if_told(zkprov, host)
+    replace_damaged_data(zkprov, host)
     well, writes = well_again(lab, zkprov)
     outcomes.keep(shape="full-disk-leader", named="full-disk", seen_s=told.seen_s, healed_s=well - began, **writes)
 

@@ -19,8 +19,10 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids
 from zkprov.model.host.disk_facts import History
+from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
+from zkprov.model.text.durations import short_duration
 
 SEASON_S = 900.0
 """The newcomer period by default: 15 minutes."""
@@ -267,3 +269,18 @@ def newcomers_to_await(after: Members, present: Iterable[Newcomer], joiner: int)
         awaited.append(newcomer)
         still_new.discard(newcomer.id)
     return tuple(awaited)
+
+
+def wait_for_newcomers(topology: Topology, present: Iterable[Newcomer], server_id: int) -> Suggestions:
+    """The wait that R2 demands before a member returns on an empty disk; empty if there is none."""
+    if topology.live is None or server_id not in topology.live_voters:
+        return ()
+
+    serving_ids = {topology.member_id(facts) for facts in topology.members if facts.serving}
+    serving = [newcomer for newcomer in present if newcomer.id in serving_ids]
+    awaited = newcomers_to_await(topology.live, serving, server_id)
+    if not awaited:
+        return ()
+    names = topology.names_of(newcomer.id for newcomer in awaited)
+    duration = short_duration(awaited[-1].left_s)
+    return (manual_step(f"wait {duration}, until the newcomer period of {names} ends (R2)"),)

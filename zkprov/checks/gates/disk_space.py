@@ -74,7 +74,7 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
         return None
     spaces = _one_for_each_disk(disk.spaces)
     full = [space for space in spaces if space.free < FULL]
-    runs = facts.up or disk.active is True
+    runs = _runs(facts)
     write_error = disk.unwritten
 
     texts = [f"its disk is full: {_describe(full)}"] if full else []
@@ -100,6 +100,11 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
     )
 
 
+def _runs(facts: ServerFacts) -> bool:
+    disk = facts.disk.value
+    return facts.up or (disk is not None and disk.active is True)
+
+
 def _one_for_each_disk(spaces: Iterable[DiskSpace]) -> list[DiskSpace]:
     """Two folders on one disk have the same free space. The last of them stands for that disk."""
     return list({(space.free, space.size): space for space in spaces}.values())
@@ -110,7 +115,7 @@ def concerns_leader(member: FullDisk, leaders: Sequence[Leader]) -> bool:
     return leads(member.facts) or not any(leader.established for leader in our_leaders(leaders))
 
 
-def suggest_freeing_space(member: FullDisk) -> Suggestions:
+def suggest_freeing_space(topology: Topology, member: FullDisk) -> Suggestions:
     """How to repair it: steps in order, as an operator types them."""
     name = member.facts.name
     measure = shell_command("df -h {}", member.where) if member.where else "df -h"
@@ -122,14 +127,22 @@ def suggest_freeing_space(member: FullDisk) -> Suggestions:
         free = manual_step(f"the disk of {name} has space now ({measure}); {limit}")
         start = Suggestion(restart, "if it has stopped, or after a change of ulimit -f")
     else:
-        how = "move away files of other programs, and files in version-2 older than the 3 newest snapshots"
+        how = "move away files of other programs, and log.* and snapshot.* last written before the 3 newest snapshots"
         free = manual_step(f"free disk space on {name} ({measure}): {how}")
         start = Suggestion(restart, "if it has stopped; a running server joins again by itself")
 
     if member.ended:
         return manual_step(f"check that there is disk space on {name} ({measure})"), start, check
+    if not _runs(member.facts) or not _can_quorum_write(topology):
+        return free, start, check
     stop = stop_command(member.facts.disk.value)
     return free, start, Suggestion(stop, f"on {name}, if that cannot be done soon; the others continue"), check
+
+
+def _can_quorum_write(topology: Topology) -> bool:
+    """Whether the members that answer and have disk space are a quorum."""
+    able = {topology.member_id(facts) for facts in topology.members if facts.up and not _full_disk(facts)}
+    return topology.live is not None and topology.live.quorums.contains_quorum(able)
 
 
 def stop_command(disk: Disk | None) -> str:
@@ -181,7 +194,7 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
         passed=f"{len(members)} members have free disk space",
         sources=SOURCES,
         required=False,
-        if_failed=suggest_freeing_space(failing[0])[0] if failing else (),
+        if_failed=suggest_freeing_space(topology, failing[0])[0] if failing else (),
         if_unknown=REPEAT if any(full.doubtful for full in full_disks.values()) else READ_DISKS,
     )
     return result.with_warnings(warnings)

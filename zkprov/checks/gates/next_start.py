@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
@@ -17,13 +17,14 @@ from zkprov.checks.gates.members_to_check import (
     members_to_check,
     why_disk_unknown,
 )
+from zkprov.checks.gates.start_data import CHECK_AGAIN
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unanswered, Unknown, gate_result, names_in
 from zkprov.model.config.starting import NO_METRICS_PORT, StartProblem, lacks_metrics_port
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.release.release import Release
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 
 CORRECT_LINES = manual_step("correct these lines; that needs no restart")
@@ -43,6 +44,7 @@ def next_start(
     failed = list[Evidence]()
     warnings = list[Evidence]()
     suggestions = list[Suggestion]()
+    data_repairs = dict[str, Suggestions]()
     unknown: list[Unknown] = [] if topology.live else [NO_CONFIG]
     for server, facts in members:
         if facts is None or facts.disk.value is None:
@@ -62,17 +64,28 @@ def next_start(
             if in_files:
                 on_host = on_host.without(StartPart.TRIAL)  # it has the same cause, without the line
             unknown += [Unanswered(facts.name, line) for line in on_host.only(StartPart.UNANSWERED).lines]
-            suggestions += on_host.next
+            suggestions += on_host.without(StartPart.HISTORY).next
+            data_repairs[facts.name] = on_host.only(StartPart.HISTORY).next
             on_host = on_host.without(StartPart.UNANSWERED)
             fatal = on_host.fatal
             failed += [Evidence(facts.name, line) for line in fatal.lines]
             warnings += [Evidence(facts.name, line) for line in on_host.lines if line not in fatal.lines]
             unknown += [OutOfReach(facts.name, why) for why in on_host.unknown]
 
+    suggestions += _first_data_repair(topology, data_repairs)
     result = _result(members, failed, unknown, are_hosts_read=starts is not None).with_warnings(warnings)
     if warnings and not failed:
         result = msgspec.structs.replace(result, summary=f"{names_in(warnings)} would not start again as before")
     return result.with_next(tuple(dict.fromkeys(suggestions))) if suggestions else result
+
+
+def _first_data_repair(topology: Topology, repairs: Mapping[str, Suggestions]) -> Suggestions:
+    """The repair of the member that the quorum needs least. It may make a newcomer, for which the next must wait."""
+    damaged = [member for member in topology.members if repairs.get(member.name)]
+    if not damaged:
+        return ()
+    first, *others = sorted(damaged, key=lambda member: (member.serving, leads(member)))
+    return (*repairs[first.name], CHECK_AGAIN) if others else repairs[first.name]
 
 
 def _result(

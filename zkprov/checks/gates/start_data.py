@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from zkprov.checks.cluster.newcomers import newcomers_in, wait_for_newcomers
 from zkprov.checks.cluster.server_failure import suggest_new_data
 from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import Topology
@@ -16,6 +17,7 @@ from zkprov.model.text.shell import shell_command
 
 DELETES_EMPTY_LOG = Release(3, 9, 3)
 """From this release on, a start deletes the newest log if that is empty."""
+CHECK_AGAIN = Suggestion("zkprov check", "then shows the next repair of data")
 
 
 class DataVerdict(NamedTuple):
@@ -35,7 +37,7 @@ def judge_data(topology: Topology, name: str, on_host: StartFacts, release: Rele
     data = on_host.data
     for fault in (*data.faults, *_skipped_epochs(topology, data)):
         if _is_obstacle(fault.kind, facts, release):
-            return _verdict_for(fault, facts, data)
+            return _verdict_for(topology, fault, facts, data)
     return _judge_accepted_epoch(topology, facts, data)
 
 
@@ -81,10 +83,10 @@ def _judge_accepted_epoch(topology: Topology, facts: ServerFacts, data: DataFact
     if surveyed != data.accepted or data.accepted == data.current == epoch + 1:
         return DataVerdict(unknown=(f"its acceptedEpoch is {data.accepted}, and the leader had epoch {epoch} before",))
     text = f"its acceptedEpoch is {data.accepted}, but the leader has epoch {epoch}"
-    return _verdict_for(DataFault(DataFaultKind.DAMAGED, text), facts, data)
+    return _verdict_for(topology, DataFault(DataFaultKind.DAMAGED, text), facts, data)
 
 
-def _verdict_for(fault: DataFault, facts: ServerFacts, data: DataFacts) -> DataVerdict:
+def _verdict_for(topology: Topology, fault: DataFault, facts: ServerFacts, data: DataFacts) -> DataVerdict:
     obstacles = (Obstacle(StartPart.HISTORY, fault.text),)
     name = facts.name
     if fault.kind is DataFaultKind.MISPLACED:
@@ -94,10 +96,24 @@ def _verdict_for(fault: DataFault, facts: ServerFacts, data: DataFacts) -> DataV
         return DataVerdict(obstacles, next=(manual_step(f"remove that empty file on {name}"),))
 
     steps = suggest_new_data(name, data.folders)
+    wait = wait_for_newcomers(topology, newcomers_in(topology), topology.member_id(facts))
     if not facts.up:
-        return DataVerdict(obstacles, next=steps)
+        return DataVerdict(obstacles, next=(*wait, *steps))
+    if _must_wait_for_others(topology, facts):
+        keep = manual_step(f"keep {name} running until the other voters serve again: the quorum needs it")
+        return DataVerdict(obstacles, next=(keep, CHECK_AGAIN))
     stop = manual_step(f"stop {name} manually, but only while the other voters are a quorum")
     if facts.disk.value and facts.disk.value.unit:
         command = shell_command("systemctl stop {}", facts.disk.value.unit)
         stop = Suggestion(command, f"on {name}, but only while the other voters are a quorum")
-    return DataVerdict(obstacles, next=(stop, *steps))
+    return DataVerdict(obstacles, next=(*wait, stop, *steps))
+
+
+def _must_wait_for_others(topology: Topology, facts: ServerFacts) -> bool:
+    """Whether a stop of this server would end the quorum, and only because other voters do not serve."""
+    if topology.live is None or not facts.serving:
+        return False
+    others = topology.live_voters - {topology.member_id(facts)}
+    serving = {topology.member_id(member) for member in topology.members if member.serving}
+    is_quorum = topology.live.quorums.contains_quorum
+    return is_quorum(others) and not is_quorum(others & serving)

@@ -33,7 +33,7 @@ def full_disk_incidents(topology: Topology, leaders: Sequence[Leader], sides: Se
         if member.doubtful and stops_writes:
             continue  # it is only suspected
         sentence = _full_disk_sentence(member, stops_writes=stops_writes)
-        steps = suggest_freeing_space(member)
+        steps = suggest_freeing_space(topology, member)
         incident = make_incident(Shape.FULL_DISK, sentence, sides_with_leader, member.evidence, steps)
         incidents.append(msgspec.structs.replace(incident, weak=not stops_writes))
     return sorted(incidents, key=lambda incident: incident.weak)

@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.changes.stop_or_remove import Reason, configuration_unknown, current_blockers
-from zkprov.checks.cluster.newcomers import newcomers_to_await
+from zkprov.checks.cluster.newcomers import wait_for_newcomers
 from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_client_port
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.checks.cluster.topology import Topology
@@ -30,7 +30,6 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import OpenRun
-from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_forgetful_members
@@ -236,7 +235,7 @@ def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> 
         )
     if has_empty_disk:
         renew = Suggestion(f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk")
-        return (*_wait_for_newcomers(health, server), renew)
+        return (*wait_for_newcomers(health.topology, health.newcomers, server.id), renew)
 
     disk = facts.disk.value
     if correct_id := suggest_correcting_id(facts.name, disk, server):
@@ -244,26 +243,6 @@ def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> 
     if disk is not None and (why := why_not_start(disk, server)):
         return (manual_step(f"{facts.name} cannot be started: {why}"),)
     return ()
-
-
-def _wait_for_newcomers(health: Health, server: Server) -> Suggestions:
-    """The wait that R2 demands before a member returns on an empty disk; empty if there is none."""
-    topology = health.topology
-    if topology.live is None or not server.votes:
-        return ()
-
-    serving = [newcomer for newcomer in health.newcomers if _serves(topology, newcomer.id)]
-    awaited = newcomers_to_await(topology.live, serving, server.id)
-    if not awaited:
-        return ()
-    names = topology.names_of(newcomer.id for newcomer in awaited)
-    duration = short_duration(awaited[-1].left_s)
-    return (manual_step(f"wait {duration}, until the newcomer period of {names} ends (R2)"),)
-
-
-def _serves(topology: Topology, server_id: int) -> bool:
-    facts = topology.member(server_id)
-    return facts is not None and facts.serving
 
 
 def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> Suggestions:

@@ -7,12 +7,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.support.surveys import FakeSurvey
+from tests.support.surveys import FakeSurvey, healthy
 from tests.unit.checks.gates.test_start_obstacles import ensemble
 from zkprov.checks.cluster.server_reports import epoch_of
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.model.host.disk_facts import History
-from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, StartPart
+from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, StartFacts, StartPart
 
 FOLDERS = ("/d/version-2", "/l/version-2")
 
@@ -97,3 +97,28 @@ def test_a_later_accepted_epoch_is_an_obstacle_unless_an_election_explains_it(
 
 def test_the_data_of_a_container_is_named_as_unchecked() -> None:
     assert verdict(ensemble(has_own_network=True)).unknown == ("the data of a container is not checked",)
+
+
+def advice_with_damage(made: FakeSurvey, *numbers: int) -> list[str]:
+    """The commands of zkprov that the gate advises if the data of these members is damaged."""
+    data = DataFacts((DataFault(DataFaultKind.DAMAGED, "why"),), FOLDERS)
+    for number in numbers:
+        made = made.starting(number, StartFacts(data=data))
+    commands = [suggestion.command for suggestion in made.health().gate("next start").next]
+    return [command for command in commands if command.startswith("zkprov ")]
+
+
+def test_of_two_damaged_members_only_the_follower_is_repaired_now() -> None:
+    assert advice_with_damage(healthy(3, leader=1), 1, 2) == ["zkprov replace-node zk2 --same-host", "zkprov check"]
+
+
+def test_a_damaged_member_is_not_stopped_while_the_quorum_needs_it() -> None:
+    assert advice_with_damage(healthy(3).looking(2), 1, 2) == ["zkprov replace-node zk2 --same-host", "zkprov check"]
+    assert advice_with_damage(healthy(3).down(2), 1) == ["zkprov check"]
+    assert advice_with_damage(healthy(5).down(2), 1) == ["zkprov replace-node zk1 --same-host"]
+
+
+def test_the_wait_for_a_newcomer_comes_before_the_stop() -> None:
+    wait, stop, *_ = verdict(with_fault(DataFaultKind.DAMAGED).ledger(seasoned=(2, 3), young={1: 60})).next
+    assert wait.purpose == "wait 14 min, until the newcomer period of zk1 ends (R2)"
+    assert stop.purpose.startswith("stop zk2 ")

@@ -75,9 +75,21 @@ class LogReader:
         """Checksum, length and transaction. The transaction is empty unless the end mark follows it."""
         read = self._stream.read
         checksum, length = RECORD_HEAD.unpack(read(RECORD_HEAD.size).ljust(RECORD_HEAD.size, b"\0"))
-        body = read(length) if 0 < length <= LARGEST_RECORD else b""
+        body = read(length) if self._is_worth_reading(length) else b""
         is_complete = len(body) == length and read(1) == END_MARK
         return checksum, length, body if is_complete else b""
+
+    def _is_worth_reading(self, length: int) -> bool:
+        """A read reserves memory for the whole length, which may be damaged. So a long one must lead to an end mark."""
+        if length <= CHUNK:
+            return length > 0
+        if length > LARGEST_RECORD:
+            return False
+        begin = self._stream.tell()
+        self._stream.seek(begin + length)
+        mark = self._stream.read(1)
+        self._stream.seek(begin)
+        return mark == END_MARK
 
     def ending(self) -> "tuple[str, str]":
         """`PADDING`, `TORN` or `DAMAGE`, and the reason in words. This reads the rest of the file."""

@@ -20,7 +20,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.backup.on_all_hosts import BackupOfRun, copy_disks
 from zkprov.remote.backup import actions as program
-from zkprov.remote.files.data_format import DAMAGE, PADDING, TORN, LogReader
+from zkprov.remote.files.data_format import DAMAGE, PADDING, TORN, LogReader, record_of
 
 __all__ = ["host", "server"]
 
@@ -45,6 +45,12 @@ def test_each_flipped_bit_of_a_record_is_damage(padding: int) -> None:
     for at in range(16, len(TEN)):
         for bit in range(8):
             assert read(flipped(TEN, at, bit) + bytes(padding)) == ((at - 16) // RECORD, DAMAGE), (at, bit)
+
+
+def test_a_long_transaction_is_read_if_it_is_complete() -> None:
+    long = record_of(b"x" * 3_000_000)
+    assert read(TEN + long + txn(Z + 10) + ZEROS) == (12, PADDING)
+    assert read(TEN + long[:-9] + ZEROS) == (10, TORN)
 
 
 def test_a_wrong_checksum_does_not_hide_a_wrong_length() -> None:

@@ -216,14 +216,16 @@ def _has_later_digest(facts: ServerFacts, pairs: _Pairs, since: int) -> bool:
 
 def _transactions_are_compared(serving: Sequence[ServerFacts]) -> bool:
     """Whether the leader sends its digest with each transaction, and another server compares it."""
-    comparing = [facts for facts in serving if _compares_digests(facts)]
-    return any(map(leads, comparing)) and len(comparing) >= min(2, len(serving))
+    enabled = [facts for facts in serving if _has_digests_enabled(facts)]
+    is_compared = any(_mismatches_of(facts) is not None for facts in enabled if not leads(facts))
+    return any(map(leads, enabled)) and (is_compared or len(serving) == 1)
 
 
-def _compares_digests(facts: ServerFacts) -> bool:
-    """Whether the running server is known to have digests enabled, and reports its mismatches."""
+def _has_digests_enabled(facts: ServerFacts) -> bool:
+    """Whether that is known of the running server. Before its adoption, it may not answer `mntr`."""
     count = _mismatches_of(facts)
-    if count is None:
+    release = reported_release(facts)
+    if count is None and (release is None or not release.has_digests):
         return False
     if count or logged_digests(facts):
         return True

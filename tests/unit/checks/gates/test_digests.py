@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.surveys import SESSION, SETTINGS, WORDS, ZXID, FakeSurvey, disk_of, found, healthy, serving
 from tests.unit.checks.gates.test_data_consistency import CHANGE, CLIENT_PORT_ONLY, FAIL, LOOK, PASS, UNKNOWN, of, told
+from tests.unit.operations.upgrade.test_plan import on
 from zkprov.checks.gates.digests import awaits_digest, digests_equal
 from zkprov.checks.health import Condition
 from zkprov.checks.incidents.incident import Shape
@@ -153,6 +154,26 @@ class TestWithoutAdminServer:
         assert (change.verdict, change.stops) == (UNKNOWN, True)
         assert (look.verdict, look.stops) == (UNKNOWN, False)
         assert "the leader may send no digests" in told(look)
+
+    @pytest.mark.parametrize(
+        ("release", "leader_disk", "stops"),
+        [
+            ("3.8.0", {}, False),
+            ("3.5.10", {}, True),
+            ("3.8.0", {"flags": Flags({"digest.enabled": "false"})}, True),
+            ("3.8.0", FactOutcome.NOT_ASKED, True),
+        ],
+    )
+    def test_a_leader_without_mntr_is_judged_by_its_release_and_settings(self, release, leader_disk, stops):
+        """As in an adoption, after the restart of a follower that has logged transactions twice."""
+        made = on(self.steady_count(leader_disk), release, 2, 3)
+        made = made.having(2, mntr=FactOutcome.CLOSED).having(3, mntr=FactOutcome.CLOSED)
+        assert of(digests_equal, made, CHANGE).stops is stops
+
+    def test_a_steady_count_of_the_leader_needs_a_follower_that_reports_its_own(self):
+        made = self.steady_count({}).having(3, mntr={MISMATCHES: "2"}, new_mismatches=0)
+        made = made.having(1, mntr=FactOutcome.CLOSED).having(2, mntr=FactOutcome.CLOSED)
+        assert of(digests_equal, made, CHANGE).stops
 
 
 class TestDigests:

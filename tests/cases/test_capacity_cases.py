@@ -38,7 +38,7 @@ OWN_WORDS = ("size", "limit", "heap", "host")
 def judged(lines: tuple[str, ...]) -> str:
     """A survey and a change as in `test_plan_cases.py`, and between them:
 
-    `size ZNODES [BYTES]`; `limit INIT_LIMIT [ID…]` of the running members; `heap 2g` of these; and
+    `size ZNODES [BYTES [SNAPSHOT_MS]]`; `limit INIT_LIMIT [ID…]` of the running members; `heap 2g` of these; and
     `host zk4` with `heap=` and `flags=` of the inventory, `limit=` of its new zoo.cfg, `memory=` and
     `free=` in MB, `own` (a unit of the operator), `unread`.
     """
@@ -63,7 +63,8 @@ def judged(lines: tuple[str, ...]) -> str:
 
 def _survey(seen: FakeSurvey, own: dict[str, list[list[str]]]) -> FakeSurvey:
     znodes, *held = own["size"][0]
-    seen = seen.holding(int(float(znodes)), **({"zk_approximate_data_size": held[0]} if held else {}))
+    mntr = dict(zip(("zk_approximate_data_size", "zk_avg_snapshottime"), held, strict=False))
+    seen = seen.holding(int(float(znodes)), **mntr)
     for ticks, *ids in own["limit"]:
         for server_id in map(int, ids) if ids else seen.live.ids:
             settings = {**SETTINGS, "initLimit": ticks, "serverId": str(server_id)}

@@ -60,7 +60,8 @@ class Machines:
                 console = self.folder / f"{name}.console"
                 self._machines[name] = Machine(place, name, place.address(i), console, self._start)
             self._write_keys_and_disks(root)
-            logs = [(machine.name, machine.root / "var/log/zookeeper") for machine in self]
+            folders = ("var/log/zookeeper", "var/log/journal")
+            logs = [(machine.name, machine.root / folder) for machine in self for folder in folders]
             self._ending.enter_context(servers_logging_to(logs))
             self._starter = self._ending.enter_context(ThreadPoolExecutor(1))
             # Ended in the opposite order: first the machines, all at once, then what they stand on.

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import ceil
 
-from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
+from zkprov.checks.changes.data_size import MARGIN, DataSize, sync_s, write_s
 from zkprov.checks.cluster.init_limit import InitLimit, init_limit_in, present_init_limit, shorter_than
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
@@ -94,11 +94,14 @@ class Timing:
             return
 
         at_once_s = sync_s(self._size, self._receivers)
+        measured_s = self._size.written_in_s or 0.0
         if short := shorter_than(needed_s, limits):
             yield self._too_short(short, f"a sync by snapshot takes about {short_duration(needed_s)}")
         elif short := shorter_than(at_once_s, limits):
             syncs = f"{self._receivers} syncs by snapshot at once, as a new leader may need them,"
             yield self._too_short(short, f"{syncs} take about {short_duration(at_once_s)}")
+        elif short := shorter_than(MARGIN * measured_s, limits):
+            yield self._too_short(short, f"snapshots already take {short_duration(measured_s)}, and more under load")
 
         unknown = [server_id for server_id, limit in limits.items() if limit is None]
         if unknown and needed_s >= SHORTEST_S:

@@ -155,7 +155,7 @@ def test_without_a_template_nothing_is_rendered(write: Write, rendered: list[dic
         ('zkprov_address: "{{ ansible_fqdn }}"', "'ansible_fqdn' is undefined"),
         # too much
         ("zkprov_unit: \"{{ 'x' * 10000000 }}\"", "renders to more than 100000 characters"),
-        ("zkprov_unit: \"{{ 'x' * 10000000000 }}\"", "cannot be rendered ("),
+        ("zkprov_unit: \"{{ 'x' * 10**18 }}\"", "cannot be rendered ("),
         ('zkprov_unit: "{{ zkprov_unit }}"', ""),
     ],
 )

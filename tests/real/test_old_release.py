@@ -35,12 +35,18 @@ clientPortAddress=127.0.0.1
 4lw.commands.whitelist=*
 admin.serverAddress=127.0.0.1
 admin.serverPort={2}
-snapCount=20
+snapCount={3}
 """
 
 
 @pytest.fixture
-def old(software: None, tmp_path: Path) -> Iterator[tuple[Zkprov, tuple[InventoryHost, ...]]]:
+def snap_count() -> int:
+    """So few transactions that the sessions of some surveys cause a snapshot."""
+    return 20
+
+
+@pytest.fixture
+def old(software: None, tmp_path: Path, snap_count: int) -> Iterator[tuple[Zkprov, tuple[InventoryHost, ...]]]:
     """Three servers that somebody else set up, each on files of his own."""
     before = provision(OLD, static=True)
     after = provision(NEW)
@@ -53,7 +59,7 @@ def old(software: None, tmp_path: Path) -> Iterator[tuple[Zkprov, tuple[Inventor
         for folder in ("conf", "data", "log"):
             (home / folder).mkdir(parents=True)
         (home / "data" / "myid").write_text(name[2:])
-        (home / "conf" / "zoo.cfg").write_text(ZOO_CFG.format(home, port, port + 3) + lines)
+        (home / "conf" / "zoo.cfg").write_text(ZOO_CFG.format(home, port, port + 3, snap_count) + lines)
         at = {"client": port, "quorum": port + 1, "election": port + 2, "admin": port + 3}
         dirs = {"config": "conf", "data": "data", "data_log": "data", "log": "log"}
         known[name] = {
@@ -119,6 +125,7 @@ def test_a_3_4_ensemble_is_surveyed_and_upgraded_to_3_5(old: tuple[Zkprov, tuple
     zkprov("downgrade", "--to", OLD, "--reason", "no", *ADD).expect(3, "unknown whether")
 
 
+@pytest.mark.parametrize("snap_count", [100_000])
 def test_members_without_a_snapshot_are_upgraded(old: tuple[Zkprov, tuple[InventoryHost, ...]]) -> None:
     """Also if zkprov is killed while a member has the line for one start."""
     zkprov, hosts = old

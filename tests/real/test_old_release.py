@@ -153,3 +153,18 @@ def test_members_without_a_snapshot_are_upgraded(old: tuple[Zkprov, tuple[Invent
         with client(host) as session:
             session.sync("/app")
             assert session.get("/app")[0] == b"kept"
+
+
+@pytest.mark.parametrize("snap_count", [100_000])
+def test_members_without_a_snapshot_do_not_look_wiped(old: tuple[Zkprov, tuple[InventoryHost, ...]]) -> None:
+    """Their only file is the log in use, which is always younger than the files of a stopped member."""
+    zkprov, hosts = old
+    with client(*hosts) as session:
+        session.create("/before")
+    stopped = max((host for host in hosts if mode(host) == "follower"), key=has_snapshot)
+    others = [host for host in hosts if host is not stopped]
+    end(LocalHost(stopped).processes(), 0)
+    with client(*others) as session:
+        session.create("/after")
+    assert "wiped" not in zkprov("check").expect(4, stopped.name).said
+    zkprov("restart", "--only", stopped.name, *ADD).expect(0)

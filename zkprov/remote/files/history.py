@@ -2,7 +2,7 @@
 
 import os
 
-from .data_format import DAMAGE, LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_log_header
+from .data_format import DAMAGE, LOG_HEADER_BYTES, TIME_MS, LogReader, has_snapshot_end, is_log_header
 from .safe_files import list_folder, open_file, status_of
 
 TYPE_CHECKING = False
@@ -41,7 +41,8 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
 
     times = [file.written for file in snapshots + log_files]
     if times:
-        history["oldest"] = min(times)
+        # 3.4 may have no snapshot, and the time of a log is that of its last write
+        history["oldest"] = min(times) if snapshots else first_written(log_files[0].path)
         history["newest"] = max(times)
     history["snapshots"] = [file.zxid for file in snapshots[-MOST_FILES:]]
     history["logs"] = [file.zxid for file in log_files[-MOST_FILES:]]
@@ -136,6 +137,16 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
 def has_log_header(path: "str | bytes") -> bool:
     with open_file(path) as file:
         return is_log_header(file.read(LOG_HEADER_BYTES))
+
+
+def first_written(path: bytes) -> "float | None":
+    """The time of the first transaction of a log, in seconds since 1970; None if it cannot be read."""
+    try:
+        with open_file(path) as file:
+            _, _, transaction = next(iter(LogReader(file)))
+    except (OSError, ValueError, StopIteration):
+        return None
+    return int(TIME_MS.unpack_from(transaction)[0]) / 1000
 
 
 def read_log_end(path: bytes) -> "dict[str, Any]":

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import struct
+import zlib
 from pathlib import Path
 from unittest.mock import ANY
 
@@ -73,6 +75,17 @@ def test_the_history_has_file_names_epochs_and_times(tmp_path: Path) -> None:
         "newest": 50,
     }
     assert "last" not in history_at(str(data), str(logs), False), "a server writes to it"
+
+
+def test_data_without_a_snapshot_is_as_old_as_its_first_transaction(tmp_path: Path) -> None:
+    """On 3.4, the log in use may be the only file."""
+    first = struct.pack(">qiqqi", 1, 2, 0x100000001, 20_500, 1)
+    record = struct.pack(">qi", zlib.adler32(first), len(first)) + first + b"B"
+    log = tmp_path / "log.100000001"
+    log.write_bytes(log_of(tail=record + txn(0x100000002)))
+    assert history_at(str(tmp_path), str(tmp_path), False)["oldest"] == 20.5
+    log.write_bytes(log_of())
+    assert history_at(str(tmp_path), str(tmp_path), False)["oldest"] is None
 
 
 def test_a_missing_folder_has_no_history(tmp_path: Path) -> None:

@@ -104,7 +104,8 @@ class PodFiles(FetchedFiles):
             current=numbers.get("currentEpoch"),
             snapshots=tuple(zxid for zxid, _ in snapshots[-MOST_FILES:]),
             logs=tuple(zxid for zxid, _ in log_files[-MOST_FILES:]),
-            oldest=min(known_times, default=None),
+            # the time of a log does not show when it was begun
+            oldest=min(known_times, default=None) if snapshots else None,
             newest=max(known_times, default=None),
             damaged=tuple(damaged),
             snapshot_bytes=max(sizes, default=0) or None,

@@ -14,7 +14,7 @@ import msgspec
 from zkprov.hosts.acts import backup as acts
 from zkprov.hosts.acts.backup import DataHistory, Saved
 from zkprov.hosts.host import Host
-from zkprov.model.errors import NotHealthyError
+from zkprov.model.errors import NotHealthyError, UnusableDataError
 from zkprov.model.host.data_settings import DataProperties
 from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
 from zkprov.model.suggestion import Suggestion, parse_suggestions
@@ -23,10 +23,6 @@ from zkprov.remote.backup.actions import unusable_data
 PIECE = 2_000_000
 """Bytes of a file that are read at once. In base64, this is far below the limit for an answer."""
 MANIFEST = "manifest.json"
-
-
-class UnusableDataError(NotHealthyError):
-    """The data on the host `place` is damaged or incomplete. That of another member may be intact."""
 
 
 def copy(host: Host, name: str, run: str, *, data: bool, keep_damaged: bool = False) -> Saved:

@@ -7,7 +7,15 @@ from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, cast, get_args
 
 import msgspec
 
-from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError, ZooCfgChanged
+from zkprov.model.errors import (
+    BusyError,
+    InterruptedRun,
+    NotHealthyError,
+    NotSwitchable,
+    UnusableDataError,
+    ZkprovError,
+    ZooCfgChanged,
+)
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import parse_suggestions
 
@@ -130,6 +138,7 @@ _ERRORS: dict[str, type[ZkprovError]] = {
     "interrupted": InterruptedRun,
     "fixed": NotSwitchable,
     "outdated": ZooCfgChanged,
+    "unusable": UnusableDataError,
 }
 
 

@@ -120,6 +120,10 @@ class ZooCfgChanged(NotHealthyError):
     """A zoo.cfg was not written, because it has changed since zkprov read it."""
 
 
+class UnusableDataError(NotHealthyError):
+    """The data on the host `place` is damaged or incomplete. That of another member may be intact."""
+
+
 class BusyError(ZkprovError):
     """Another run holds the lock or the host, or the ensemble is paused."""
 

@@ -170,7 +170,7 @@ def _complete_data(machine: Machine) -> Data:
 
 def _no_snapshot(machine: Machine) -> Problem:
     remedy = "check the server\nzkprov backup create --data-of SERVER    backs up the data of another one"
-    return Problem("unhealthy", f"no complete snapshot in {machine.host.data_dir}/version-2", remedy)
+    return Problem("unusable", f"no complete snapshot in {machine.host.data_dir}/version-2", remedy)
 
 
 def _folder(machine: Machine, name: str) -> str:

@@ -22,7 +22,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.ssh.host import AnsibleHost
 from zkprov.hosts.ssh.playbooks import PlayResult, Plays
-from zkprov.model.errors import BusyError, NotHealthyError
+from zkprov.model.errors import BusyError, NotHealthyError, UnusableDataError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.backup import actions as program
 from zkprov.remote.backup import files
@@ -111,7 +111,7 @@ def test_a_dynamic_file_in_another_folder_is_saved_too(host: InventoryHost, serv
 
 def test_without_a_finished_snapshot_nothing_is_saved(host: InventoryHost, server: Server) -> None:
     server.drop("snapshot.0", "snapshot.100000005")
-    with pytest.raises(NotHealthyError, match="no complete snapshot") as refused:
+    with pytest.raises(UnusableDataError, match="no complete snapshot") as refused:
         backups.copy(LocalHost(host), NAME, "", data=True)
     # whoever has an option to do without says so
     assert "--data-of SERVER" in refused.value.remedy and "--no-backup" not in refused.value.remedy

@@ -34,7 +34,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.acts.backup import Saved
 from zkprov.hosts.host import Host
-from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
+from zkprov.model.errors import InterruptedRun, UnreachableError, UnusableDataError, ZkprovError
 from zkprov.model.repair.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
 from zkprov.model.suggestion import RESUME, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
@@ -97,8 +97,10 @@ def _back_up_intact_data(run: ActiveRun, health: Health, planned: str) -> tuple[
                 source=source,
                 meters=run.meters,
             )
-        except backups.UnusableDataError as error:
-            candidates.remove(error.place)
+        except UnusableDataError as error:
+            if source is None or error.place != source.name:
+                raise
+            candidates.remove(source.name)
             source = data_source(health, candidates, leaving)
             if source is None:
                 raise

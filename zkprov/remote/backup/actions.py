@@ -121,7 +121,7 @@ def copy_with_retries(request: Dict[str, Any], target: str) -> Dict[str, Any]:
 
 def unusable_data(reason: str) -> Problem:
     remedy = "zkprov backup create --data-of SERVER    backs up the data of another server"
-    return Problem("unhealthy", f"cannot back up: {reason}", remedy)
+    return Problem("unusable", f"cannot back up: {reason}", remedy)
 
 
 def data_size(request: Dict[str, Any]) -> int:

@@ -171,7 +171,7 @@ def data_files(request: Dict[str, Any]) -> DataFiles:
                 break
     if not snapshots:
         remedy = "check the server\nzkprov backup create --data-of SERVER    backs up the data of another one"
-        raise Problem("unhealthy", f"no complete snapshot in {folder}", remedy)
+        raise Problem("unusable", f"no complete snapshot in {folder}", remedy)
 
     snapshot_zxid, _ = snapshots[-1]
     logs = with_zxids(LOG, os.path.join(request["data_log_dir"], "version-2"))

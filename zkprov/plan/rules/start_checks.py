@@ -40,6 +40,7 @@ READ_FROM_HOST = (
     StartPart.UNANSWERED,
 )
 """The obstacles that `--accept next-start` overrides."""
+CHECK_STARTS = Suggestion("zkprov check", "shows which members cannot start again, and the next repair")
 
 
 class PlannedStart(NamedTuple):
@@ -221,11 +222,21 @@ def _unknown_notes(verdicts: Mapping[PlannedStart, StartVerdict]) -> Iterator[st
         yield f"cannot determine whether {names} would start again: {reason}"
 
 
+def _suggest_repairs(failed: Mapping[PlannedStart, StartVerdict]) -> list[Suggestion]:
+    """The data of several members is repaired one at a time, in the order that `check` gives."""
+    damaged = {start.host for start, verdict in failed.items() if verdict.only(StartPart.HISTORY).obstacles}
+    repairs = [verdict.next for verdict in failed.values()]
+    if len(damaged) > 1:
+        repairs = [verdict.without(StartPart.HISTORY).next for verdict in failed.values()]
+        repairs.append((CHECK_STARTS,))
+    return list(dict.fromkeys(suggestion for repair in repairs for suggestion in repair))
+
+
 def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
     # a missing answer must not hide a fault
     failed = {start: verdict for start, verdict in failed.items() if not verdict.is_only_unanswered} or failed
     names = ", ".join(dict.fromkeys(start.host for start in failed))
-    suggestions = list(dict.fromkeys(suggestion for verdict in failed.values() for suggestion in verdict.next))
+    suggestions = _suggest_repairs(failed)
 
     parts = {obstacle.part for verdict in failed.values() for obstacle in verdict.obstacles}
     if parts == {StartPart.DATA_LOSS}:
@@ -248,8 +259,8 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> R
     only_release = parts == {StartPart.RELEASE}
     if only_release:
         suggestions += _suggestions_for_other_release(plan)
-    elif not any(start.rendered or start.change.is_new for start in failed):
-        suggestions.append(Suggestion("zkprov check", "shows whether all members can start again"))
+    elif CHECK_STARTS not in suggestions and not any(start.rendered or start.change.is_new for start in failed):
+        suggestions.append(CHECK_STARTS)
     if not parts.isdisjoint(READ_FROM_HOST):
         suggestions.append(manual_step(f"if you know that it would start, add --accept {NEXT_START}"))
 

@@ -8,7 +8,8 @@ import msgspec
 import pytest
 
 from tests.support.surveys import FakeSurvey, healthy
-from tests.unit.checks.gates.test_start_obstacles import ensemble
+from tests.unit.checks.gates.test_start_obstacles import checked, ensemble
+from tests.unit.operations.restart.test_plan import restart
 from zkprov.checks.cluster.server_reports import epoch_of
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.model.host.disk_facts import History
@@ -122,3 +123,13 @@ def test_the_wait_for_a_newcomer_comes_before_the_stop() -> None:
     wait, stop, *_ = verdict(with_fault(DataFaultKind.DAMAGED).ledger(seasoned=(2, 3), young={1: 60})).next
     assert wait.purpose == "wait 14 min, until the newcomer period of zk1 ends (R2)"
     assert stop.purpose.startswith("stop zk2 ")
+
+
+def test_a_refusal_leaves_the_order_of_two_repairs_to_check() -> None:
+    def commands(made: FakeSurvey) -> list[str]:
+        refusal = checked(made, restart(ensemble(), 1, 2))
+        return [step.command for step in refusal.next if step.command.startswith("zkprov ")]
+
+    one = with_fault(DataFaultKind.DAMAGED)
+    assert commands(one) == ["zkprov replace-node zk2 --same-host", "zkprov check"]
+    assert commands(one.starting(1, one.starts["zk2"])) == ["zkprov check"]

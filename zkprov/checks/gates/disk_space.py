@@ -17,7 +17,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader, our_leaders
 from zkprov.checks.gates.members_to_check import Objections, members_to_check, why_disk_unknown
 from zkprov.checks.verdict import REPEAT, Evidence, GateResult, OutOfReach, Purpose, Undecided, gate_result
-from zkprov.model.host.disk_facts import Disk, DiskSpace
+from zkprov.model.host.disk_facts import Disk, DiskSpace, History
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import is_plain_path, shell_command
@@ -37,6 +37,8 @@ The next write may be a snapshot of the whole tree, seldom larger than 1 GB, and
 allocated in advance. A percentage of a large disk says nothing about those, and a small disk never
 has 1 GiB free.
 """
+KEPT_SNAPSHOTS = 3
+"""The least that ZooKeeper's own purge keeps."""
 READ_DISKS = manual_step("give zkprov read access to the disks of the members")
 RECENT_S = 20.0
 """A server that failed to write within this time has not recovered, even if it serves.
@@ -127,7 +129,8 @@ def suggest_freeing_space(topology: Topology, member: FullDisk) -> Suggestions:
         free = manual_step(f"the disk of {name} has space now ({measure}); {limit}")
         start = Suggestion(restart, "if it has stopped, or after a change of ulimit -f")
     else:
-        how = "move away files of other programs, and log.* and snapshot.* last written before the 3 newest snapshots"
+        old_data = _advice_on_old_data(member.facts.disk.value)
+        how = f"enlarge the disk, or move away files of other programs; {old_data}"
         free = manual_step(f"free disk space on {name} ({measure}): {how}")
         start = Suggestion(restart, "if it has stopped; a running server joins again by itself")
 
@@ -137,6 +140,23 @@ def suggest_freeing_space(topology: Topology, member: FullDisk) -> Suggestions:
         return free, start, check
     stop = stop_command(member.facts.disk.value)
     return free, start, Suggestion(stop, f"on {name}, if that cannot be done soon; the others continue"), check
+
+
+def _advice_on_old_data(disk: Disk | None) -> str:
+    """Which snapshots and logs may go. A full disk cuts snapshots short, so a recent one must be known to be complete."""
+    history = disk.history if disk else History()
+    are_files_read = history.log_bytes is not None  # a pod shows only names and sizes
+    has_complete_snapshot = are_files_read and history.snapshot_bytes is not None
+    if len(history.snapshots) <= KEPT_SNAPSHOTS or not has_complete_snapshot:
+        return "keep all files in version-2"
+
+    first_snapshot = history.snapshots[-KEPT_SNAPSHOTS]
+    files = f"snapshots before snapshot.{first_snapshot:x}"
+    # the last of these logs has the transactions that follow that snapshot
+    earlier_logs = [zxid for zxid in history.logs if zxid <= first_snapshot]
+    if len(earlier_logs) > 1:
+        files += f" and logs before log.{earlier_logs[-1]:x}"
+    return f"in version-2, move only {files} (the numbers are hexadecimal)"
 
 
 def _can_quorum_write(topology: Topology) -> bool:

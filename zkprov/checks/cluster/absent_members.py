@@ -16,6 +16,11 @@ ASK_ALL = (
 )
 """What to do if members could not be asked."""
 
+ALLOW_LONGER_SYNC = manual_step(
+    "if the logs show a sync that times out, raise initLimit of all members, or reduce the load"
+)
+"""For servers that run, but do not serve. ZooKeeper repeats such a sync for ever."""
+
 _FactsById = Mapping[int, ServerFacts | None]
 """None for a member that the survey does not have."""
 
@@ -48,7 +53,9 @@ def suggest_bringing_back(topology: Topology, excused: Set[int] = frozenset()) -
     if expected and not not_serving:
         return (manual_step("wait until the server that is ending has been replaced, and serves again"),)
     if live is None or not down:
-        return (manual_step(_advice_for_running(topology, not_serving)),)
+        advice = manual_step(_advice_for_running(topology, not_serving))
+        is_outage = live is not None and not any(facts.serving for facts in topology.members)
+        return (advice, ALLOW_LONGER_SYNC) if is_outage else (advice,)
     if live.quorums.contains_quorum(live.voters - not_serving.keys()):
         return _advice_with_quorum(topology, down)
     return (manual_step(_advice_without_quorum(topology, down)),)

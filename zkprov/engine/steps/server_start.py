@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.absent_members import ALLOW_LONGER_SYNC
 from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, suggest_for_failure
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
@@ -18,7 +19,7 @@ from zkprov.engine.run.start_meter import StartMeter, next_question_at
 from zkprov.engine.run.time_limit import TimeLimit, time_limit
 from zkprov.ensemble.surveys.host_files import LOG_TIME_TOLERANCE_S, read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
-from zkprov.model.host.server_failure import MOST_CRASHES, ServerFailure
+from zkprov.model.host.server_failure import MOST_CRASHES, FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import Suggestions, manual_step
@@ -228,7 +229,11 @@ class StartWatch:
             return GateFailed(failed_gate(self.own_gate, summary, remedy=remedy), self.limit, is_explained=True)
 
         summary = failing_result.summary if failing_result else self._meter.why_not_serving(facts)
-        failed = self._failed_gate(summary, self._read_cause(), failing_result)
+        cause = self._read_cause()
+        failed = self._failed_gate(summary, cause, failing_result)
+        is_cause_known = cause is not None and cause.kind is not FailureKind.OTHER
+        if facts.srvr.outcome is FactOutcome.NOT_SERVING and not is_cause_known:
+            failed = failed.with_next(tuple(dict.fromkeys((*failed.next, ALLOW_LONGER_SYNC))))
         return GateFailed(failed, self.limit, more_time_helps=not facts.serving, is_explained=True)
 
     def _read_cause(self) -> ServerFailure | None:

@@ -76,13 +76,30 @@ def test_nothing_is_decided_without_the_sockets(stalled):
 
 def test_a_rescue_waits_while_a_voter_reads(stalled):
     rescue = Rescue(cause="")
-    stall = Stall(since=0.0)
+    stall = Stall(since=0.0, step_timeout_s=60.0)
 
     def is_due(now: float, bytes_read: int) -> bool:
         return stall.is_due(rescue, with_disk(stalled, "zk1", process=ProcessFacts("1@1", bytes_read)), now, 6.0)
 
     assert not any(is_due(second, second * 400_000) for second in range(100))
     assert [is_due(second, 50_000_000) for second in range(100, 105)] == [False, False, False, True, True]
+
+
+def first_due_s(topology: Topology, rescue_each_second: list[Rescue]) -> int:
+    stall = Stall(since=0.0, step_timeout_s=60.0)
+    return next(now for now, rescue in enumerate(rescue_each_second) if stall.is_due(rescue, topology, now, 4.0))
+
+
+def test_a_slow_election_delays_the_end_of_the_run_but_no_rescue(stalled):
+    electing = Rescue(cause="no election", is_proven=False)
+    assert first_due_s(stalled, [electing] * 30) == 15
+    assert first_due_s(stalled, [replace(electing, start=frozenset({3}))] * 30) == 8
+
+
+def test_followers_get_time_to_connect_after_a_slow_election(stalled):
+    electing = Rescue(cause="no election", is_proven=False)
+    elected = Rescue(cause="no followers", successor=2)
+    assert first_due_s(stalled, [electing] * 10 + [elected] * 10) == 12
 
 
 def test_the_time_for_a_change_of_the_leader_grows_with_the_data(stalled):

@@ -26,7 +26,7 @@ from zkprov.checks.changes.lost_quorum import (
     ways_to_quorum,
 )
 from zkprov.checks.changes.start_progress import SOME_BYTES, quorum_ports
-from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.cluster.absent_members import ALLOW_LONGER_SYNC, suggest_bringing_back
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
@@ -41,6 +41,8 @@ ELECTION_S = 3.0
 """Five times what an election takes. It does not depend on the ticks or on the data."""
 UNPROVEN_FACTOR = 2
 """zkprov waits so many times as long if it only sees that a voter is silent, or that no server is elected."""
+PATIENCE = 0.25
+"""The share of `--step-timeout` for which that must last before zkprov gives up. Overloaded hosts may still get a leader."""
 
 
 class Rescue(msgspec.Struct, frozen=True, kw_only=True):
@@ -58,6 +60,10 @@ class Rescue(msgspec.Struct, frozen=True, kw_only=True):
     start: frozenset[int] = frozenset()
     successor: int | None = None
     is_proven: bool = True
+
+    @property
+    def gives_up(self) -> bool:
+        return not self.stop and not self.start
 
 
 class _Voters:
@@ -146,7 +152,7 @@ def choose_rescue(
     if rescue is None:
         return None
 
-    if (rescue.stop or rescue.start) and prove.prove(servers_of(topology)).safe:
+    if not rescue.gives_up and prove.prove(servers_of(topology)).safe:
         return rescue
     awaited = (voters.ids & returning) - voters.waiting
     if not voters.waiting or (awaited and voters.are_quorum(voters.waiting | awaited)):
@@ -187,7 +193,7 @@ def _end_failed_election(
         # after a sync has exceeded initLimit, the sockets look the same until the followers notice it
         advice = (
             manual_step(f"check that {names} reach each other's election ports; their logs show each election"),
-            manual_step("if the logs show a leader that gives up during the sync, raise initLimit, or reduce the load"),
+            ALLOW_LONGER_SYNC,
         )
         return Rescue(cause=f"{names} run, but elect no leader", advice=advice, start=startable, is_proven=False)
 
@@ -236,22 +242,30 @@ def change_of_leader_s(topology: Topology, size: DataSize | None) -> float:
 class Stall:
     """Follows the surveys of an ensemble without a leader, and tells when a rescue is due. `since`: by the monotonic clock."""
 
-    def __init__(self, since: float) -> None:
+    def __init__(self, since: float, step_timeout_s: float) -> None:
         self._since = since
+        self._patience_s = PATIENCE * step_timeout_s
         self._progress_at: float | None = None
         self._bytes_read: dict[str, int] = {}
         self._rescue: Rescue | None = None
 
     def is_due(self, rescue: Rescue | None, topology: Topology, now: float, needed_s: float) -> bool:
-        """Whether the stall has lasted `needed_s`, without progress for half that time, and two surveys in a row ask for `rescue`."""
-        if self._voters_have_read(topology) or rescue is None or self._progress_at is None:
-            self._progress_at = now
+        """Whether the stall has lasted `needed_s`, without progress for half that time, and two surveys in a row ask for `rescue`.
+
+        A new reason to give up counts as progress, because a slow election passes through such states.
+        """
         is_confirmed = rescue == self._rescue
         self._rescue = rescue
+        may_advance = rescue is None or (rescue.gives_up and not is_confirmed)
+        if self._voters_have_read(topology) or may_advance or self._progress_at is None:
+            self._progress_at = now
         if rescue is None or not is_confirmed:
             return False
         limit_s = needed_s if rescue.is_proven else UNPROVEN_FACTOR * needed_s
-        return now - self._since >= limit_s and now - self._progress_at >= limit_s / 2
+        without_progress_s = limit_s / 2
+        if rescue.gives_up and not rescue.is_proven:
+            without_progress_s = max(without_progress_s, self._patience_s)
+        return now - self._since >= limit_s and now - self._progress_at >= without_progress_s
 
     def _voters_have_read(self, topology: Topology) -> bool:
         """Whether a voter's process is new, or has read data since its last progress."""

@@ -235,17 +235,18 @@ class LeaderWatch:
             unstartable=watched.unstartable,
         )
         needed_s = change_of_leader_s(topology, watched.size)
-        watched.stall = watched.stall or Stall(watched.served_at)
+        step_timeout_s = run.whole_plan.options.step_timeout_s
+        watched.stall = watched.stall or Stall(watched.served_at, step_timeout_s)
         if not watched.stall.is_due(rescue, topology, now, needed_s) or rescue is None:
             return
-        if not rescue.stop and not rescue.start:
+        if rescue.gives_up:
             raise self._outage(watched, rescue, topology)
         if unstartable := self._unstartable(topology, rescue.stop):
             watched.unstartable |= unstartable
             return
         self._carry_out(watched, rescue, topology)
         self._rescued_at = run.clock.monotonic()
-        watched.stall = Stall(self._rescued_at)
+        watched.stall = Stall(self._rescued_at, step_timeout_s)
 
     def _unstartable(self, topology: Topology, ids: Set[int]) -> set[int]:
         id_of = {topology.name_of(number): number for number in ids}

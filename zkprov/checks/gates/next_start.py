@@ -17,7 +17,7 @@ from zkprov.checks.gates.members_to_check import (
     members_to_check,
     why_disk_unknown,
 )
-from zkprov.checks.gates.start_data import CHECK_AGAIN
+from zkprov.checks.gates.start_data import first_data_repair
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unanswered, Unknown, gate_result, names_in
 from zkprov.model.config.starting import NO_METRICS_PORT, StartProblem, lacks_metrics_port
@@ -72,20 +72,12 @@ def next_start(
             warnings += [Evidence(facts.name, line) for line in on_host.lines if line not in fatal.lines]
             unknown += [OutOfReach(facts.name, why) for why in on_host.unknown]
 
-    suggestions += _first_data_repair(topology, data_repairs)
+    least_needed_first = sorted(topology.members, key=lambda member: (member.serving, leads(member)))
+    suggestions += first_data_repair(data_repairs.get(member.name, ()) for member in least_needed_first)
     result = _result(members, failed, unknown, are_hosts_read=starts is not None).with_warnings(warnings)
     if warnings and not failed:
         result = msgspec.structs.replace(result, summary=f"{names_in(warnings)} would not start again as before")
     return result.with_next(tuple(dict.fromkeys(suggestions))) if suggestions else result
-
-
-def _first_data_repair(topology: Topology, repairs: Mapping[str, Suggestions]) -> Suggestions:
-    """The repair of the member that the quorum needs least. It may make a newcomer, for which the next must wait."""
-    damaged = [member for member in topology.members if repairs.get(member.name)]
-    if not damaged:
-        return ()
-    first, *others = sorted(damaged, key=lambda member: (member.serving, leads(member)))
-    return (*repairs[first.name], CHECK_AGAIN) if others else repairs[first.name]
 
 
 def _result(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from zkprov.checks.cluster.newcomers import newcomers_in, wait_for_newcomers
@@ -117,3 +117,12 @@ def _must_wait_for_others(topology: Topology, facts: ServerFacts) -> bool:
     serving = {topology.member_id(member) for member in topology.members if member.serving}
     is_quorum = topology.live.quorums.contains_quorum
     return is_quorum(others) and not is_quorum(others & serving)
+
+
+def first_data_repair(repairs: Iterable[Suggestions]) -> Suggestions:
+    """The first that is not empty, and how to find the next. A repair may make a newcomer, for which the next must wait."""
+    distinct = list(dict.fromkeys(filter(None, repairs)))
+    if not distinct:
+        return ()
+    first, *others = distinct
+    return (*first, CHECK_AGAIN) if others and CHECK_AGAIN not in first else first

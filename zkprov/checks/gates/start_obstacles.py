@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Collection, Iterator, Mapping
 from itertools import combinations
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 import msgspec
 
@@ -14,7 +14,7 @@ from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.data_settings import KEEP_SETTING, SettingChange, settings_of_container
-from zkprov.checks.gates.start_data import judge_data
+from zkprov.checks.gates.start_data import first_data_repair, judge_data
 from zkprov.checks.verdict import WHY_NO_ANSWER
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.config.starting import integer
@@ -126,6 +126,15 @@ class StartVerdict(msgspec.Struct, frozen=True):
         if self.outdated_drop_in and not REPAIRED_BY_ADOPT.isdisjoint(parts):
             return (ADOPT, *suggestions)
         return suggestions
+
+
+_Key = TypeVar("_Key")
+
+
+def with_one_data_repair(verdicts: Mapping[_Key, StartVerdict]) -> dict[_Key, StartVerdict]:
+    """The verdicts for one message. All advise only the first repair of data."""
+    first = first_data_repair(verdict.only(StartPart.HISTORY).next for verdict in verdicts.values())
+    return {key: msgspec.structs.replace(verdict, for_history=first) for key, verdict in verdicts.items()}
 
 
 def unread_start(why: str, *, is_unanswered: bool) -> StartVerdict:

@@ -15,7 +15,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
-from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict
+from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict, with_one_data_repair
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.security.certificates import certificates
@@ -137,10 +137,19 @@ def risks_of_stop(
         return []
     links = tuple(link for link in readiness.links if {link.source, link.target} <= members.ids)
     readiness = readiness._replace(links=links)
+    is_leader_kept = _leader_of(topology) not in stopped
+    readiness = _with_one_repair_among(topology, readiness, stopped if is_leader_kept else running)
     risks = risks_of_leaving(topology, readiness, stopped, members)
     for server_id in sorted(stopped):
-        risks += _risks_of_return(topology, readiness, server_id, is_leader_kept=_leader_of(topology) not in stopped)
+        risks += _risks_of_return(topology, readiness, server_id, is_leader_kept=is_leader_kept)
     return risks
+
+
+def _with_one_repair_among(topology: Topology, readiness: Readiness, ids: Set[int]) -> Readiness:
+    """If several of these members have damaged data, only one repair is advised: that of a follower."""
+    leader_last = sorted(ids, key=lambda server_id: (server_id == _leader_of(topology), server_id))
+    starts = {name: readiness.starts[name] for name in map(topology.name_of, leader_last) if name in readiness.starts}
+    return readiness._replace(starts={**readiness.starts, **with_one_data_repair(starts)})
 
 
 def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], after: Members) -> list[Risk]:
@@ -166,6 +175,7 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
         risks.append(unanswered_risk(Gate.PACE, what, evidence).caused_by(causes))
 
     if _leader_of(topology) in ids:
+        readiness = _with_one_repair_among(topology, readiness, staying)
         # ZooKeeper chooses the next leader, so each voter must be able to lead
         for server_id in sorted(staying):
             risks += _risks_of_leading(topology, readiness, server_id, staying, names)

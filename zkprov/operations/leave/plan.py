@@ -13,7 +13,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.gates.start_obstacles import StartVerdict, with_one_data_repair
 from zkprov.checks.health import Health
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.exit_codes import ExitCode
@@ -163,7 +163,7 @@ def _refuse_starts(draft: Draft, request: LeaveRequest) -> Refusal | None:
     """Refuse if a member would not start again as it runs now, because zkprov could no longer correct that."""
     evidence = []
     suggestions: list[Suggestion] = []
-    for name, verdict in request.starts.items():
+    for name, verdict in with_one_data_repair(request.starts).items():
         traces = request.traces[name]
         if lines := why_start_unproved(verdict, request.options, replaces_drop_in=traces.has_drop_in):
             evidence += [f"{name} {line}" for line in lines]

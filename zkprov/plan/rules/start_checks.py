@@ -11,7 +11,15 @@ from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
-from zkprov.checks.gates.start_obstacles import NEXT_START, OTHER_RELEASE, StartVerdict, judge_start, unread_start
+from zkprov.checks.gates.start_data import CHECK_AGAIN
+from zkprov.checks.gates.start_obstacles import (
+    NEXT_START,
+    OTHER_RELEASE,
+    StartVerdict,
+    judge_start,
+    unread_start,
+    with_one_data_repair,
+)
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart
@@ -40,7 +48,6 @@ READ_FROM_HOST = (
     StartPart.UNANSWERED,
 )
 """The obstacles that `--accept next-start` overrides."""
-CHECK_STARTS = Suggestion("zkprov check", "shows which members cannot start again, and the next repair")
 
 
 class PlannedStart(NamedTuple):
@@ -222,21 +229,12 @@ def _unknown_notes(verdicts: Mapping[PlannedStart, StartVerdict]) -> Iterator[st
         yield f"cannot determine whether {names} would start again: {reason}"
 
 
-def _suggest_repairs(failed: Mapping[PlannedStart, StartVerdict]) -> list[Suggestion]:
-    """The data of several members is repaired one at a time, in the order that `check` gives."""
-    damaged = {start.host for start, verdict in failed.items() if verdict.only(StartPart.HISTORY).obstacles}
-    repairs = [verdict.next for verdict in failed.values()]
-    if len(damaged) > 1:
-        repairs = [verdict.without(StartPart.HISTORY).next for verdict in failed.values()]
-        repairs.append((CHECK_STARTS,))
-    return list(dict.fromkeys(suggestion for repair in repairs for suggestion in repair))
-
-
 def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
     # a missing answer must not hide a fault
     failed = {start: verdict for start, verdict in failed.items() if not verdict.is_only_unanswered} or failed
+    failed = with_one_data_repair(failed)
     names = ", ".join(dict.fromkeys(start.host for start in failed))
-    suggestions = _suggest_repairs(failed)
+    suggestions = list(dict.fromkeys(suggestion for verdict in failed.values() for suggestion in verdict.next))
 
     parts = {obstacle.part for verdict in failed.values() for obstacle in verdict.obstacles}
     if parts == {StartPart.DATA_LOSS}:
@@ -259,8 +257,8 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> R
     only_release = parts == {StartPart.RELEASE}
     if only_release:
         suggestions += _suggestions_for_other_release(plan)
-    elif CHECK_STARTS not in suggestions and not any(start.rendered or start.change.is_new for start in failed):
-        suggestions.append(CHECK_STARTS)
+    elif CHECK_AGAIN not in suggestions and not any(start.rendered or start.change.is_new for start in failed):
+        suggestions.append(Suggestion("zkprov check", "shows whether all members can start again"))
     if not parts.isdisjoint(READ_FROM_HOST):
         suggestions.append(manual_step(f"if you know that it would start, add --accept {NEXT_START}"))
 

@@ -12,6 +12,7 @@ from tests.unit.checks.gates.test_start_obstacles import checked, ensemble
 from tests.unit.operations.restart.test_plan import restart
 from zkprov.checks.cluster.server_reports import epoch_of
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
+from zkprov.checks.readiness.risks import risks_of_leaving, risks_of_stop
 from zkprov.model.host.disk_facts import History
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, StartFacts, StartPart
 
@@ -125,11 +126,25 @@ def test_the_wait_for_a_newcomer_comes_before_the_stop() -> None:
     assert stop.purpose.startswith("stop zk2 ")
 
 
-def test_a_refusal_leaves_the_order_of_two_repairs_to_check() -> None:
-    def commands(made: FakeSurvey) -> list[str]:
-        refusal = checked(made, restart(ensemble(), 1, 2))
-        return [step.command for step in refusal.next if step.command.startswith("zkprov ")]
+ONE_REPAIR = ["zkprov replace-node zk1 --same-host", "zkprov check"]
 
-    one = with_fault(DataFaultKind.DAMAGED)
-    assert commands(one) == ["zkprov replace-node zk2 --same-host", "zkprov check"]
-    assert commands(one.starting(1, one.starts["zk2"])) == ["zkprov check"]
+
+def two_damaged() -> FakeSurvey:
+    made = with_fault(DataFaultKind.DAMAGED)
+    return made.starting(1, made.starts["zk2"])
+
+
+def commands_in(advice) -> list[str]:
+    return [step.command for step in advice.next if step.command.startswith("zkprov ")]
+
+
+def test_a_refused_restart_advises_one_repair() -> None:
+    assert commands_in(checked(two_damaged(), restart(ensemble(), 1, 2))) == ONE_REPAIR
+
+
+def test_all_risks_advise_the_same_repair() -> None:
+    health = two_damaged().health()
+    state = health.topology, health.readiness
+    assert list(map(commands_in, risks_of_leaving(*state, {3}, health.topology.live))) == [ONE_REPAIR]
+    assert list(map(commands_in, risks_of_stop(*state, {1, 2}))) == [ONE_REPAIR] * 2
+    assert list(map(commands_in, risks_of_stop(*state, {2}))) == [["zkprov replace-node zk2 --same-host"]]

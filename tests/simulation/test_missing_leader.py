@@ -14,6 +14,7 @@ from tests.simulation.world import faults, links
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.changes.missing_leader import Rescue, Stall, change_of_leader_s, choose_rescue
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.verdict import Evidence
 from zkprov.ensemble.surveyor import Surveys
 from zkprov.model.host.disk_facts import ProcessFacts
 
@@ -91,13 +92,27 @@ def first_due_s(topology: Topology, rescue_each_second: list[Rescue]) -> int:
 
 
 def test_a_slow_election_delays_the_end_of_the_run_but_no_rescue(stalled):
-    electing = Rescue(cause="no election", is_proven=False)
+    electing = Rescue(cause="no election", is_proven=False, may_be_overload=True)
     assert first_due_s(stalled, [electing] * 30) == 15
     assert first_due_s(stalled, [replace(electing, start=frozenset({3}))] * 30) == 8
 
 
+def test_changing_evidence_does_not_delay_the_end_of_the_run(stalled):
+    silent = Rescue(cause="no quorum", is_proven=False, may_be_overload=True)
+    refusing = replace(silent, evidence=(Evidence("zk2", "connection refused"),))
+    assert first_due_s(stalled, [silent] * 10 + [refusing] * 10) == 15
+
+
+@pytest.mark.parametrize(("fault", "may_be_overload"), [("freeze", True), ("crash", False)])
+def test_zkprov_does_not_wait_for_voters_that_have_stopped(fault, may_be_overload):
+    parts = Parts(Scene("healthy 3", f"{fault} zk2, zk3", "wait 15s"))
+    rescue = choose_rescue(topology_of(parts.ensemble.survey()), may_start=set(), returning=set(), deposed=set())
+    assert rescue.gives_up
+    assert rescue.may_be_overload is may_be_overload
+
+
 def test_followers_get_time_to_connect_after_a_slow_election(stalled):
-    electing = Rescue(cause="no election", is_proven=False)
+    electing = Rescue(cause="no election", is_proven=False, may_be_overload=True)
     elected = Rescue(cause="no followers", successor=2)
     assert first_due_s(stalled, [electing] * 10 + [elected] * 10) == 12
 

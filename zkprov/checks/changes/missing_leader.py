@@ -41,8 +41,9 @@ ELECTION_S = 3.0
 """Five times what an election takes. It does not depend on the ticks or on the data."""
 UNPROVEN_FACTOR = 2
 """zkprov waits so many times as long if it only sees that a voter is silent, or that no server is elected."""
-PATIENCE = 0.25
-"""The share of `--step-timeout` for which that must last before zkprov gives up. Overloaded hosts may still get a leader."""
+OVERLOAD_SHARE = 0.25
+LONGEST_OVERLOAD_S = 30.0
+"""Overloaded hosts may still get a leader. zkprov waits for them for that share of `--step-timeout`, and at most so long."""
 
 
 class Rescue(msgspec.Struct, frozen=True, kw_only=True):
@@ -51,6 +52,7 @@ class Rescue(msgspec.Struct, frozen=True, kw_only=True):
     `advice`: how the operator removes the cause
     `successor`: the server that is elected but cannot lead
     `is_proven`: whether the hosts show the cause
+    `may_be_overload`: whether slow hosts would look the same
     """
 
     cause: str
@@ -60,6 +62,7 @@ class Rescue(msgspec.Struct, frozen=True, kw_only=True):
     start: frozenset[int] = frozenset()
     successor: int | None = None
     is_proven: bool = True
+    may_be_overload: bool = False
 
     @property
     def gives_up(self) -> bool:
@@ -165,12 +168,14 @@ def _complete_quorum(voters: _Voters, startable: frozenset[int]) -> Rescue:
     missing = voters.needed - voters.waiting
     silent = [facts for facts in topology.members if topology.member_id(facts) in missing]
     helps = voters.are_quorum(voters.waiting | startable)
+    stopped = {number for number in missing if number in voters.disks and voters.disks[number].active is False}
     return Rescue(
         cause=f"without {topology.names_of(missing)}, the voters are not a quorum",
         evidence=tuple(Evidence(facts.name, str(facts.srvr)) for facts in silent),
         advice=suggest_for_quorum(topology),
         start=startable if helps else frozenset(),
         is_proven=helps,
+        may_be_overload=voters.are_quorum(voters.ids - stopped),
     )
 
 
@@ -195,7 +200,13 @@ def _end_failed_election(
             manual_step(f"check that {names} reach each other's election ports; their logs show each election"),
             ALLOW_LONGER_SYNC,
         )
-        return Rescue(cause=f"{names} run, but elect no leader", advice=advice, start=startable, is_proven=False)
+        return Rescue(
+            cause=f"{names} run, but elect no leader",
+            advice=advice,
+            start=startable,
+            is_proven=False,
+            may_be_overload=True,
+        )
 
     successor = min(elected, key=lambda number: number in deposed)
     rescue = _describe_successor(voters, successor)
@@ -244,7 +255,7 @@ class Stall:
 
     def __init__(self, since: float, step_timeout_s: float) -> None:
         self._since = since
-        self._patience_s = PATIENCE * step_timeout_s
+        self._overload_s = min(OVERLOAD_SHARE * step_timeout_s, LONGEST_OVERLOAD_S)
         self._progress_at: float | None = None
         self._bytes_read: dict[str, int] = {}
         self._rescue: Rescue | None = None
@@ -252,19 +263,21 @@ class Stall:
     def is_due(self, rescue: Rescue | None, topology: Topology, now: float, needed_s: float) -> bool:
         """Whether the stall has lasted `needed_s`, without progress for half that time, and two surveys in a row ask for `rescue`.
 
-        A new reason to give up counts as progress, because a slow election passes through such states.
+        Before zkprov gives up, another successor counts as progress, because slow followers need time to connect to it.
         """
-        is_confirmed = rescue == self._rescue
+        previous = self._rescue
         self._rescue = rescue
-        may_advance = rescue is None or (rescue.gives_up and not is_confirmed)
+        is_confirmed = rescue == previous
+        former_successor = previous.successor if previous else None
+        may_advance = rescue is None or (rescue.gives_up and rescue.successor != former_successor)
         if self._voters_have_read(topology) or may_advance or self._progress_at is None:
             self._progress_at = now
         if rescue is None or not is_confirmed:
             return False
         limit_s = needed_s if rescue.is_proven else UNPROVEN_FACTOR * needed_s
         without_progress_s = limit_s / 2
-        if rescue.gives_up and not rescue.is_proven:
-            without_progress_s = max(without_progress_s, self._patience_s)
+        if rescue.gives_up and rescue.may_be_overload:
+            without_progress_s = max(without_progress_s, self._overload_s)
         return now - self._since >= limit_s and now - self._progress_at >= without_progress_s
 
     def _voters_have_read(self, topology: Topology) -> bool:

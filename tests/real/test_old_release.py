@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import time
 from collections.abc import Iterator
@@ -168,3 +169,20 @@ def test_members_without_a_snapshot_do_not_look_wiped(old: tuple[Zkprov, tuple[I
         session.create("/after")
     assert "wiped" not in zkprov("check").expect(4, stopped.name).said
     zkprov("restart", "--only", stopped.name, *ADD).expect(0)
+
+
+@pytest.mark.parametrize("snap_count", [100_000])
+def test_a_wiped_majority_without_a_snapshot_is_reported(old: tuple[Zkprov, tuple[InventoryHost, ...]]) -> None:
+    zkprov, hosts = old
+    kept, *wiped = hosts
+    with client(kept) as session:
+        session.create("/before")
+    for host in hosts:
+        end(LocalHost(host).processes(), 0)
+    for host in wiped:
+        shutil.rmtree(Path(host.data_dir) / "version-2")
+        LocalHost(host).service.start()
+    wait_for(lambda: all(map(mode, wiped)), what="an empty ensemble")
+    with client(*wiped) as session:
+        session.create("/after")
+    zkprov("check").expect(3, "wiped: data was lost")

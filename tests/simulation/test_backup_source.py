@@ -34,3 +34,18 @@ def test_without_intact_data_the_operator_must_skip_the_backup(monkeypatch) -> N
     assert scene.play(REPAIR).exit_code == 4
     assert not scene["zk1"].backups and not scene["zk3"].backups
     assert scene.play(f"{REPAIR} --no-backup").exit_code == 0
+
+
+def test_a_member_without_a_complete_snapshot_is_passed_over(monkeypatch) -> None:
+    complete_data = host_backups._complete_data
+
+    def incomplete_on_zk1(machine):
+        if machine.host.name == "zk1":
+            raise host_backups._no_snapshot(machine)
+        return complete_data(machine)
+
+    monkeypatch.setattr(host_backups, "_complete_data", incomplete_on_zk1)
+    scene = Scene("healthy 3", "crash zk2", "wipe zk2")
+    assert scene.play(REPAIR).exit_code == 0
+    (of_leader,) = scene["zk3"].backups.values()
+    assert of_leader.data is not None

@@ -22,7 +22,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.config.dynamic_config import parse_members
-from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, ZkprovError
+from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, UnusableDataError, ZkprovError
 from zkprov.model.host import disk_mark
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import BackupInfo
@@ -284,7 +284,7 @@ def test_only_the_newest_complete_backups_are_kept(member: Twins) -> None:
         return member.call(lambda host: [(one.name, one.state) for one in backups.list_backups(host)])
 
     assert member.call(lambda host: backups.seal(host, names[0], about)) is NotHealthyError
-    assert member.call(lambda host: backups.copy(host, names[0], RUN, data=True)) is NotHealthyError
+    assert member.call(lambda host: backups.copy(host, names[0], RUN, data=True)) is UnusableDataError
     for name in names:
         assert member.call(lambda host, name=name: backups.copy(host, name, RUN, data=False).zxid) == 0
     for name in names[:3]:

@@ -62,7 +62,7 @@ class History(msgspec.Struct, frozen=True):
         up to its zxid; a log begins with it
     `last`: last transaction of the newest log; only read if no server uses the disk
     `oldest_s`, `newest_s`: when the oldest and newest of these files were written, in seconds since
-        1970 by the host's clock. Without a snapshot, `oldest_s` is the time of the first transaction
+        1970 by the host's clock. Without a snapshot, `oldest_s` is when the leader made the first transaction
     `snapshot_bytes`: size of the newest complete snapshot, unless it is compressed
     `log_bytes`: the length of the newest log, without its padding; None without a readable log, and in a pod
     `started_empty`: whether a server has started here without data and without a vote, and has not joined since

@@ -32,6 +32,7 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
     `accepted`, `current`: epochs. `damaged`: the files of epochs that have no number. `snapshots`, `logs`: the zxids in their names,
     rising, at most `MOST_FILES`. `oldest`, `newest`: times of these files, in seconds since 1970. `last`: the zxid of the last transaction,
     if `read_log`; a log that is in use may be large. `snapshot_bytes`: see `newest_snapshot_bytes`. `log_bytes`: of the newest log.
+    Without a snapshot, `oldest` is `first_written` of the oldest log.
     `started_empty`: an epoch is -1, which a server writes if it starts without data and may not vote.
     `has_damaged_log`: a start would not load all of the newest log; only if `read_log`.
     """

@@ -63,7 +63,7 @@ def printed(health: Health) -> str:
             marks = [m for m, on in (("unsafe", gate.unsafe), ("not required", not gate.required)) if on]
             lines.append(f"{gate.verdict}{' (' + ', '.join(marks) + ')' if marks else ''} {gate.gate}: {gate.summary}")
             lines += [f"  {e}" for e in gate.evidence if str(e) != gate.summary]
-            lines += [f"  next: {gate.remedy}"] if gate.remedy else []
+            lines += [f"  next: {line}" for line in gate.remedy.splitlines()]
         lines += [f"warning {gate.gate}: {w}" for w in gate.warnings]
     return "\n".join(lines)
 

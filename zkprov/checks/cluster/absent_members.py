@@ -17,7 +17,7 @@ ASK_ALL = (
 """What to do if members could not be asked."""
 
 ALLOW_LONGER_SYNC = manual_step(
-    "if the logs show a sync that times out, raise initLimit of all members, or reduce the load"
+    "if the logs show a sync that times out, reduce the load, or raise initLimit in each zoo.cfg, which needs a restart"
 )
 """For servers that run, but do not serve. ZooKeeper repeats such a sync for ever."""
 

@@ -147,8 +147,10 @@ def _advice_on_old_data(disk: Disk | None) -> str:
     history = disk.history if disk else History()
     are_files_read = history.log_bytes is not None  # a pod shows only names and sizes
     has_complete_snapshot = are_files_read and history.snapshot_bytes is not None
-    if len(history.snapshots) <= KEPT_SNAPSHOTS or not has_complete_snapshot:
+    if len(history.snapshots) <= KEPT_SNAPSHOTS:
         return "keep all files in version-2"
+    if not has_complete_snapshot:
+        return "keep all files in version-2, because its newest snapshots may be incomplete"
 
     first_snapshot = history.snapshots[-KEPT_SNAPSHOTS]
     files = f"snapshots before snapshot.{first_snapshot:x}"

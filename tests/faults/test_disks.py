@@ -21,6 +21,12 @@ from zkprov.lab import outage
 from zkprov.lab.lab import Lab
 
 
+@pytest.fixture(autouse=True)
+def no_bytecode(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Under a limit on the size of files, Python leaves truncated bytecode, at which all later imports fail."""
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
+
+
 @pytest.fixture(scope="module")
 def one_server(make_shared_lab: MakeLab) -> Lab:
     return make_shared_lab(1, spares=3)

@@ -268,7 +268,8 @@ class TestOutputs:
         written.close()
         there = tmp_path / "r.html"
         there.write_text("before")
-        command = [sys.executable, "-m", "zkprov", "--journal", str(journal), "report", "4f1c00", "--html", str(there)]
+        zkprov = [sys.executable, "-B", "-m", "zkprov"]  # the limit would truncate bytecode
+        command = [*zkprov, "--journal", str(journal), "report", "4f1c00", "--html", str(there)]
 
         def limited() -> None:
             resource.setrlimit(resource.RLIMIT_FSIZE, (40_000, 40_000))

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.model.errors import (
     BusyError,
     InterruptedRun,
+    NoDataError,
     NotHealthyError,
     NotSwitchable,
     UnusableDataError,
@@ -138,6 +139,7 @@ _ERRORS: dict[str, type[ZkprovError]] = {
     "interrupted": InterruptedRun,
     "fixed": NotSwitchable,
     "outdated": ZooCfgChanged,
+    "no-data": NoDataError,
     "unusable": UnusableDataError,
 }
 

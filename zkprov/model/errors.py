@@ -124,6 +124,10 @@ class UnusableDataError(NotHealthyError):
     """The data on the host `place` is damaged or incomplete. That of another member may be intact."""
 
 
+class NoDataError(NotHealthyError):
+    """A folder on a host has neither a snapshot nor a transaction log."""
+
+
 class BusyError(ZkprovError):
     """Another run holds the lock or the host, or the ensemble is paused."""
 

@@ -15,7 +15,7 @@ BECOME_ROOT = "let zkprov become root there: ansible_become: true"
 
 
 class Problem(Exception):
-    """`kind`: busy, interrupted, fixed (`NotSwitchable`), outdated (`ZooCfgChanged`), unusable (data) or unhealthy.
+    """`kind`: busy, interrupted, fixed (`NotSwitchable`), outdated (`ZooCfgChanged`), no-data, unusable (data) or unhealthy.
 
     `text` may quote a command, a URL or the output of a program: only their harmless parts are kept.
     """

@@ -129,7 +129,7 @@ def disk_files(machine: Machine, data: str, log: str) -> list[dict[str, Any]]:
     places |= {machine.host.data_dir: machine.data, **machine.data_aside}
     found = places.get(data)
     if found is None or found.snapshot is None:
-        raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
+        raise Problem("no-data", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
     return [{"path": f"{data}/version-2/snapshot.{found.snapshot:x}", "size": SNAPSHOT_BYTES}]
 
 

@@ -18,7 +18,7 @@ from zkprov.ensemble.surveyor import retired_in
 from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
-from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
+from zkprov.model.errors import BadInput, NoDataError, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import (
@@ -30,7 +30,6 @@ from zkprov.model.survey.ledger_entries import (
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
-from zkprov.remote.backup.disk_files import REMEDY as NO_DATA
 
 
 def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -> str:
@@ -193,7 +192,5 @@ def _znode(server_id: int) -> str:
 def _has_data(ensemble: Ensemble, host: InventoryHost, place: str) -> bool:
     try:
         return bool(data_copy.files_on(ensemble.host(host.name), place))
-    except NotHealthyError as error:
-        if error.remedy != NO_DATA:
-            raise
+    except NoDataError:
         return False

@@ -19,7 +19,7 @@ def version_folder_of(folder: str) -> str:
     for path in (os.path.join(folder, VERSION), os.path.join(folder, "data", VERSION)):
         if is_there(path) and stat.S_ISDIR(status_of(path, follow=False).st_mode):
             return path
-    raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {folder}", REMEDY)
+    raise Problem("no-data", f"no ZooKeeper snapshot or transaction log in {folder}", REMEDY)
 
 
 def list_files(request: Dict[str, Any]) -> List[Dict[str, Any]]:
@@ -34,7 +34,7 @@ def list_files(request: Dict[str, Any]) -> List[Dict[str, Any]]:
                 size = saved_size(path) if LOG.fullmatch(name) else size_in_bytes(path)
                 files.append({"path": path, "size": size})
     if not files:
-        raise Problem("unhealthy", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
+        raise Problem("no-data", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
     myid = os.path.join(os.path.dirname(data), "myid")
     if is_there(myid):
         files.append({"path": myid, "size": size_in_bytes(myid)})

@@ -27,7 +27,7 @@ from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.hosts import backups, data_copy
 from zkprov.hosts.paths import checked_label, folders_of, place_aside
-from zkprov.model.errors import BadInput, BusyError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.errors import BadInput, BusyError, NoDataError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import name_of
@@ -215,7 +215,7 @@ def _aborted_heals(ensemble: Ensemble, journal: Journal, plan: Plan | None = Non
 
 
 def _find_disk(ensemble: Ensemble, disk: SetAsideDisk, label: str) -> SetAsideDisk | None:
-    """The disk with its real place; None if there is no data. If its host cannot be reached, its data may be there."""
+    """The disk with its real place; None if there is no data. If it cannot be read, its data may be there."""
     host = ensemble.inventory.host(disk.host)
     if host is None:
         return disk
@@ -226,8 +226,10 @@ def _find_disk(ensemble: Ensemble, disk: SetAsideDisk, label: str) -> SetAsideDi
             data_copy.files_on(ensemble.host(disk.host), place.data, place.log)
         except UnreachableError:
             return disk
-        except NotHealthyError:
+        except NoDataError:
             continue
+        except NotHealthyError:
+            pass  # `salvage` says why it cannot read this place
         return place
     return None
 

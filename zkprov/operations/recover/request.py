@@ -10,7 +10,7 @@ from zkprov.ensemble.preflight import check_configurable
 from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import Host
 from zkprov.hosts.paths import folders_of, place_aside
-from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
+from zkprov.model.errors import BusyError, NoDataError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
@@ -113,7 +113,7 @@ def reconsider_recovery(
 
 
 def has_data_aside(host: Host, label: str) -> bool:
-    """Whether data was moved aside with this label, next to its folder or within it. Raises UnreachableError."""
+    """Whether data was moved aside with this label, next to its folder or within it. Raises NotHealthyError if unknown."""
     next_to_folder = place_aside(host.host, label)
     within_folder = place_aside(host.host, label, within=folders_of(host.host))
     return _has_data_at(host, next_to_folder) or _has_data_at(host, within_folder)
@@ -122,10 +122,8 @@ def has_data_aside(host: Host, label: str) -> bool:
 def _has_data_at(host: Host, place: str) -> bool:
     try:
         data_copy.files_on(host, place)
-    except UnreachableError:
-        raise
-    except NotHealthyError:
-        return False  # the host answers, but cannot list data there
+    except NoDataError:
+        return False
     return True
 
 

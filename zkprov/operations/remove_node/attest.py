@@ -18,7 +18,7 @@ from zkprov.ensemble.surveyor import retired_in
 from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
-from zkprov.model.errors import BadInput, NoDataError, NotHealthyError, ZkprovError
+from zkprov.model.errors import BadInput, NoDataError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import (
@@ -123,16 +123,24 @@ def _look_in_moved_folders(ensemble: Ensemble, host: InventoryHost, retired: Ret
     # the folders of the host may have changed in the inventory since
     names_other_folder = bool(retired.where) and retired.where not in moved
     is_in_use = names_other_folder and is_used(retired.where, host, hosts)
-    try:
-        with_data = [folder for folder in moved if _has_data(ensemble, host, folder)]
-        other_has_data = names_other_folder and not is_in_use and _has_data(ensemble, host, retired.where)
-    except ZkprovError as error:
-        return f"not checked, so zkprov believes you: {host.name}: {error.problem}"
+    folders = [*moved, retired.where] if names_other_folder and not is_in_use else moved
+    with_data = []
+    why_unread = ""
+    for folder in folders:
+        try:
+            if _has_data(ensemble, host, folder):
+                with_data.append(folder)
+        except ZkprovError as error:
+            why_unread = error.problem
+            if isinstance(error, UnreachableError):
+                break
 
-    if other_has_data:
+    if names_other_folder and retired.where in with_data:
         raise _data_in_other_folder(host, retired)
     if with_data:
         raise _data_still_there(host, retired, with_data, again)
+    if why_unread:
+        return f"not checked, so zkprov believes you: {host.name}: {why_unread}"
     if is_in_use:
         why = f"the ledger names {retired.where}, which a server of the inventory uses"
         return f"not checked, so zkprov believes you: {why}"

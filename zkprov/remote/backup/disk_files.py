@@ -17,8 +17,12 @@ REMEDY = "name the folder on the host that has version-2; if the logs are elsewh
 def version_folder_of(folder: str) -> str:
     """The path of `version-2` in a data folder or a backup. Raises `Problem` if there is none."""
     for path in (os.path.join(folder, VERSION), os.path.join(folder, "data", VERSION)):
-        if is_there(path) and stat.S_ISDIR(status_of(path, follow=False).st_mode):
+        mode = status_of(path, follow=False).st_mode if is_there(path) else 0
+        if stat.S_ISDIR(mode):
             return path
+        if stat.S_ISLNK(mode):
+            remedy = "copy what it leads to into a new folder, as version-2, and name that folder"
+            raise Problem("unhealthy", f"{path} is a link, which zkprov does not follow", remedy)
     raise Problem("no-data", f"no ZooKeeper snapshot or transaction log in {folder}", REMEDY)
 
 

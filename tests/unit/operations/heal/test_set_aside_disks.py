@@ -19,7 +19,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.acts.backup import DiskFile, ListBackups, ListDiskFiles
-from zkprov.model.errors import NotHealthyError, UnreachableError
+from zkprov.model.errors import NoDataError, UnreachableError
 from zkprov.model.repair.split_brain import Split
 from zkprov.operations.heal.set_aside_disks import (
     LostSide,
@@ -68,7 +68,7 @@ class HostWithFolders:
         if isinstance(act, ListBackups):
             return []
         if (self.name, act.data) not in self.lies:
-            raise NotHealthyError("neither a snapshot nor a log", place=self.name)
+            raise NoDataError("neither a snapshot nor a log", place=self.name)
         return (DiskFile(f"{act.data}/version-2/log.1", 1),)
 
 

@@ -62,6 +62,19 @@ def test_remaining_data_is_an_error_with_a_command_that_deletes_it(either: Host)
     assert _look_for_data(*world(either), removed(either.host), AGAIN) == "zkprov found no data of server 1 on zk1"
 
 
+def test_data_behind_a_link_is_not_reported_as_gone(either: Host, tmp_path: Path) -> None:
+    data, logs = (f"{folder}.{LABEL}" for folder in (either.host.data_dir, either.host.data_log_dir))
+    put(str(tmp_path / "larger-disk"), {"snapshot.0": ""})
+    put(data, {"myid": "1"})
+    Path(data, "version-2").symlink_to(tmp_path / "larger-disk")
+    finding = _look_for_data(*world(either), removed(either.host), AGAIN)
+    assert finding.startswith("not checked") and f"{data}/version-2 is a link" in finding
+
+    put(logs, {"version-2/log.1": ""})
+    with pytest.raises(BadInput, match=f"is still at {logs}"):
+        _look_for_data(*world(either), removed(either.host), AGAIN)
+
+
 def test_a_disk_that_cannot_be_checked_is_reported_as_not_checked(either: Host) -> None:
     unlisted = _look_for_data(*world(either), removed(either.host, host="zk9"), AGAIN)
     assert unlisted == "not checked: zk9 is not in the inventory, so zkprov believes you"

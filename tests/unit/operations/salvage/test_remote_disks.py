@@ -139,7 +139,7 @@ def test_no_other_file_is_read(server: Server, world: Ensemble) -> None:
     (server.data / "real").mkdir()
     shutil.move(server.data / "version-2", server.data / "real" / "version-2")
     (server.data / "version-2").symlink_to(server.data / "real" / "version-2")
-    with pytest.raises(NotHealthyError, match="no ZooKeeper snapshot or transaction log"):
+    with pytest.raises(NotHealthyError, match="version-2 is a link"):
         data_copy.files_on(zk4, str(server.data))
 
 

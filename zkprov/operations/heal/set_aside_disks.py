@@ -219,19 +219,36 @@ def _find_disk(ensemble: Ensemble, disk: SetAsideDisk, label: str) -> SetAsideDi
     host = ensemble.inventory.host(disk.host)
     if host is None:
         return disk
-    # the run may have been killed before it recorded a place within a mount point
-    within = msgspec.structs.replace(disk, data=place_aside(host, label, folders_of(host)), log="")
-    for place in (disk, within):
+
+    # each folder may be a mount point, and the journal has at most the place of the data
+    data_places = [disk.data, place_aside(host, label, folders_of(host))]
+    log_places = []
+    if host.data_log_dir != host.data_dir:
+        log_places = [place_aside(host, label, mounts, host.data_log_dir) for mounts in ((), folders_of(host))]
+    try:
+        data = _first_with_data(ensemble, disk.host, data_places)
+        log = _first_with_data(ensemble, disk.host, log_places)
+    except UnreachableError:
+        # `salvage` must fail at a wrong place, rather than leave out the logs
+        return msgspec.structs.replace(disk, log=log_places[0]) if log_places else disk
+    if not data and not log:
+        return None
+    return msgspec.structs.replace(disk, data=data or disk.data, log=log or disk.log)
+
+
+def _first_with_data(ensemble: Ensemble, name: str, folders: Sequence[str]) -> str:
+    """The first folder of that host that may have snapshots or logs; empty if none has. Raises `UnreachableError`."""
+    for folder in folders:
         try:
-            data_copy.files_on(ensemble.host(disk.host), place.data, place.log)
-        except UnreachableError:
-            return disk
+            data_copy.files_on(ensemble.host(name), folder)
         except NoDataError:
             continue
+        except UnreachableError:
+            raise
         except NotHealthyError:
-            pass  # `salvage` says why it cannot read this place
-        return place
-    return None
+            pass  # `salvage` says why it cannot read this folder
+        return folder
+    return ""
 
 
 def lost_sides(plan: Plan, aside: Sequence[SetAsideDisk], before: Sequence[LostSide]) -> tuple[LostSide, ...]:
@@ -317,6 +334,7 @@ def with_disk_notes_at_end(plan: Plan, result: Result, ensemble: Ensemble, journ
         return result
     aside = fenced_disks(plan, ensemble, journal)
     try:
+        aside = tuple(_find_disk(ensemble, disk, split_of(plan).label) or disk for disk in aside)
         return with_disk_notes(plan, result, aside, still_lost(ensemble, journal, plan))
     except ZkprovError as error:
         noted = with_disk_notes(plan, result, aside)
@@ -389,7 +407,11 @@ def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal)
     copies = [copy for copy in kept_copies(run.plan, ensemble) if copy.id not in lost_ids]
     whole = tuple(copy for copy in copies if _is_whole(copy, ensemble))
 
-    notes = []
+    unlisted = [disk.host for disk in side.disks if ensemble.inventory.host(disk.host) is None]
+    notes = [
+        f"{name}: if it had a separate dataLogDir, add it to the inventory; otherwise those logs are not read"
+        for name in unlisted
+    ]
     expected = fenced_disks(run.plan, ensemble, journal, run.head)
     # an aborted repair may not have moved the last disk
     if run.state is State.DONE:

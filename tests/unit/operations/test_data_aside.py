@@ -1,0 +1,68 @@
+"""Data that was moved aside is found again. It does not count as gone if zkprov cannot list it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from tests.support.acted_on_host import host, put
+from tests.support.fake_ensemble import fake_ensemble, inventory_of
+from zkprov.hosts.data_copy import files_on
+from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.paths import place_aside
+from zkprov.model.errors import NotHealthyError
+from zkprov.operations.heal.set_aside_disks import SetAsideDisk, _find_disk, _folders_aside
+from zkprov.operations.recover.request import has_data_aside
+from zkprov.remote.server.data_folders import set_aside
+
+__all__ = ["host"]
+LABEL = "old"
+
+
+def link_data(folder: str) -> None:
+    Path(folder).mkdir(parents=True)
+    Path(folder, "version-2").symlink_to("../larger-disk")
+
+
+def test_a_recovery_does_not_take_it_for_lost(host) -> None:
+    assert not has_data_aside(LocalHost(host), LABEL)
+    link_data(f"{host.data_dir}.{LABEL}")
+    with pytest.raises(NotHealthyError, match="is a link"):
+        has_data_aside(LocalHost(host), LABEL)
+
+
+def test_an_aborted_repair_still_names_it(host) -> None:
+    local = replace(host, connection="local")
+    ensemble = fake_ensemble(inventory_of(local), make_host=lambda _: LocalHost(host))
+    disk = SetAsideDisk(host=host.name, side="B", data=f"{host.data_dir}.{LABEL}", log="", local=True)
+    assert _find_disk(ensemble, disk, LABEL) is None
+    link_data(disk.data)
+    assert _find_disk(ensemble, disk, LABEL) == disk
+
+
+@pytest.mark.parametrize("moved", ["data", "log"])
+def test_a_disk_is_named_if_only_one_of_its_folders_was_moved(host, moved) -> None:
+    local = replace(host, connection="local")
+    ensemble = fake_ensemble(inventory_of(local), make_host=lambda _: LocalHost(host))
+    folders = {"data": f"{host.data_dir}.{LABEL}", "log": f"{host.data_log_dir}.{LABEL}"}
+    disk = SetAsideDisk(host=host.name, side="B", local=True, **folders)
+    put(folders[moved], {"version-2/log.1": ""})
+    assert _find_disk(ensemble, disk, LABEL) == disk
+
+
+@pytest.mark.parametrize("mounted", [(), ("data_dir",), ("data_log_dir",), ("data_dir", "data_log_dir")])
+@pytest.mark.parametrize("is_recorded", [True, False])
+def test_salvage_gets_the_logs_if_a_folder_is_a_mount_point(host, mounted, is_recorded) -> None:
+    local = replace(host, connection="local")
+    ensemble = fake_ensemble(inventory_of(local), make_host=lambda _: LocalHost(host))
+    put(host.data_dir, {"version-2/snapshot.0": ""})
+    put(host.data_log_dir, {"version-2/log.1": ""})
+    mounts = [getattr(host, name) for name in mounted]
+    within = set_aside([host.data_dir, host.data_log_dir], LABEL, is_mount=mounts.__contains__)
+    recorded = place_aside(host, LABEL, within) if is_recorded else None
+
+    expected = SetAsideDisk("B", host.name, *_folders_aside(host, LABEL, recorded), local=True)
+    disk = _find_disk(ensemble, expected, LABEL)
+    assert [Path(file.path).name for file in files_on(LocalHost(host), disk.data, disk.log)] == ["snapshot.0", "log.1"]

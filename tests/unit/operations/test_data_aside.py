@@ -66,3 +66,11 @@ def test_salvage_gets_the_logs_if_a_folder_is_a_mount_point(host, mounted, is_re
     expected = SetAsideDisk("B", host.name, *_folders_aside(host, LABEL, recorded), local=True)
     disk = _find_disk(ensemble, expected, LABEL)
     assert [Path(file.path).name for file in files_on(LocalHost(host), disk.data, disk.log)] == ["snapshot.0", "log.1"]
+
+
+def test_a_bind_mount_counts_as_empty_after_its_content_was_moved(host) -> None:
+    put(host.data_dir, {"version-2/snapshot.0": ""})
+    set_aside([host.config_dir, host.data_dir, host.data_log_dir], LABEL, is_mount=host.data_dir.__eq__)
+    assert not LocalHost(host).data.has_folders()
+    put(host.data_dir, {"myid": "1"})
+    assert LocalHost(host).data.has_folders()

@@ -137,7 +137,8 @@ def _load_in_own_process(arguments: Mapping[str, Any], place: str) -> Any:
 
 def _is_in_use(path: str) -> bool:
     """Unlike Ansible, zkprov creates no empty folders at the installation, so an empty one counts. A mount point always exists."""
-    if _is_mount(path):
+    # a bind mount of the same file system shows only by what was moved aside within it
+    if _is_mount(path) or any(Path(path).glob(f"{data_folders.ASIDE}*")):
         return bool(data_folders.content_of_folder(path))
     return Path(path).exists()
 

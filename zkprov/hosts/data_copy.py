@@ -1,19 +1,49 @@
-"""Copies a server's data from its host to this machine, in particular data that was moved aside."""
+"""Finds a server's data on its host and copies it to this machine, in particular data that was moved aside."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from zkprov.hosts.acts.backup import DiskFile, ListDiskFiles, ReadDiskPiece
 from zkprov.hosts.backups import PIECE, new_private_file
 from zkprov.hosts.host import Host
-from zkprov.model.errors import NotHealthyError
+from zkprov.hosts.paths import possible_places_aside
+from zkprov.model.errors import NoDataError, NotHealthyError, UnreachableError
 
 
 def files_on(host: Host, data: str, log: str = "") -> tuple[DiskFile, ...]:
     """Snapshots, logs and `myid` in the data folder `data`. `log`: the folder of its logs, if different."""
     return host.transport.perform(ListDiskFiles(data, log))
+
+
+def find_moved(host: Host, places: Iterable[str]) -> str:
+    """The first of the folders that has snapshots or logs, otherwise the first that cannot be listed, and may have some.
+
+    Empty if none has any. Raises `UnreachableError`.
+    """
+    unread = ""
+    for place in places:
+        try:
+            files_on(host, place)
+        except NoDataError:
+            continue
+        except UnreachableError:
+            raise
+        except NotHealthyError:
+            unread = unread or place
+        else:
+            return place
+    return unread
+
+
+def where_moved(host: Host, label: str) -> str:
+    """The folder to which data_dir was moved with `label`; the usual one if the host cannot tell."""
+    usual, within_mount = possible_places_aside(host.host, label)
+    try:
+        return find_moved(host, (usual, within_mount)) or usual
+    except UnreachableError:
+        return usual
 
 
 def fetch(

@@ -70,6 +70,11 @@ def place_aside(host: InventoryHost, label: str, within: Container[str] = (), fo
     return str(PurePosixPath(place) / data.relative_to(outer))
 
 
+def possible_places_aside(host: InventoryHost, label: str, folder: str = "") -> tuple[str, str]:
+    """`place_aside` for an ordinary folder, and for a mount point. Only the host can tell which of them applies."""
+    return place_aside(host, label, (), folder), place_aside(host, label, folders_of(host), folder)
+
+
 def checked_label(label: str) -> str:
     """The checked `label`, the end of a folder's name. Raises `BadInput`."""
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}", label):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.hosts.paths import folders_of, place_aside
+from zkprov.hosts.paths import possible_places_aside
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.survey.used_folders import is_used
@@ -22,11 +22,5 @@ def moved_folders(host: InventoryHost, retired: Retired, hosts: Sequence[Invento
     if not label:
         return ()
 
-    # it is unknown here whether the folders are mount points: none of them, or all
-    possible_mounts = ((), folders_of(host))
-    folders = []
-    if retired.where in {place_aside(host, label, within) for within in possible_mounts}:
-        folders.append(retired.where)
-    if host.data_log_dir != host.data_dir:
-        folders += [place_aside(host, label, within, host.data_log_dir) for within in possible_mounts]
+    folders = (*possible_places_aside(host, label), *possible_places_aside(host, label, host.data_log_dir))
     return tuple(folder for folder in dict.fromkeys(folders) if not is_used(folder, host, hosts))

@@ -13,9 +13,8 @@ import contextlib
 import os
 import re
 from collections.abc import Iterable, Sequence
-from itertools import takewhile
+from itertools import product, takewhile
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 
@@ -26,8 +25,9 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.hosts import backups, data_copy
-from zkprov.hosts.paths import checked_label, folders_of, place_aside
-from zkprov.model.errors import BadInput, BusyError, NoDataError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.hosts.host import Host
+from zkprov.hosts.paths import checked_label, place_aside, possible_places_aside
+from zkprov.model.errors import BadInput, BusyError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import name_of
@@ -127,7 +127,8 @@ def fenced_disks(plan: Plan, ensemble: Ensemble, journal: Journal, head: int | N
             host = ensemble.inventory.host(server.host)
             data = recorded.get(server.host)
             if host is not None:
-                data, log = _folders_aside(host, split.label, data)
+                data = data or place_aside(host, split.label)
+                log = _log_places(host, split.label)[0]
                 is_local = host.is_local
             elif data:
                 # it was no member, and may have left the inventory since
@@ -149,19 +150,11 @@ def _recorded_places(journal: Journal, run: str) -> dict[str, str]:
     return places
 
 
-class _Folders(NamedTuple):
-    """`log` is empty if the logs are in `data`."""
-
-    data: str
-    log: str = ""
-
-
-def _folders_aside(host: InventoryHost, label: str, recorded: str | None) -> _Folders:
-    usual = place_aside(host, label)
-    if recorded is not None and recorded != usual:
-        return _Folders(recorded)
-    log = place_aside(host, label, folder=host.data_log_dir)
-    return _Folders(usual) if log == usual else _Folders(usual, log)
+def _log_places(host: InventoryHost, label: str) -> tuple[str, ...]:
+    """The possible values of `SetAsideDisk.log`, the usual one first."""
+    if host.data_log_dir == host.data_dir:
+        return ("",)
+    return possible_places_aside(host, label, host.data_log_dir)
 
 
 def kept_copies(plan: Plan, ensemble: Ensemble) -> tuple[SetAsideDisk, ...]:
@@ -221,34 +214,32 @@ def _find_disk(ensemble: Ensemble, disk: SetAsideDisk, label: str) -> SetAsideDi
         return disk
 
     # each folder may be a mount point, and the journal has at most the place of the data
-    data_places = [disk.data, place_aside(host, label, folders_of(host))]
-    log_places = []
-    if host.data_log_dir != host.data_dir:
-        log_places = [place_aside(host, label, mounts, host.data_log_dir) for mounts in ((), folders_of(host))]
+    data_places = dict.fromkeys((disk.data, *possible_places_aside(host, label)))
+    log_places = _log_places(host, label)
     try:
-        data = _first_with_data(ensemble, disk.host, data_places)
-        log = _first_with_data(ensemble, disk.host, log_places)
+        machine = ensemble.host(disk.host)
+        for data, log in product(data_places, log_places):
+            if _can_list(machine, data, log):
+                return msgspec.structs.replace(disk, data=data, log=log)
+        data = data_copy.find_moved(machine, data_places)
+        log = data_copy.find_moved(machine, filter(None, log_places))
     except UnreachableError:
-        # `salvage` must fail at a wrong place, rather than leave out the logs
-        return msgspec.structs.replace(disk, log=log_places[0]) if log_places else disk
+        return disk
     if not data and not log:
         return None
+    # `salvage` must say which part it cannot read, rather than leave that part out
     return msgspec.structs.replace(disk, data=data or disk.data, log=log or disk.log)
 
 
-def _first_with_data(ensemble: Ensemble, name: str, folders: Sequence[str]) -> str:
-    """The first folder of that host that may have snapshots or logs; empty if none has. Raises `UnreachableError`."""
-    for folder in folders:
-        try:
-            data_copy.files_on(ensemble.host(name), folder)
-        except NoDataError:
-            continue
-        except UnreachableError:
-            raise
-        except NotHealthyError:
-            pass  # `salvage` says why it cannot read this folder
-        return folder
-    return ""
+def _can_list(host: Host, data: str, log: str) -> bool:
+    """Whether both folders exist, and at least one has data. Raises `UnreachableError`."""
+    try:
+        data_copy.files_on(host, data, log)
+    except UnreachableError:
+        raise
+    except NotHealthyError:
+        return False
+    return True
 
 
 def lost_sides(plan: Plan, aside: Sequence[SetAsideDisk], before: Sequence[LostSide]) -> tuple[LostSide, ...]:
@@ -407,11 +398,7 @@ def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal)
     copies = [copy for copy in kept_copies(run.plan, ensemble) if copy.id not in lost_ids]
     whole = tuple(copy for copy in copies if _is_whole(copy, ensemble))
 
-    unlisted = [disk.host for disk in side.disks if ensemble.inventory.host(disk.host) is None]
-    notes = [
-        f"{name}: if it had a separate dataLogDir, add it to the inventory; otherwise those logs are not read"
-        for name in unlisted
-    ]
+    notes = []
     expected = fenced_disks(run.plan, ensemble, journal, run.head)
     # an aborted repair may not have moved the last disk
     if run.state is State.DONE:

@@ -7,10 +7,9 @@ import msgspec
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable
-from zkprov.hosts import backups, data_copy
+from zkprov.hosts import backups
 from zkprov.hosts.host import Host
-from zkprov.hosts.paths import folders_of, place_aside
-from zkprov.model.errors import BusyError, NoDataError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
+from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
@@ -110,21 +109,6 @@ def reconsider_recovery(
             Suggestion(shell_command("zkprov recover --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
         ),
     )
-
-
-def has_data_aside(host: Host, label: str) -> bool:
-    """Whether data was moved aside with this label, next to its folder or within it. Raises NotHealthyError if unknown."""
-    next_to_folder = place_aside(host.host, label)
-    within_folder = place_aside(host.host, label, within=folders_of(host.host))
-    return _has_data_at(host, next_to_folder) or _has_data_at(host, within_folder)
-
-
-def _has_data_at(host: Host, place: str) -> bool:
-    try:
-        data_copy.files_on(host, place)
-    except NoDataError:
-        return False
-    return True
 
 
 def release_on(ensemble: Ensemble, name: str) -> str:

@@ -25,9 +25,10 @@ from zkprov.engine.steps.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import drop_received
+from zkprov.hosts.data_copy import find_moved, where_moved
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.hosts.paths import place_aside
+from zkprov.hosts.paths import possible_places_aside
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
@@ -47,7 +48,6 @@ from zkprov.operations.recover.plan import Joins, joins_of
 from zkprov.operations.recover.progress import has_unfinished_copy, hosts_moved_aside, why_disk_changed, why_outdated
 from zkprov.operations.recover.record import recorded
 from zkprov.operations.recover.release import keeping_release
-from zkprov.operations.recover.request import has_data_aside
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -128,7 +128,7 @@ class RecoverRun(FirstServerRun):
         """End the recovery, and return the error that says so. `moved`: the hosts whose data was moved aside."""
         notes = self.give_up()
         for name in moved:
-            where = place_aside(self.ensemble.inventory_host(name), self.begun.label)
+            where = where_moved(self.ensemble.host(name), self.begun.label)
             notes.append(f"the recovery has disabled the server on {name}, and moved its data to {where}")
         remedy = (
             *map(manual_step, notes),
@@ -208,10 +208,10 @@ class RecoverRun(FirstServerRun):
         """Raises NotHealthyError if the data was moved aside. Ends the recovery and raises StaleError if it is lost."""
         if host.data.has_content():
             return
-        if not has_data_aside(host, self.begun.label):
+        where = find_moved(host, possible_places_aside(host.host, self.begun.label))
+        if not where:
             raise self._end_as_outdated(f"{host.name} has lost its data before it was backed up")
-        problem = f"its backup {self.begun.backup} is missing, and its data was moved aside"
-        where = place_aside(host.host, self.begun.label)
+        problem = f"its backup {self.begun.backup} is missing, and its data is no longer in place"
         raise NotHealthyError(problem, place=host.name, remedy=f"move {where} back to its former place")
 
     def _stop_server(self, host: Host) -> None:
@@ -231,7 +231,7 @@ class RecoverRun(FirstServerRun):
         if first.data.has_content():
             remedy = f"move {first.host.backups}/{backup} away on {first.name}: then it is backed up again"
         else:
-            remedy = f"its data is at {place_aside(first.host, self.begun.label)}"
+            remedy = f"its data is at {where_moved(first, self.begun.label)}"
         raise NotHealthyError(f"its backup {backup} is damaged: {damaged[0]}", place=first.name, remedy=remedy)
 
     def _first_files(self, survey: Survey) -> dict[str, str]:
@@ -285,6 +285,7 @@ class RecoverRun(FirstServerRun):
         """Record the first server and the lost ones, and abort the run that the lost quorum interrupted."""
         recovery = self.recovery
         self.meters.start("writing the ledger")
+        without_vote = list(self._retired())
         with self.first_session(recovery.host, recovery.founder) as (_, live, ledger):
             mark = first.data.mark_disk()
             run = ledger.read_run()
@@ -293,7 +294,7 @@ class RecoverRun(FirstServerRun):
                 self.say(f"run {run.run}, unfinished since the quorum was lost, is aborted")
             ledger.ensure_created(self._first_entries(mark, live))
             ledger.update_member(recovery.founder.id, self._first_member(mark, live))
-            for retired in self._retired():
+            for retired in without_vote:
                 ledger.retire(retired)
                 ledger.remove_member(retired.id)
         self.say(f"{recovery.ensemble} is rebuilt: members {live}, config {live.version_hex}")
@@ -321,7 +322,7 @@ class RecoverRun(FirstServerRun):
             server = self.recovery.base.get(survivor.id)
             if survivor.id == self.recovery.founder.id or server is None:
                 continue
-            where = place_aside(self.ensemble.inventory_host(survivor.host), self.begun.label)
+            where = where_moved(self.ensemble.host(survivor.host), self.begun.label)
             reason = f"recover: its data was moved to {where}, and must not be put back"
             yield self._retired_entry(server, survivor.host, reason, fate="wiped", where=where)
 

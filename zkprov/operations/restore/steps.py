@@ -25,8 +25,8 @@ from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.effects import prove_on
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
+from zkprov.hosts.data_copy import where_moved
 from zkprov.hosts.host import Host
-from zkprov.hosts.paths import place_aside
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError
 from zkprov.model.repair.backup import name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Restore
@@ -127,7 +127,7 @@ class RestoreRun(RecoverRun):
                 first.service.disable()
                 notes.append(f"{first.name} has the data of the backup, and is disabled")
         if self.begun.moving:
-            notes.append(f"the data that the restore has moved aside is in <folder>.{self.begun.label}")
+            notes.append(f"the data that the restore has moved aside is in folders named *.{self.begun.label}")
         notes += self.give_up()
 
         remedy = (
@@ -256,6 +256,7 @@ class RestoreRun(RecoverRun):
         recovery = self.recovery
         founder = recovery.founder
         self.meters.start("writing the ledger")
+        without_vote = list(self._retired())
         with self.first_session(recovery.host, founder) as (topology, live, ledger):
             mark = first.data.mark_disk()
             ledger.forget_runs()
@@ -271,7 +272,7 @@ class RestoreRun(RecoverRun):
             if saved and self.restore.retired is not None:
                 for retired in saved.retired:
                     ledger.clear_retired(retired.id)
-            for retired in self._retired():
+            for retired in without_vote:
                 ledger.retire(retired)
             ledger.clear_retired(founder.id)
         self.say(f"{recovery.ensemble} has the data of {self.restore.backup.name} again")
@@ -285,7 +286,7 @@ class RestoreRun(RecoverRun):
         for name, server in reversed(self.restore.cleared):
             if name not in labels:
                 continue
-            where = place_aside(self.ensemble.inventory_host(name), labels[name])
+            where = where_moved(self.ensemble.host(name), labels[name])
             reason = "restore: its data was moved aside, and must not be put back"
             yield self._retired_entry(server, name, reason, fate="wiped", where=where)
 

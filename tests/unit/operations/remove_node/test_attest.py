@@ -62,6 +62,13 @@ def test_remaining_data_is_an_error_with_a_command_that_deletes_it(either: Host)
     assert _look_for_data(*world(either), removed(either.host), AGAIN) == "zkprov found no data of server 1 on zk1"
 
 
+def test_data_within_a_mount_point_is_found_if_the_ledger_names_the_usual_place(either: Host) -> None:
+    within = f"{either.host.data_dir}/zkprov-aside.{LABEL}"
+    put(within, {"version-2/snapshot.0": ""})
+    with pytest.raises(BadInput, match=f"is still at {within}"):
+        _look_for_data(*world(either), removed(either.host), AGAIN)
+
+
 def test_data_behind_a_link_is_not_reported_as_gone(either: Host, tmp_path: Path) -> None:
     data, logs = (f"{folder}.{LABEL}" for folder in (either.host.data_dir, either.host.data_log_dir))
     put(str(tmp_path / "larger-disk"), {"snapshot.0": ""})

@@ -146,6 +146,7 @@ class Extraction:
 
         say("reading the losing side")
         self._kept_deletions = last_deletions(self._kept_now, self.parting.zxid)
+        self.notes += [_note_without_log(files.name) for files in self.side if not files.logs]
         self._read_losing_side()
 
         # The separate histories that share a transaction with the losing side, by their numbers.
@@ -180,12 +181,6 @@ class Extraction:
     def _read_losing_side(self) -> None:
         """Build the final tree of the losing side, and find the versions of its znodes when the histories diverged."""
         name = self.main.name
-        if not self.main.logs:
-            remedy = "if its dataLogDir is another folder, name both: DATADIR:LOGDIR"
-            self.notes.append(
-                f"{name} has no transaction log, so only the content of its snapshots is known ({remedy})"
-            )
-
         # The versions at the split are noted while the log is applied. That needs a snapshot from before the
         # split, with a log without holes. Otherwise they come from a second tree, if one can be built.
         self._versions_at_split: dict[bytes, ZnodeBefore] = {}
@@ -562,3 +557,8 @@ def _members_in(tree: Tree) -> Members | None:
     except ValueError:
         return None
     return members if members.voters else None
+
+
+def _note_without_log(name: str) -> str:
+    remedy = "if its dataLogDir is another folder, name both: DATADIR:LOGDIR"
+    return f"{name} has no transaction log, so only the content of its snapshots is known ({remedy})"

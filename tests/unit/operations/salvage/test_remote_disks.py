@@ -179,3 +179,30 @@ def test_the_kept_side_may_be_a_folder_while_the_disks_lie_on_hosts(tmp_path: Pa
     origin = json.loads(done.stdout)["origin"]
     assert origin["sources"] == [f"zk4:{lost}"] and origin["letters"] > 5, "under its own name"
     assert find(tmp_path / "lost.disks" / "zk4-lost-side").logs
+
+
+@pytest.mark.parametrize("unread", ["zk5:/no/such/folder", "zk9:/srv/data", "/no/such/folder"])
+def test_the_advice_leaves_out_a_disk_that_cannot_be_read(tmp_path: Path, unread: str) -> None:
+    inventory = tmp_path / "inventory.yml"
+    folders = {f"zkprov_{kind}_dir": str(tmp_path / kind) for kind in ("config", "data", "data_log", "backup")}
+    hosts = {"zk4": {}, "zk5": folders}
+    inventory.write_text(json.dumps({"kafka": {"hosts": hosts, "vars": {"ansible_connection": "local"}}}))
+    lost, kept, out = (tmp_path / name for name in ("lost side", "kept", "stranded"))
+    zk.disk(lost, [*COMMON, *LOST], nodes=ROOT)
+    zk.disk(kept, [*COMMON, *KEPT], nodes=ROOT)
+    error = typed(f"zk4:{lost}", unread, "--kept", str(kept), "-i", str(inventory), "-o", str(out)).exception
+    assert not out.exists()
+
+    done = typed(*error.next[-1].arguments[1:], "-i", str(inventory), "--output", "json")
+    assert done.exit_code == 0, done.output
+    origin = json.loads(done.stdout)["origin"]
+    assert origin["sources"] == [f"zk4:{lost}"] and origin["letters"] > 5 and out.exists()
+
+
+def test_each_disk_without_logs_has_a_note(tmp_path: Path) -> None:
+    whole, partial, kept = (tmp_path / name for name in ("whole", "partial", "kept"))
+    zk.disk(whole, [*COMMON, *LOST], nodes=ROOT)
+    zk.disk(kept, [*COMMON, *KEPT], nodes=ROOT)
+    shutil.copytree(whole, partial, ignore=shutil.ignore_patterns("log.*", "myid"))
+    done = typed(str(whole), str(partial), "--kept", str(kept), "-o", str(tmp_path / "stranded"), "--output", "json")
+    assert f"{partial} has no transaction log" in " ".join(json.loads(done.stdout)["origin"]["notes"])

@@ -18,6 +18,8 @@ from zkprov.cli.repair.salvage.options import ANY_PATH, limit_option
 from zkprov.cli.running.journal import journal_path, open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestions, only_if
+from zkprov.model.text.shell import shell_command
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -97,6 +99,7 @@ def from_(args: SalvageFromArguments) -> None:
     For a folder on a host of the inventory, write HOST:DATADIR or HOST:DATADIR:LOGDIR. zkprov copies it to FILE.disks/
     first. Neither side is changed.
     """
+    from zkprov.engine.run.suggestions import suggestions_for
     from zkprov.ensemble.operator import operator_name
     from zkprov.operations.heal.set_aside_disks import run_named
     from zkprov.operations.salvage.salvage import check_can_be_created, find_disks, start_extraction, write_stranded
@@ -106,8 +109,12 @@ def from_(args: SalvageFromArguments) -> None:
     run = run_named(args.sources)
     paths = _paths_of_run(run, args) if run else _typed_paths(args)
     check_can_be_created(paths.out)
-    copies = _copy_from_hosts(paths, args.target)
-    disks = find_disks(paths.lost, paths.out, paths.kept, copies)
+    try:
+        copies = _copy_from_hosts(paths, args.target)
+        disks = find_disks(paths.lost, paths.out, paths.kept, copies)
+    except ZkprovError as error:
+        error.next = (*suggestions_for(error), *_suggest_other_disks(error.place, paths, args))
+        raise
 
     target = args.target
     if (run or copies) and args.kept is not None:
@@ -169,6 +176,26 @@ def _copy_from_hosts(paths: _SalvagePaths, target: TargetOptions) -> dict[Path, 
     with ensemble_of(target) as ensemble, showing_progress("listing the files") as meters:
         copies = fetch_disks(ensemble, remote_disks.values(), copies_beside(paths.out), _say, meters)
     return {source: copies[disk] for source, disk in remote_disks.items()}
+
+
+def _suggest_other_disks(unread: str, paths: _SalvagePaths, args: SalvageFromArguments) -> Suggestions:
+    """The command without the disk, host or folder `unread`; none if no disk is that, or the losing side has no other."""
+
+    def others_of(sources: tuple[Path, ...]) -> tuple[Path, ...]:
+        return tuple(source for source in sources if unread not in (str(source), *str(source).split(":")))
+
+    left = paths._replace(lost=others_of(paths.lost), kept=others_of(paths.kept))
+    if left == paths or not left.lost:
+        return ()
+
+    command = shell_command("zkprov salvage from {} --out {:text}", list(map(str, left.lost)), str(left.out))
+    for disk in left.kept:
+        command += shell_command(" --kept-disk {:text}", str(disk))
+    for log in args.server_logs:
+        command += shell_command(" --server-log {:text}", str(log))
+    if args.kept is not None:
+        command += shell_command(" --kept {:text}", str(args.kept))
+    return only_if(f"you give up the writes that only {unread} has", command)
 
 
 def _record_as_salvaged(paths: _SalvagePaths) -> None:

@@ -73,6 +73,7 @@ class StandingClassifier:
 
         ledgers = [facts.ledger.value for facts in survey.servers if facts.ledger.value]
         retired = [server for ledger in ledgers for server in ledger.retired]
+        self._gone = [server for server in retired if server.is_confirmed_gone]
         self._retired_places = {place for server in retired for place in (server.client, server.host) if place}
 
     def classify(self, facts: ServerFacts) -> Classification:
@@ -118,11 +119,25 @@ class StandingClassifier:
         if our_ids:
             names = ", ".join(self._name_of(server_id) for server_id in our_ids)
             return _rogue(f"has a configuration of its own, which also contains {names}")
+        if self._was_given_up_by_rebuild(facts):
+            return _rogue("was confirmed as gone, but serves alone with its former id")
         if leads(facts) and self._is_undecided(facts):
             return _joiner(f"leads, but its configuration could not be read ({facts.config})")
         return Classification(
             ServerStanding.STRANGER, "is unrelated: it has neither the configuration nor the data of this ensemble"
         )
+
+    def _was_given_up_by_rebuild(self, facts: ServerFacts) -> bool:
+        """Whether a server that was confirmed as gone is alone in a later configuration, as a first server is.
+
+        It has another identity than ours if the rebuild has created the ledger.
+        """
+        own = own_config(facts)
+        if own is None or len(own.servers) != 1:
+            return False
+        (alone,) = own.servers
+        last_configs = [gone.last_list for gone in self._gone if gone.id == alone.id and gone.last_list]
+        return any(own.version > last.version and same_server(last.get(alone.id), alone) for last in last_configs)
 
     def _name_of(self, server_id: int) -> str:
         facts = self._at_endpoint_of.get(server_id)

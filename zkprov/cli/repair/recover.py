@@ -56,7 +56,7 @@ def recover(args: RecoverArguments) -> None:
     zkprov backs up the remaining data and moves it aside; it deletes nothing. It restarts the ensemble from the most recent
     data, then adds the other servers one at a time. Writes that only the lost servers had are lost.
 
-    If it is interrupted, run the same command again.
+    If it is interrupted, run the same command again. Add --dead for a host that has died since.
     """
     from zkprov.operations.recover.steps import recover as carry_out
     from zkprov.plan.plan import Refusal
@@ -109,11 +109,14 @@ def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
         say(f"  has data  {survivor}")
     for gone in recovery.gone:
         say(f"  lost      {gone}")
+    if not recovery.survivors:
+        say("   1  end this recovery, because all hosts with data have died")
+        return
     for note in recovery.notes:
         say(f"  note      {note}")
 
     steps = []
-    if begun is None or not begun.restored:
+    if begun is None or not (begun.restored or begun.moving):
         survivors = ", ".join(survivor.host for survivor in recovery.survivors)
         others = [name for name in recovery.hosts if name != recovery.host]
         stopped = ", ".join([*others, recovery.host])

@@ -76,6 +76,9 @@ def _needs_host(plan: Plan, name: str) -> bool:
 def _fenced_host_error(runner: _Runner, survey: Survey, name: str, holder: str) -> BusyError:
     """The error for a host that has the fence of run `holder`."""
     if continuation := continuation_without_plan(holder, runner.handlers):
+        if is_rebuild(holder) and ledger_of(survey) is not None:
+            # it may have ended while this host was away
+            continuation = remedy_of_unknown_run(holder, name)
         return BusyError(f"run {holder} is unfinished", place=name, remedy=continuation)
 
     open_run = find_open_run(survey, runner.journal, runner.ensemble.inventory.ensemble, runner.handlers)

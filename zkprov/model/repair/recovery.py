@@ -101,6 +101,7 @@ class Recovery(msgspec.Struct, frozen=True):
     `release`: the one that the first server ran last, and keeps; empty if unknown
     `restore`: set if the data comes from a backup. Then there are no survivors
     `for_data`: the former settings that the first server keeps, because its data may need them
+    `fence`: the name in the fences of a recovery whose first server has changed; otherwise empty
     """
 
     ensemble: str
@@ -117,6 +118,7 @@ class Recovery(msgspec.Struct, frozen=True):
     release: str = ""
     restore: Restore | None = None
     for_data: TakenSettings = msgspec.field(default_factory=TakenSettings)
+    fence: str = ""
 
     @property
     def restored_from(self) -> Restore:
@@ -144,7 +146,7 @@ class Recovery(msgspec.Struct, frozen=True):
         """
         if self.restore:
             return self.restore.fence or f"{RESTORE_FENCE}{self.host}"
-        return f"{FENCE}{self.host}"
+        return self.fence or f"{FENCE}{self.host}"
 
 
 FENCE = "recover-"

@@ -66,4 +66,4 @@ def has_moved_data(begun: UnfinishedRecovery, survey: Survey) -> bool:
     """Whether it is too late for `abort`."""
     if begun.recovery.restore:
         return begun.moving
-    return begun.restored or bool(hosts_moved_aside(begun.recovery, survey))
+    return begun.restored or begun.moving or bool(hosts_moved_aside(begun.recovery, survey))

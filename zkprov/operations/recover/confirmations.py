@@ -60,6 +60,22 @@ def has_empty_disk(facts: ServerFacts | None) -> bool:
     return facts.disk.value is not None and is_blank(facts.disk.value)
 
 
+def was_read(facts: ServerFacts | None) -> bool:
+    """Whether the survey has reached the server's disk."""
+    return facts is not None and facts.disk.outcome in (FactOutcome.OK, FactOutcome.ABSENT)
+
+
+def may_serve_unseen(facts: ServerFacts) -> bool:
+    """Whether the server's process runs, but does not tell zkprov whether it serves."""
+    is_active = facts.disk.value is not None and bool(facts.disk.value.active)
+    runs = is_active or facts.up or facts.srvr.outcome is FactOutcome.DENIED
+    return runs and not facts.serving and facts.srvr.outcome is not FactOutcome.NOT_SERVING
+
+
+def may_be_running(facts: ServerFacts) -> bool:
+    return facts.up or may_serve_unseen(facts)
+
+
 class Confirmations(NamedTuple):
     """The servers without data that the operator has confirmed, and those that still lack a confirmation."""
 

@@ -20,6 +20,7 @@ from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
 from zkprov.operations.recover.data_settings import read_present_properties, with_data_settings
+from zkprov.operations.recover.dead_hosts import without_dead_hosts
 from zkprov.operations.recover.plan import plan_recovery
 from zkprov.operations.recover.release import keeping_release, with_release
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
@@ -91,15 +92,18 @@ def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | 
 def reconsider_recovery(
     ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
 ) -> UnfinishedRecovery | Refusal:
-    """The unfinished recovery as it continues. It restores the backup again if the first server has lost its copy.
+    """The unfinished recovery as it continues, without the hosts that have died. Raises BadInput if such a host answers.
 
-    The operator must confirm that loss, because a disk that is only not mounted may have newer writes.
+    It restores the backup again if the first server has lost its copy. The operator must confirm that loss, because a
+    disk that is only not mounted may have newer writes.
     """
+    survey = ensemble.survey(clients=False)
+    begun = without_dead_hosts(begun, ensemble.inventory, survey, attested)
     name = begun.recovery.host
-    if not begun.restored or not has_empty_disk(ensemble.survey(clients=False).by_name(name)):
+    if not begun.restored or not has_empty_disk(survey.by_name(name)):
         return begun
     if name in attested.wiped:
-        return msgspec.structs.replace(begun, restored=False)
+        return begun.without_copy()
     return Refusal(
         Rule.EMPTY_JOINER,
         f"{name} has lost the data that the recovery has restored.",

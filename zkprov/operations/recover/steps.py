@@ -44,7 +44,13 @@ from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_tex
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
 from zkprov.operations.recover.data_settings import with_taken
-from zkprov.operations.recover.plan import Joins, joins_of
+from zkprov.operations.recover.dead_hosts import (
+    are_hosts_cleared,
+    former_quorum_serves,
+    returned_hosts,
+    suggest_giving_up,
+)
+from zkprov.operations.recover.plan import BACKUPS, Joins, joins_of
 from zkprov.operations.recover.progress import has_unfinished_copy, hosts_moved_aside, why_disk_changed, why_outdated
 from zkprov.operations.recover.record import recorded
 from zkprov.operations.recover.release import keeping_release
@@ -86,6 +92,8 @@ class RecoverRun(FirstServerRun):
 
         Raises NotHealthyError, BusyError, StaleError, InterruptedRun.
         """
+        if not self.recovery.survivors:
+            raise self._end_as_outdated("all hosts with data have died")
         listed = self.ensemble.inventory_host(self.recovery.host)
         replace_host(self.ensemble, with_taken(keeping_release(listed, self.recovery.release), self.recovery.for_data))
         hosts = {name: self.ensemble.host(name) for name in self.recovery.hosts}
@@ -98,13 +106,19 @@ class RecoverRun(FirstServerRun):
         self._record()
 
         if survey is not None:
-            for survivor in self.recovery.survivors:
+            best = self.recovery.survivors[0]
+            if self.recovery.fence:
+                self.say(f"{best.host} starts first now; writes after zxid {best.reached.zxid:#x} are lost")
+            for survivor in (best,) if self.begun.moving else self.recovery.survivors:
                 self._back_up(survivor, hosts[survivor.host])
             self._check_backup(first)
             files = self._first_files(survey)
             self._set_aside(hosts)
             self._restore(first, files)
 
+        # a first server that runs already needs the end of the recovery, before `heal` can repair a split
+        if not first.service.is_active():
+            self._check_none_returned(first)
         self._start(first)
         self.await_first_leader(first.name)
         self._write_ledger(first)
@@ -114,6 +128,8 @@ class RecoverRun(FirstServerRun):
         """A fresh survey. Ends the recovery and raises StaleError if it would replace newer data."""
         recovery = self.recovery
         survey = self.ensemble.survey()
+        if self.begun.moving and are_hosts_cleared(recovery, survey):
+            return survey
         moved = hosts_moved_aside(recovery, survey)
         why = why_outdated(recovery, survey, reached={})
         if not why:
@@ -121,8 +137,31 @@ class RecoverRun(FirstServerRun):
             reached = {name: backups.read_data_extent(self.ensemble.host(name)) for name in in_place}
             why = why_outdated(recovery, survey, reached)
         if why:
+            for name in returned_hosts(recovery, survey):
+                self._remove_earlier_fence(name)
             raise self._end_as_outdated(why, moved)
         return survey
+
+    def _check_none_returned(self, first: Host) -> None:
+        """Raises NotHealthyError if a lost server is back, which could lead too, or take the first server over.
+
+        Ends the recovery and raises StaleError if the former quorum serves.
+        """
+        survey = self.ensemble.survey(clients=False)
+        returned = returned_hosts(self.recovery, survey)
+        if not returned:
+            return
+        # after a reboot, it would start without this check
+        first.service.disable()
+        if former_quorum_serves(self.recovery, survey):
+            if has_unfinished_copy(self.recovery, survey):
+                self._stop_server(first)
+                where = first.data.set_aside(f"unfinished-{self.attempt}.u")
+                self.say(f"{first.name}: the restored copy was moved to {where}")
+            raise self._end_as_outdated("the ensemble serves again", hosts_moved_aside(self.recovery, survey))
+        names = ", ".join(returned)
+        remedy = f"switch {names} off, or stop ZooKeeper there and move its data aside"
+        raise NotHealthyError("was confirmed as lost, but is back", place=names, remedy=remedy)
 
     def _end_as_outdated(self, why: str, moved: Sequence[str] = ()) -> StaleError:
         """End the recovery, and return the error that says so. `moved`: the hosts whose data was moved aside."""
@@ -130,10 +169,12 @@ class RecoverRun(FirstServerRun):
         for name in moved:
             where = where_moved(self.ensemble.host(name), self.begun.label)
             notes.append(f"the recovery has disabled the server on {name}, and moved its data to {where}")
+        if moved:
+            notes.append(f"the backup {self.begun.backup} has that data, which may be newer than that on other disks")
         remedy = (
             *map(manual_step, notes),
             Suggestion("zkprov status", "shows what to do now"),
-            Suggestion("zkprov recover", "if there is still no quorum"),
+            Suggestion("zkprov recover", "if there is still no quorum") if self.recovery.survivors else BACKUPS,
         )
         return StaleError(f"the recovery has ended: {why}", place=self.recovery.ensemble, remedy=remedy)
 
@@ -212,7 +253,9 @@ class RecoverRun(FirstServerRun):
         if not where:
             raise self._end_as_outdated(f"{host.name} has lost its data before it was backed up")
         problem = f"its backup {self.begun.backup} is missing, and its data is no longer in place"
-        raise NotHealthyError(problem, place=host.name, remedy=f"move {where} back to its former place")
+        raise NotHealthyError(
+            problem, place=host.name, remedy=f"if {where} has that data, move it back to its former place"
+        )
 
     def _stop_server(self, host: Host) -> None:
         if host.service.is_active():
@@ -254,7 +297,8 @@ class RecoverRun(FirstServerRun):
                 continue
             # an earlier attempt may have left an unfinished copy, which is not the original data
             is_copy = name == self.recovery.host and has_unfinished_copy(self.recovery, survey)
-            where = host.data.set_aside(f"unfinished-{self.attempt}" if is_copy else self.begun.label)
+            is_original = not is_copy and not self.begun.moving
+            where = host.data.set_aside(self.begun.label if is_original else f"unfinished-{self.attempt}")
             self.say(f"{name}: data moved to {where}")
 
     def _restore(self, first: Host, files: dict[str, str]) -> None:
@@ -348,8 +392,13 @@ def recover(
     """
     check_may_rebuild(runner, recovery, options, CONTINUE)
     begun = _begin(runner, recovery, options) if isinstance(recovery, Recovery) else recovery
-    with recorded(runner, begun, options, say) as announce, resumable(CONTINUE):
-        RecoverRun(runner, begun, announce).recover()
+    try:
+        with recorded(runner, begun, options, say) as announce, resumable(CONTINUE):
+            RecoverRun(runner, begun, announce).recover()
+    except InterruptedRun as error:
+        if error.place in begun.recovery.hosts:
+            error.next += suggest_giving_up(begun.recovery, error.place)
+        raise
     joins = joins_of(begun.recovery, runner.ensemble.inventory, wait=options.wait)
     return add_others(runner, joins, options)
 

@@ -14,7 +14,8 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
 
     `backup`: the name of the backup on each host with data
     `restored`: whether the first server has all its data
-    `moving`, `moved`: whether a restore has begun to move the data of the hosts aside, and has ended that
+    `moving`, `moved`: whether a restore has begun to move the data of the hosts aside, and has ended that.
+        A recovery sets `moving` only when all disks are moved, and it must restore a backup again
     `fenced`: whether a restore has taken all its fences, so that a missing one was removed by an operator
     """
 
@@ -51,3 +52,7 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
         wiped = {gone.host for gone in recovery.gone}
         own = {name: self.label for name in recovery.hosts if self.moved and name not in wiped}
         return own | recovery.restored_from.emptied
+
+    def without_copy(self) -> UnfinishedRecovery:
+        """The recovery after the restored data was lost, with its disk or with its host."""
+        return msgspec.structs.replace(self, restored=False, moving=self.moving or self.restored)

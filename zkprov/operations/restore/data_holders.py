@@ -25,6 +25,9 @@ from zkprov.operations.recover.confirmations import (
     confirming_options,
     has_empty_disk,
     match_confirmations,
+    may_be_running,
+    may_serve_unseen,
+    was_read,
 )
 from zkprov.operations.recover.plan import newest_on
 from zkprov.operations.restore.arguments import RestoreRequest
@@ -45,22 +48,6 @@ class DataHolder(NamedTuple):
     def is_reachable(self) -> bool:
         """Whether zkprov can stop it and move its data."""
         return self.host is not None and was_read(self.facts)
-
-
-def was_read(facts: ServerFacts | None) -> bool:
-    """Whether the survey has reached the server's disk."""
-    return facts is not None and facts.disk.outcome in (FactOutcome.OK, FactOutcome.ABSENT)
-
-
-def may_serve_unseen(facts: ServerFacts) -> bool:
-    """Whether the server's process runs, but does not tell zkprov whether it serves."""
-    is_active = facts.disk.value is not None and bool(facts.disk.value.active)
-    runs = is_active or facts.up or facts.srvr.outcome is FactOutcome.DENIED
-    return runs and not facts.serving and facts.srvr.outcome is not FactOutcome.NOT_SERVING
-
-
-def may_be_running(facts: ServerFacts) -> bool:
-    return facts.up or may_serve_unseen(facts)
 
 
 def serves(health: Health) -> bool:

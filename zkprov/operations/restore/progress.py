@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 import msgspec
 
 from zkprov.checks.health import Health, check_health
 from zkprov.model.errors import BadInput
-from zkprov.model.repair.recovery import LostVoter, Recovery
-from zkprov.model.survey.facts import ServerFacts, Survey
-from zkprov.operations.recover.confirmations import Attested, WithoutData, has_empty_disk, match_confirmations
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.survey.facts import Survey
+from zkprov.operations.recover.confirmations import Attested, has_empty_disk, was_read
+from zkprov.operations.recover.dead_hosts import new_confirmations, with_newly_dead
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
-from zkprov.operations.restore.data_holders import may_be_running, serves, surveyed_config, was_read
+from zkprov.operations.restore.data_holders import serves, surveyed_config
 
 
 def health_without_unrelated(recovery: Recovery, survey: Survey) -> Health:
@@ -94,39 +95,12 @@ def without_dead(begun: UnfinishedRecovery, survey: Survey, attested: Attested) 
     Raises BadInput for a confirmation that would have no effect.
     """
     recovery = begun.recovery
-    if newly_wiped := _new_confirmations(recovery, attested.wiped, "wiped"):
+    if newly_wiped := new_confirmations(recovery, attested.wiped, "wiped"):
         problem = f"the restore has begun without this confirmation for {', '.join(newly_wiped)}"
         raise BadInput(problem, place="--wiped", remedy="leave this option out")
 
-    servers = [WithoutData(server, name, survey.by_name(name)) for name, server in recovery.restored_from.cleared]
-    silent = [one for one in servers if _is_silent(one.facts)]
-    newly_dead = Attested(dead=_new_confirmations(recovery, attested.dead, "destroyed"))
-    dead = match_confirmations(silent, newly_dead, "answers, or is no member").confirmed
-    return msgspec.structs.replace(begun, recovery=_with_lost(recovery, dead))
-
-
-def _new_confirmations(recovery: Recovery, reasons: Mapping[str, str], fate: str) -> dict[str, str]:
-    """Those of the `reasons`, by host or id, that the recovery does not have yet."""
-    known = set()
-    for gone in recovery.gone:
-        if gone.fate == fate:
-            known |= {gone.host, str(gone.server.id)}
-    return {key: why for key, why in reasons.items() if key not in known}
-
-
-def _is_silent(facts: ServerFacts | None) -> bool:
-    """Whether neither the host nor its server answers."""
-    return facts is None or not (was_read(facts) or may_be_running(facts))
-
-
-def _with_lost(recovery: Recovery, dead: Sequence[LostVoter]) -> Recovery:
-    names = {gone.host for gone in dead}
-    earlier = [gone for gone in recovery.gone if gone.host not in names]
-    cleared = tuple((name, server) for name, server in recovery.restored_from.cleared if name not in names)
-    return msgspec.structs.replace(
-        recovery,
-        gone=(*earlier, *dead),
-        hosts=tuple(name for name in recovery.hosts if name not in names),
-        others=tuple(name for name in recovery.others if name not in names),
-        restore=msgspec.structs.replace(recovery.restored_from, cleared=cleared),
-    )
+    restore = recovery.restored_from
+    recovery = with_newly_dead(recovery, restore.cleared, survey, attested)
+    cleared = tuple((name, server) for name, server in restore.cleared if name in recovery.hosts)
+    recovery = msgspec.structs.replace(recovery, restore=msgspec.structs.replace(restore, cleared=cleared))
+    return msgspec.structs.replace(begun, recovery=recovery)

@@ -35,6 +35,7 @@ from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.bootstrap.first_server import resumable
+from zkprov.operations.recover.confirmations import may_serve_unseen
 from zkprov.operations.recover.data_settings import with_taken
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.record import recorded
@@ -42,7 +43,7 @@ from zkprov.operations.recover.release import keeping_release
 from zkprov.operations.recover.steps import RecoverRun, add_others, check_may_rebuild, unfinished_recovery
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.arguments import OTHER_HISTORY
-from zkprov.operations.restore.data_holders import REACH_CLIENT_PORT, may_serve_unseen, serves
+from zkprov.operations.restore.data_holders import REACH_CLIENT_PORT, serves
 from zkprov.operations.restore.plan import highest_epoch, needs_sending
 from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
 from zkprov.operations.restore.request import read_fences

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@e15c443cdcbdd1db98500211919f22ef93a0af17'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c081fce554b7e156e9caee9b7e06e93998156ecb'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@e15c443cdcbdd1db98500211919f22ef93a0af17'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c081fce554b7e156e9caee9b7e06e93998156ecb'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

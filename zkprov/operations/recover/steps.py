@@ -170,7 +170,7 @@ class RecoverRun(FirstServerRun):
             where = where_moved(self.ensemble.host(name), self.begun.label)
             notes.append(f"the recovery has disabled the server on {name}, and moved its data to {where}")
         if moved:
-            notes.append(f"the backup {self.begun.backup} has that data, which may be newer than that on other disks")
+            notes.append(f"look for the backup {self.begun.backup}: it may be newer than the remaining disks")
         remedy = (
             *map(manual_step, notes),
             Suggestion("zkprov status", "shows what to do now"),

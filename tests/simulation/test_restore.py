@@ -197,3 +197,12 @@ def test_a_restore_needs_a_name_if_a_host_cannot_be_listed() -> None:
     error = scene.play("cut off zk2", "zkprov backup restore --dry-run").error
     assert isinstance(error, BadInput) and "cannot determine the newest backup; zk2" in str(error)
     assert scene.play(f"{scene.command} --dry-run --dead zk2=burnt").error is None
+
+
+def test_a_first_server_outside_the_inventory_is_not_taken_for_dead() -> None:
+    scene = Restoring()
+    scene.play("wait 2s", "zkprov backup create --data-of zk2")
+    other = f"zkprov backup restore {max(scene['zk2'].backups)} --dead 1=fire"
+    error = scene.kill_at("after start zk1").play("unlist zk1", other).error
+    assert isinstance(error, BadInput) and error.place == "zk1", scene.last
+    assert scene.acts == []

@@ -98,6 +98,7 @@ def _continue_or_replace(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, begun: UnfinishedRecovery
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
+    from zkprov.operations.recover.dead_hosts import check_listed
     from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.progress import is_first_dead, without_dead
     from zkprov.operations.restore.source import is_other_source
@@ -105,6 +106,7 @@ def _continue_or_replace(
 
     recovery = begun.recovery
     restore = recovery.restored_from
+    check_listed(recovery, [recovery.host], ensemble.inventory)
     typed = args.source
     if is_other_source(recovery, typed.name, typed.fetched, typed.data_of):
         other_source = typed._replace(name=typed.name or restore.backup.name)

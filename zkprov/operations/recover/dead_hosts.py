@@ -35,10 +35,7 @@ def without_dead_hosts(
     a backup, because no disk is moved until all backups exist. The proof still holds, because fewer disks are left.
     """
     former = begun.recovery
-    # a server that the survey has not asked may still lead
-    if unlisted := [name for name in former.hosts if inventory.host(name) is None]:
-        remedy = "list it again until the recovery has ended, even if it has died"
-        raise BadInput("the recovery needs this host in the inventory", place=", ".join(unlisted), remedy=remedy)
+    check_listed(former, former.hosts, inventory)
     recovery = with_newly_dead(former, _servers_by_host(former, inventory).items(), survey, attested)
     if recovery.survivors == former.survivors or not recovery.survivors:
         return msgspec.structs.replace(begun, recovery=recovery)
@@ -57,6 +54,14 @@ def without_dead_hosts(
         begun = begun.without_copy()
     recovery = msgspec.structs.replace(recovery, notes=(*recovery.notes, *notes))
     return msgspec.structs.replace(begun, recovery=recovery)
+
+
+def check_listed(recovery: Recovery, names: Iterable[str], inventory: Inventory) -> None:
+    """Raises BadInput for a host that has left the inventory. No survey asks its server, which may still lead."""
+    if unlisted := [name for name in names if inventory.host(name) is None]:
+        problem = f"the {recovery.noun} needs this host in the inventory"
+        remedy = f"list it again until the {recovery.noun} has ended, even if it has died"
+        raise BadInput(problem, place=", ".join(unlisted), remedy=remedy)
 
 
 def _with_first(recovery: Recovery, first: Survivor) -> Recovery:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import msgspec
 
 from zkprov.checks.health import check_health
@@ -18,7 +20,7 @@ from zkprov.model.suggestion import Suggestion, manual_step, only_if, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
+from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, confirming_options, has_empty_disk
 from zkprov.operations.recover.data_settings import read_present_properties, with_data_settings
 from zkprov.operations.recover.dead_hosts import without_dead_hosts
 from zkprov.operations.recover.plan import plan_recovery
@@ -46,6 +48,7 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
         return planned
     check_configurable(ensemble, (planned.host, *planned.others))
     _check_fences_without_data(ensemble, planned)
+    planned = msgspec.structs.replace(planned, notes=(*planned.notes, *_newer_backup_notes(ensemble, planned)))
     releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
     listed = ensemble.inventory_host(planned.host)
     planned = with_release(planned, releases, listed.release or "")
@@ -66,6 +69,22 @@ def _check_fences_without_data(ensemble: Ensemble, planned: Recovery) -> None:
         holder = host.fence.held_by()
         if holder is not None and holder != planned.run:
             raise fenced_error(host, holder, "zkprov recover")
+
+
+def _newer_backup_notes(ensemble: Ensemble, planned: Recovery) -> Iterator[str]:
+    """A disk may be empty because an earlier recovery has moved its data aside, and has then ended."""
+    best = planned.survivors[0]
+    for name in (gone.host for gone in planned.gone if gone.fate == "wiped"):
+        try:
+            on_host = backups.list_backups(ensemble.host(name))
+        except NotHealthyError as error:
+            yield f"cannot determine whether {name} has a backup with newer data: {error.problem}"
+            continue
+        for backup in on_host:
+            if backup.run.startswith(FENCE) and backup.state == "whole" and backup.zxid > best.reached.zxid:
+                restore = shell_command("zkprov backup restore {} --data-of {}", backup.name, name)
+                yield f"{name} has a backup with NEWER data, up to {backup.zxid:#x}; to use it instead:"
+                yield restore + confirming_options(planned.gone, ())
 
 
 def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | str]:

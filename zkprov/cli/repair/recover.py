@@ -82,7 +82,7 @@ def _plan_or_continue(ensemble: Ensemble, attested: Attested) -> Recovery | Unfi
         return reconsider_recovery(ensemble, begun, attested)
     check_journal(ensemble)
     with working("checking the hosts"):
-        return request_recovery(ensemble, attested)
+        return request_recovery(ensemble, attested, typed_target())
 
 
 def _exit_nothing_to_recover(ensemble: Ensemble) -> NoReturn:

@@ -32,8 +32,11 @@ SURVEY_INTERVAL_S = 0.4
 """Seconds between two surveys."""
 
 
-def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
-    """What a recovery has to do (`plan_recovery`). Raises BadInput, and BusyError if a run has fenced a host."""
+def request_recovery(ensemble: Ensemble, attested: Attested, target: str = "") -> Recovery | Refusal | None:
+    """What a recovery has to do (`plan_recovery`). Raises BadInput, and BusyError if a run has fenced a host.
+
+    `target`: the typed options that select the ensemble, for a command in the notes
+    """
     survey = ensemble.survey()
     earlier = None
     if any(facts.serving for facts in survey.servers):
@@ -48,7 +51,7 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
         return planned
     check_configurable(ensemble, (planned.host, *planned.others))
     _check_fences_without_data(ensemble, planned)
-    planned = msgspec.structs.replace(planned, notes=(*planned.notes, *_newer_backup_notes(ensemble, planned)))
+    planned = msgspec.structs.replace(planned, notes=(*planned.notes, *_newer_backup_notes(ensemble, planned, target)))
     releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
     listed = ensemble.inventory_host(planned.host)
     planned = with_release(planned, releases, listed.release or "")
@@ -71,7 +74,7 @@ def _check_fences_without_data(ensemble: Ensemble, planned: Recovery) -> None:
             raise fenced_error(host, holder, "zkprov recover")
 
 
-def _newer_backup_notes(ensemble: Ensemble, planned: Recovery) -> Iterator[str]:
+def _newer_backup_notes(ensemble: Ensemble, planned: Recovery, target: str) -> Iterator[str]:
     """A disk may be empty because an earlier recovery has moved its data aside, and has then ended."""
     best = planned.survivors[0]
     for name in (gone.host for gone in planned.gone if gone.fate == "wiped"):
@@ -84,7 +87,7 @@ def _newer_backup_notes(ensemble: Ensemble, planned: Recovery) -> Iterator[str]:
             if backup.run.startswith(FENCE) and backup.state == "whole" and backup.zxid > best.reached.zxid:
                 restore = shell_command("zkprov backup restore {} --data-of {}", backup.name, name)
                 yield f"{name} has a backup with NEWER data, up to {backup.zxid:#x}; to use it instead:"
-                yield restore + confirming_options(planned.gone, ())
+                yield restore + confirming_options(planned.gone, ()) + target
 
 
 def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | str]:

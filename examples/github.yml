@@ -103,7 +103,9 @@ jobs:
         uses: actions/upload-artifact@v6
         with:
           name: run-${{ github.run_attempt }}
-          path: run/
+          path: |
+            run/journal.db*
+            run/report.html
 
   abort:
     if: github.ref == 'refs/heads/main' && inputs.abort
@@ -121,7 +123,9 @@ jobs:
         uses: actions/upload-artifact@v6
         with:
           name: run-${{ github.run_attempt }}
-          path: run/
+          path: |
+            run/journal.db*
+            run/report.html
 
   # Fails with exit 10 if the ensemble differs from the inventory.
   drift:

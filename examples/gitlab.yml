@@ -64,7 +64,8 @@ plan:
     - $PIPX_BIN_DIR/zkprov report last --html run/report.html
   artifacts:
     when: always
-    paths: [run/]
+    # After a kill, the newest records are in journal.db-wal. Other files in run/ may have secrets.
+    paths: [run/journal.db*, run/report.html]
     reports: {junit: junit.xml}
 
 apply:

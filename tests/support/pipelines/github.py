@@ -186,7 +186,9 @@ class _Steps:
                     job.checkout.mkdir()
                 self._github.team.repository.check_out(inputs.get("ref", self._run.commit), job.checkout)
             case "actions/upload-artifact":
-                files = job.files(inputs["path"])
+                files: dict[str, bytes] = {}
+                for pattern in inputs["path"].splitlines():
+                    files |= job.files(pattern)
                 job.artifacts |= files
                 self._github.upload(self._run, self.fill_in(inputs["name"]), files)
             case "actions/download-artifact":

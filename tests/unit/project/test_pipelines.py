@@ -27,7 +27,7 @@ case "$1 $wanted" in
     echo waiting
     while :; do sleep 0.1 || true; done ;;
   show*|apply*) cat "$2" ;;
-  report*) mkdir -p run; touch run/report.html ;;
+  report*) mkdir -p run/plays; touch run/report.html run/journal.db run/journal.db-wal run/plays/secret ;;
 esac
 """
 
@@ -113,9 +113,9 @@ def test_a_refusal_is_a_comment_and_fails_the_job(service: Service, team: Team) 
 
 
 @pytest.mark.parametrize("command", ["apply", "resume", "abort"])
-def test_a_failed_change_fails_its_job_and_keeps_its_report(service: Service, command: str) -> None:
+def test_a_failed_change_fails_its_job_and_keeps_only_journal_and_report(service: Service, command: str) -> None:
     job = getattr(service, command)(review_and_merge(service, f"{command} fails"))
-    assert "run/report.html" in job.expect(3).artifacts
+    assert set(job.expect(3).artifacts) == {"run/journal.db", "run/journal.db-wal", "run/report.html"}
 
 
 def test_a_missing_report_does_not_fail_the_job(service: Service) -> None:

@@ -104,7 +104,8 @@ jobs:
         with:
           name: run-${{ github.run_attempt }}
           path: |
-            run/journal.db*
+            run/journal.db
+            run/journal.db-wal
             run/report.html
 
   abort:
@@ -124,7 +125,8 @@ jobs:
         with:
           name: run-${{ github.run_attempt }}
           path: |
-            run/journal.db*
+            run/journal.db
+            run/journal.db-wal
             run/report.html
 
   # Fails with exit 10 if the ensemble differs from the inventory.

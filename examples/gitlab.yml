@@ -65,7 +65,7 @@ plan:
   artifacts:
     when: always
     # After a kill, the newest records are in journal.db-wal. Other files in run/ may have secrets.
-    paths: [run/journal.db*, run/report.html]
+    paths: [run/journal.db, run/journal.db-wal, run/report.html]
     reports: {junit: junit.xml}
 
 apply:

@@ -27,7 +27,7 @@ case "$1 $wanted" in
     echo waiting
     while :; do sleep 0.1 || true; done ;;
   show*|apply*) cat "$2" ;;
-  report*) mkdir -p run/plays; touch run/report.html run/journal.db run/journal.db-wal run/plays/secret ;;
+  report*) mkdir -p run/plays; cd run; touch report.html journal.db journal.db-wal journal.db.key plays/secret ;;
 esac
 """
 

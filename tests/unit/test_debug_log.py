@@ -334,6 +334,7 @@ _IO = re.compile(
 _LOGGED_BY_CALLER = {
     "connect/kubernetes/wire.py",  # by api.py
     "connect/ssh/connection.py",  # by connections.py
+    "system/orphans.py",  # as the playbook or hook that it belongs to
     "system/notify/webhook.py",  # by attempt.py
     "hosts/local/server.py",  # by host.py
 }

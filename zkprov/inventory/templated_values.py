@@ -5,11 +5,9 @@ One playbook run on this machine renders them for a whole group, and contacts no
 
 from __future__ import annotations
 
-import contextlib
 import math
 import os
 import selectors
-import signal
 import subprocess
 import tempfile
 import time
@@ -26,13 +24,13 @@ from zkprov.inventory.host_variables import DECRYPTED, raise_all
 from zkprov.inventory.process_limits import watching
 from zkprov.inventory.ssh_access import effective
 from zkprov.inventory.variable_names import SECRETS
-from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import inventory_options
-from zkprov.model.limits import INVENTORY_ANSWER, SYSTEM_FILE
+from zkprov.model.limits import INVENTORY_ANSWER
 from zkprov.model.security.ansible_mask import MASK
 from zkprov.model.text.saved_text import odd_character
 from zkprov.resources import resource_folder
+from zkprov.system.orphans import cleanup_if_killed, kill_marked
 from zkprov.system.waiting import Deadline
 
 LIMIT_S = 30.0
@@ -207,9 +205,11 @@ def _answer(asked: Mapping[str, list[str]], path: str) -> dict[str, dict[str, di
 def _piped(command: list[str], environment: dict[str, str], pipe: Path, path: str) -> tuple[bytes, int | None]:
     """What was written to the pipe, and the exit code; None if it took too long or was too much."""
     deadline = Deadline(LIMIT_S)
+    mark = f"ZKPROV_VALUES={environment['ZKPROV_VALUES']}"
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     try:
         with (
+            cleanup_if_killed(mark, pipe.parent),
             subprocess.Popen(
                 command,
                 stdin=subprocess.DEVNULL,
@@ -226,7 +226,8 @@ def _piped(command: list[str], environment: dict[str, str], pipe: Path, path: st
             try:
                 return _read_until_exit(play, reader, waiting, deadline)
             finally:
-                _kill_playbook_run(environment["ZKPROV_VALUES"])
+                # a lookup may be a program that continues
+                kill_marked(mark)
     finally:
         os.close(reader)
 
@@ -245,26 +246,3 @@ def _read_until_exit(
             # once the writer has ended, `select` returns at once without data
             time.sleep(0.01)
     return b"", None
-
-
-def _kill_playbook_run(folder: str) -> None:
-    """Kill all processes that were started for the playbook run.
-
-    Ansible's workers have sessions of their own, and a lookup may be a program that continues.
-    """
-    mark = f"ZKPROV_VALUES={folder}".encode()
-    for _ in range(100):
-        pids = [int(process.name) for process in Path("/proc").glob("[0-9]*") if _has_in_environment(process, mark)]
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.kill(pid, signal.SIGKILL)
-        if not pids:
-            return
-        time.sleep(0.01)
-
-
-def _has_in_environment(process: Path, mark: bytes) -> bool:
-    try:
-        return mark in read_bytes(process / "environ", SYSTEM_FILE).split(b"\0")
-    except OSError:
-        return False

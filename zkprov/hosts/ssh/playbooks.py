@@ -1,7 +1,8 @@
 """Runs playbooks with ansible-runner, each on one host: ours, or the operator's with the same names, and the operator's hooks.
 
 Ansible starts in the current folder, with the operator's ansible.cfg, inventory, vault and connection settings. It gets its input in files
-in a private folder, which is removed at the end. The record of a play has one line for each event, without values.
+in a private folder, which is removed at the end, even if zkprov is killed.
+The record of a play has one line for each event, without values.
 """
 
 from __future__ import annotations
@@ -10,7 +11,6 @@ import contextlib
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -46,12 +46,15 @@ from zkprov.model.suggestion import RESUME, Remedy, parse_suggestions
 from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others, without_private
 from zkprov.system.file_locks import locked_folder, try_lock, wait_for_lock
+from zkprov.system.orphans import cleanup_if_killed, kill_marked
 from zkprov.system.waiting import Deadline
 
 TIMEOUT_S = 600.0
 # Environment variable of all processes of a play, by which those of an interrupted one are found.
 _MARK = "ZKPROV_PLAY"
 _REPORT = "report.json"
+_RUNNER_FILES = Path("artifacts/play")
+"""Where ansible-runner writes the whole environment (`command`) and Ansible's output (`stdout`). Both may have secrets."""
 HOOKS = ("before-", "after-")
 HOOKS_WHILE_STOPPED = ("after-stop", "before-start", "before-reboot", "after-reboot")
 
@@ -205,6 +208,7 @@ class Plays:
         with (
             Exchange(variables["ZKPROV_HOST"], f"run the hook {command}", Shown.TWICE) as exchange,
             tempfile.TemporaryFile() as output,
+            cleanup_if_killed(_mark(mark)),
             subprocess.Popen(
                 [str(command.absolute())],
                 stdin=subprocess.DEVNULL,
@@ -213,10 +217,11 @@ class Plays:
                 env=for_others(os.environ, {**variables, _MARK: mark}),
                 start_new_session=True,
             ) as process,
+            _killing_on_error(_mark(mark)),
         ):
             while not _ends_within(process, 0.1):
                 if self._stop.is_set() or deadline.is_over:
-                    _end_all(mark)
+                    kill_marked(_mark(mark))
                     process.wait()
             exchange.answer(debug_log.exit_text(process.returncode))
             output.seek(0)
@@ -239,7 +244,7 @@ class Plays:
                 f"cannot write {self.artifacts}: {error.strerror}", remedy="free disk space, or correct its permissions"
             ) from None
         try:
-            with alive:
+            with alive, cleanup_if_killed(_mark(work.name), work):
                 yield work
         except OSError as error:
             raise NotHealthyError(
@@ -272,7 +277,14 @@ class Plays:
         if play.check:
             question += " --check"
 
-        with Exchange(play.host, question, Shown.TWICE) as exchange, self._recording(play.name, play.host) as record:
+        mark = _mark(play.work.name)
+        with (
+            Exchange(play.host, question, Shown.TWICE) as exchange,
+            self._recording(play.name, play.host) as record,
+            _nameless_file(play.work / _RUNNER_FILES / "command"),
+            _nameless_file(play.work / _RUNNER_FILES / "stdout"),
+            _killing_on_error(mark),
+        ):
 
             def handle_event(event: dict[str, Any]) -> bool:
                 """Returns False, so that ansible-runner does not store the event with its values."""
@@ -284,6 +296,7 @@ class Plays:
 
             runner = ansible_runner.run(
                 private_data_dir=str(play.work),
+                ident=_RUNNER_FILES.name,
                 # Ansible starts there, so that relative paths in the operator's settings work
                 project_dir=str(Path.cwd()),
                 playbook=str(play.playbook),
@@ -293,7 +306,6 @@ class Plays:
                 cmdline=" ".join(option for option, is_set in options.items() if is_set) or None,
                 passwords=passwords,
                 envvars=self._environment(play.work) | self._base_folder(play),
-                settings={"pexpect_timeout": 0.2},
                 event_handler=handle_event,
                 # without it, ansible-runner replaces our signal handlers
                 cancel_callback=self._stop.is_set,
@@ -303,8 +315,9 @@ class Plays:
                 suppress_env_files=True,
             )
             exchange.answer(str(runner.status), f"{summary.changed} changed")
-            if runner.status in ("canceled", "timeout"):
-                _end_all(play.work.name)
+            was_killed = runner.rc is None
+            if was_killed or runner.status in ("canceled", "timeout"):
+                kill_marked(mark)
             ansible_error = _ansible_error(play.work)
 
         # a playbook that is successful may have ignored or rescued a failure
@@ -461,9 +474,7 @@ def _read_report(work: Path) -> PlayReport:
 
 def _ansible_error(work: Path) -> str:
     """The error message of Ansible itself, if it ended before the first task."""
-    lines: list[str] = []
-    for path in work.glob("artifacts/*/stdout"):
-        lines += read_tail(path, LOG_TAIL).splitlines()
+    lines = read_tail(work / _RUNNER_FILES / "stdout", LOG_TAIL).splitlines()
     errors = [line for line in lines if re.match(r"\[?ERROR", line.strip())]
     return condensed(re.sub(r"^\[?ERROR\]?[:!]*\s*", "", errors[0].strip())) if errors else ""
 
@@ -516,6 +527,8 @@ def _write_input(work: Path, extra: Mapping[str, Any], files: Mapping[str, str |
         variables["zkprov_files"] = str(work / "files")
 
     (work / "env").mkdir(mode=0o700)
+    # how often ansible-runner looks for a cancellation; without this file, it ignores its argument `settings`
+    _write_private(work / "env" / "settings", msgspec.json.encode({"pexpect_timeout": 0.2}))
     # a file, because everyone can read a command line; JSON is also YAML
     plain = as_plain_values(msgspec.to_builtins(variables))
     _write_private(work / "env" / "extravars", msgspec.json.encode(plain))
@@ -550,27 +563,30 @@ def _remove_abandoned_plays(artifacts: Path) -> None:
     for work in artifacts.glob(".play-*"):
         with contextlib.suppress(OSError), (work / "lock").open("a") as alive:
             if try_lock(alive):
-                _end_all(work.name)
+                kill_marked(_mark(work.name))
                 shutil.rmtree(work, ignore_errors=True)
 
 
-def _end_all(mark: str) -> None:
-    """Ends all processes of a play. Its workers have their own sessions, and would continue."""
-    # a process may start another one before it is killed
-    for _ in range(3):
-        if not _kill_marked(mark):
-            return
+def _mark(value: str) -> str:
+    return f"{_MARK}={value}"
 
 
-def _kill_marked(mark: str) -> bool:
-    """Kills the processes with `mark` in their environment. Returns whether there were any."""
-    variable = f"{_MARK}={mark}".encode()
-    has_killed = False
-    for process in Path("/proc").iterdir():
-        if not process.name.isdigit():
-            continue
-        with contextlib.suppress(OSError):
-            if variable in read_bytes(process / "environ", SYSTEM_FILE).split(b"\0"):
-                os.kill(int(process.name), signal.SIGKILL)
-                has_killed = True
-    return has_killed
+@contextlib.contextmanager
+def _nameless_file(link: Path) -> Iterator[None]:
+    """What this process writes to the path `link` exists only until the block or the process ends."""
+    link.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    # a Python that was built for an old glibc has no files in memory
+    in_memory = hasattr(os, "memfd_create")
+    with os.fdopen(os.memfd_create(link.name), "wb") if in_memory else tempfile.TemporaryFile() as file:
+        link.symlink_to(f"/proc/self/fd/{file.fileno()}")
+        yield
+
+
+@contextlib.contextmanager
+def _killing_on_error(mark: str) -> Iterator[None]:
+    """Kills the marked processes if the block raises, as Ctrl-C does while zkprov plans."""
+    try:
+        yield
+    except BaseException:
+        kill_marked(mark)
+        raise

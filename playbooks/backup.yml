@@ -1,5 +1,6 @@
 # Saves the configuration, the epochs and the data in one folder next to the data, which only root can read. The server is not affected.
-# Only the newest zkprov_backup_keep backups are kept. An existing backup of the same name stays as it is.
+# Only the newest zkprov_backup_keep backups are kept, and the newest one with data.
+# An existing backup of the same name stays as it is.
 #   ansible-playbook -i INVENTORY -l HOST backup.yml
 # For an ensemble, use `zkprov backup create`: it saves the data of one server that is in sync.
 # `zkprov backup list` shows the backup, and `zkprov backup verify` loads it.

@@ -48,7 +48,7 @@ def data_size(host: Host) -> int:
 
 
 def seal(host: Host, name: str, about: BackupInfo) -> Backup:
-    """Writes the manifest, then removes all but the newest `backup_keep` backups. It can be repeated."""
+    """Writes the manifest, then removes all but the newest `backup_keep` backups and the newest with data. It can be repeated."""
     return host.transport.perform(acts.SealBackup(name, about))
 
 

@@ -48,8 +48,12 @@ def seal(machine: Machine, name: str, about: dict[str, Any]) -> dict[str, Any]:
         number = max(numbers.values(), default=0) + 1
         backup.manifest = {**about, **_contents(backup), "name": name, "number": number, "count": len(backup.config)}
     newest_first = sorted(numbers.keys() - {name}, key=numbers.__getitem__, reverse=True)
+    numbers[name] = backup.manifest["number"]
+    with_data = [other for other in numbers if machine.backups[other].data is not None]
+    spared = max(with_data, key=numbers.__getitem__, default=None)
     for other in newest_first[max(1, machine.host.backup_keep) - 1 :]:
-        del machine.backups[other]
+        if other != spared:
+            del machine.backups[other]
     return backup.manifest
 
 

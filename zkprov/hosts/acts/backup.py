@@ -61,6 +61,7 @@ class CopyBackup(BackupAct[Saved], tag="copy", frozen=True):
 
 
 class SealBackup(BackupAct[Backup], tag="seal", frozen=True):
+    limit_s = 600.0  # before it removes a backup with data, it may read a newer one
     name: str
     about: BackupInfo
 

@@ -60,8 +60,8 @@ from .folder import (
     make_target,
     manifest,
     numbered_backups,
-    prune,
     receive,
+    remove_backup,
     remove_unfinished,
     sealed_manifest,
 )
@@ -231,7 +231,7 @@ def mb(size: int) -> str:
 
 
 def seal(request: Dict[str, Any]) -> Dict[str, Any]:
-    """Writes the manifest of a copy, with `about` in it, and removes all but the newest `keep` backups. Returns it `without_files`."""
+    """Writes the manifest of a copy, with `about` in it, and removes old backups. Returns it `without_files`."""
     target = folder_of_backup(request)
     with locked(request["dir"]):
         content = sealed_manifest(request, target)
@@ -246,6 +246,38 @@ def seal(request: Dict[str, Any]) -> Dict[str, Any]:
             remove_file(os.path.join(target, UNSEALED))
         prune(request, max(1, request["keep"]))
     return without_files(content)
+
+
+def prune(request: Dict[str, Any], keep: int) -> None:
+    """Removes this server's oldest backups. `name` and the newest others remain, `keep` in total.
+
+    The newest backup with intact data remains too, because most hosts save only their configuration.
+    """
+    names = [name for _, name in numbered_backups(request)]
+    others = [name for name in names if name != request["name"]]
+    surplus = others[keep - 1 :]
+    with_data = [name for name in names if has_saved_data(request, name)]
+    if set(surplus) & set(with_data):
+        spared = newest_intact(request, with_data)
+        surplus = [name for name in surplus if name != spared]
+    for name in surplus:
+        remove_backup(request, name)
+
+
+def has_saved_data(request: Dict[str, Any], name: str) -> bool:
+    """Whether the backup has data that was not damaged when it was copied."""
+    content = manifest(os.path.join(request["dir"], name)) or {}
+    return bool(content.get("data")) and "damage" not in content
+
+
+def newest_intact(request: Dict[str, Any], names: List[str]) -> str:
+    """The first of these backups whose files match its manifest, or else the last one."""
+    for name in names[:-1]:
+        is_just_made = name == request["name"]
+        with contextlib.suppress(OSError):
+            if is_just_made or not describe_damage({"dir": request["dir"], "name": name}):
+                return name
+    return names[-1]
 
 
 def has_file(target: str, entry: Dict[str, Any]) -> bool:

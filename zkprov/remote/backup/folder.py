@@ -145,13 +145,10 @@ def numbered_backups(request: Dict[str, Any]) -> List[Tuple[int, str]]:
     return sorted(backups, reverse=True)
 
 
-def prune(request: Dict[str, Any], keep: int) -> None:
-    """Removes this server's oldest backups. `name` and the newest others remain, `keep` in total."""
-    others = [name for _, name in numbered_backups(request) if name != request["name"]]
-    for name in others[keep - 1 :]:
-        # the manifest first, so that a partly removed backup does not count as one
-        remove_file(os.path.join(request["dir"], name, MANIFEST))
-        remove_tree(os.path.join(request["dir"], name))
+def remove_backup(request: Dict[str, Any], name: str) -> None:
+    # the manifest first, so that a partly removed backup does not count as one
+    remove_file(os.path.join(request["dir"], name, MANIFEST))
+    remove_tree(os.path.join(request["dir"], name))
 
 
 def remove_unfinished(request: Dict[str, Any]) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.support.backups import ABOUT, LATER, NAME, Server, arguments_for, either, host, made, place, server
+from tests.support.backups import ABOUT, LATER, NAME, Server, arguments_for, either, host, log, made, place, server
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
@@ -105,6 +105,51 @@ def test_the_newest_backups_are_kept_and_none_is_removed_before_the_new_one_is_c
     assert [(b.name, b.state) for b in backups.list_backups(local)] == [
         (names[3], "whole"), (names[2], "damaged"), (names[1], "whole")
     ]  # fmt: skip
+
+
+def make_as(kind: str, local: Host, name: str, server: Server) -> None:
+    if kind == "of-damaged-disk":
+        server.log("log.100000009", log(0x100000009))
+    saved = backups.copy(local, name, "", data=kind != "config", keep_damaged=True)
+    assert bool(saved.damage) == (kind == "of-damaged-disk")
+    server.drop("log.100000009")
+    if kind != "partial":
+        backups.seal(local, name, ABOUT)
+    snapshot = place(local.host, name) / "data/version-2/snapshot.100000005"
+    if kind == "changed":
+        snapshot.write_bytes(snapshot.read_bytes()[::-1])
+    if kind == "lost-file":
+        snapshot.unlink()
+
+
+@pytest.mark.parametrize(
+    ("keep", "kinds", "kept"),
+    [
+        (2, "data config config config", {0, 2, 3}),
+        (1, "data config config", {0, 2}),
+        (2, "data data config config", {1, 2, 3}),
+        (2, "data config config data", {2, 3}),
+        (1, "data data", {1}),
+        (2, "data of-damaged-disk of-damaged-disk of-damaged-disk", {0, 2, 3}),
+        (1, "data partial config", {0, 1, 2}),
+        (2, "data changed config config", {0, 2, 3}),
+        (2, "data lost-file config", {0, 1, 2}),
+    ],
+)
+def test_the_newest_backup_with_intact_data_stays(
+    host: InventoryHost, server: Server, keep: int, kinds: str, kept: set[int]
+) -> None:
+    local = LocalHost(msgspec.structs.replace(host, backup_keep=keep))
+    for number, kind in enumerate(kinds.split()):
+        make_as(kind, local, f"20261120T000000Z-{number}", server)
+    assert {int(backup.name[-1]) for backup in backups.list_backups(local)} == kept
+
+
+def test_a_resumed_run_that_seals_its_backup_again_keeps_newer_data(host: InventoryHost, server: Server) -> None:
+    made(LocalHost(host), NAME)
+    made(LocalHost(host), LATER)
+    backups.seal(LocalHost(msgspec.structs.replace(host, backup_keep=1)), NAME, ABOUT)
+    assert place(host, LATER).exists()
 
 
 def test_the_backups_made_last_are_kept_even_if_the_clock_was_set_back(either: Host) -> None:

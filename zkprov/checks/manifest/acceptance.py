@@ -31,7 +31,7 @@ def check_acceptance(outlook: Outlook) -> Iterator[Finding]:
     if rejections := list(_rejections(rollout)):
         what = "Kubernetes would reject the StatefulSet, and apply only the other objects"
         reasons, remedies = zip(*rejections, strict=True)
-        yield _applied_in_part(outlook, what, reasons, remedies)
+        yield _applied_in_part(outlook, what, reasons, remedies).with_workaround(*_new_statefulset(rollout))
     if acceptance.immutable_objects:
         what = (
             f"Kubernetes would reject the {listed(map(str, acceptance.immutable_objects))}, and apply the other objects"
@@ -50,7 +50,7 @@ def _rejections(rollout: Rollout) -> Iterator[tuple[str, Suggestion]]:
     """Each reason, with its remedy. The API server's own words count if zkprov knows no better ones."""
     acceptance = rollout.acceptance
     is_on_delete = rollout.after.strategy is UpdateStrategy.ON_DELETE
-    has_both = is_on_delete and rollout.after.states_rolling_update
+    has_both = _has_both_strategies(rollout)
     if is_on_delete and acceptance.may_keep_rolling_update:
         reason = "OnDelete allows no field rollingUpdate; the present StatefulSet has it, and it might stay"
         yield reason, Suggestion(_patch(rollout, ON_DELETE), "first: restarts no pod; then check again")
@@ -60,13 +60,21 @@ def _rejections(rollout: Rollout) -> Iterator[tuple[str, Suggestion]]:
 
     if acceptance.immutable_fields:
         fields = listed(acceptance.immutable_fields)
-        delete = rollout.name.kubectl(shell_command("delete statefulset {} --cascade=orphan", rollout.name.name))
-        reason = f"{fields} cannot be changed"
-        yield reason, manual_step(f"keep the present {fields}, and check again")
-        yield reason, Suggestion(delete, "if that check is safe: leaves the pods running; then apply this manifest")
+        yield f"{fields} cannot be changed", manual_step(f"keep the present {fields}, and check again")
     elif not has_both:
         for reason in acceptance.rejections:
             yield f"the API server says: {reason}", manual_step("correct the manifest")
+
+
+def _has_both_strategies(rollout: Rollout) -> bool:
+    return rollout.after.strategy is UpdateStrategy.ON_DELETE and rollout.after.states_rolling_update
+
+
+def _new_statefulset(rollout: Rollout) -> Iterator[Suggestion]:
+    """How to change an immutable field; nothing if Kubernetes would reject a new StatefulSet too."""
+    if rollout.acceptance.immutable_fields and not _has_both_strategies(rollout):
+        delete = rollout.name.kubectl(shell_command("delete statefulset {} --cascade=orphan", rollout.name.name))
+        yield Suggestion(delete, "if that check is safe: leaves the pods running; then apply this manifest")
 
 
 def _applied_in_part(outlook: Outlook, what: str, reasons: Sequence[str], remedies: Sequence[Suggestion]) -> Finding:

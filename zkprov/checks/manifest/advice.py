@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.checks.manifest.finding import Finding
 from zkprov.checks.manifest.sequence import SMALLEST_ENSEMBLE, SequenceStep, steps_between
 from zkprov.checks.manifest.servers import Outlook
 from zkprov.checks.manifest.starts import USE_ON_DELETE
+from zkprov.checks.overall import Condition
 from zkprov.model.kubernetes.statefulset import UpdateStrategy
 from zkprov.model.suggestion import Suggestion, manual_step
 
@@ -35,14 +37,38 @@ def _wanted_size(outlook: Outlook) -> int:
     return len(target.servers)
 
 
-def advice_on_members(outlook: Outlook) -> Iterator[Suggestion]:
+def advice_on_findings(outlook: Outlook, findings: Sequence[Finding]) -> Iterator[Suggestion]:
+    """What to do about a manifest that is not safe."""
+    about_members = [finding for finding in findings if finding.is_about_members]
+    others = [finding for finding in findings if not finding.is_about_members]
+    for finding in about_members:
+        yield from finding.next
+    if about_members:
+        yield from _advice_on_members(outlook, may_override=not others)
+    for finding in others:
+        yield from finding.next
+    if _allows_workarounds(findings):
+        # the finding about a new StatefulSet follows those about the data, but its step comes first
+        for finding in reversed(others):
+            yield from finding.workaround
+
+
+def _allows_workarounds(findings: Sequence[Finding]) -> bool:
+    """Whether no workaround would also lead around another finding.
+
+    Several are allowed only for weaknesses that each have one. Moving the data onto a new claim needs two.
+    """
+    return len(findings) == 1 or all(each.workaround and each.condition is Condition.DEGRADED for each in findings)
+
+
+def _advice_on_members(outlook: Outlook, *, may_override: bool) -> Iterator[Suggestion]:
     """What to do in place of a change of members that is refused."""
     if _is_half_done(outlook):
         yield Suggestion("zkprov restart", "first finishes the change that is half done")
     present, wanted = _present_size(outlook), _wanted_size(outlook)
     live, target = outlook.live, outlook.target
     if sequence := safe_sequence(outlook):
-        yield from _advice_on_sequence(outlook, sequence)
+        yield from _advice_on_sequence(outlook, sequence, may_override=may_override)
     elif wanted < min(present, SMALLEST_ENSEMBLE):
         yield manual_step(f"keep at least {min(present, SMALLEST_ENSEMBLE)} replicas, and name each in the member list")
     elif wanted > present:
@@ -51,7 +77,9 @@ def advice_on_members(outlook: Outlook) -> Iterator[Suggestion]:
         yield manual_step("change the vote of one server with each manifest: add a voter before you remove one")
 
 
-def _advice_on_sequence(outlook: Outlook, sequence: tuple[SequenceStep, ...]) -> Iterator[Suggestion]:
+def _advice_on_sequence(
+    outlook: Outlook, sequence: tuple[SequenceStep, ...], *, may_override: bool
+) -> Iterator[Suggestion]:
     present, wanted = _present_size(outlook), sequence[-1].servers
     if outlook.rollout.after.strategy is not UpdateStrategy.ON_DELETE:
         yield USE_ON_DELETE
@@ -61,21 +89,22 @@ def _advice_on_sequence(outlook: Outlook, sequence: tuple[SequenceStep, ...]) ->
     yield Suggestion("zkprov restart", "after each new member list: gives it to the pods")
     for step in sequence:
         if step.replicas != step.servers:
-            yield from _advice_for_one_value(step)
+            yield from _advice_for_one_value(step, may_override=may_override)
     if 2 * (wanted - present) > wanted:
         minutes = round(SEASON_S / 60)
         yield manual_step(f"before the new servers become a majority, the check makes you wait up to {minutes} min")
 
 
-def _advice_for_one_value(step: SequenceStep) -> Iterator[Suggestion]:
+def _advice_for_one_value(step: SequenceStep, *, may_override: bool) -> Iterator[Suggestion]:
     """Most charts make the member list from `replicas`."""
     yield manual_step(
         f"if one value sets both, render the chart for {step.servers}, then write replicas: {step.replicas} into it"
     )
-    yield Suggestion(
-        "zkprov restart --override R4 --reason …",
-        f"or this, directly after replicas {step.servers}: writes stop while two pods restart",
-    )
+    if may_override:
+        yield Suggestion(
+            "zkprov restart --override R4 --reason …",
+            f"or this, directly after replicas {step.servers}: writes stop while two pods restart",
+        )
 
 
 def advice_on_safe(outlook: Outlook) -> Iterator[Suggestion]:

@@ -24,9 +24,8 @@ from zkprov.model.text.shell import shell_command
 
 _FOLDERS = ("dataDir", "dataLogDir")
 _EMPTY_QUORUM = "empty servers can elect a leader, and the others then drop their data"
-_REPLACE_MANUALLY = manual_step(
-    "put both folders on a claim; then delete one pod at a time, and wait until it serves before you delete the next"
-)
+_USE_CLAIM = manual_step("put both folders on a claim")
+_REPLACE_MANUALLY = manual_step("then delete one pod at a time, and wait until it serves before you delete the next")
 
 
 def check_data(outlook: Outlook) -> Iterator[Finding]:
@@ -57,10 +56,12 @@ def check_data_settings(outlook: Outlook) -> Iterator[Finding]:
         return
     what = f"{listed(pod.name for pod in pods)} would start without a setting that the data may need"
     word = NEXT_START if all(loss.stops_start for loss in losses) else DATA_LOSS
-    remedy = manual_step(f"keep the setting; if no data needs it, use OnDelete and zkprov restart --accept {word}")
+    remedy = manual_step("keep the setting")
+    accept = manual_step(f"if no data needs it, use OnDelete and zkprov restart --accept {word}")
     evidence = [loss.text for loss in losses]
     is_rolled = any(pod.is_rolled for pod in pods)
-    yield danger(Rule.NONE, what, evidence, remedy) if is_rolled else weakness(what, evidence, remedy)
+    finding = danger(Rule.NONE, what, evidence, remedy) if is_rolled else weakness(what, evidence, remedy)
+    yield finding.with_workaround(accept)
 
 
 def _losses_of(outlook: Outlook, pod: PlannedPod) -> list[DataLoss]:
@@ -79,10 +80,12 @@ def _data_on_no_claim(pods: Sequence[PlannedPod]) -> Iterator[Finding]:
     cause = "dataDir or dataLogDir is on no claim"
     if wiped := [pod.name for pod in pods if pod.is_rolled and None in pod.storage]:
         what = f"the rolling update would erase the data of {listed(wiped)}"
-        yield danger(Rule.NEWCOMERS, what, [cause, _EMPTY_QUORUM], USE_ON_DELETE, _REPLACE_MANUALLY)
+        finding = danger(Rule.NEWCOMERS, what, [cause, _EMPTY_QUORUM], USE_ON_DELETE, _USE_CLAIM)
+        yield finding.with_workaround(_REPLACE_MANUALLY)
     elif waiting := [pod.name for pod in pods if pod.needs_restart and None in pod.storage]:
         what = f"{listed(waiting)} would lose their data when they are replaced"
-        yield weakness(what, [f"{cause}, so zkprov restart refuses to replace them"], _REPLACE_MANUALLY)
+        evidence = [f"{cause}, so zkprov restart refuses to replace them"]
+        yield weakness(what, evidence, _USE_CLAIM).with_workaround(_REPLACE_MANUALLY)
     elif on_nodes := [pod.name for pod in pods if pod.is_rolled and pod.has_data_on_node]:
         what = f"cannot determine whether {listed(on_nodes)} would find their data again"
         yield doubt(what, ["it is on a hostPath, and a new pod may start on another node"], USE_ON_DELETE)
@@ -211,5 +214,5 @@ def check_claims(outlook: Outlook) -> Iterator[Finding]:
         yield doubt(
             "cannot determine whether the new pods would start empty",
             (f"the claim {claim} exists already, and may have the data of a former server" for claim in claims),
-            Suggestion(command, "erases that data; first copy it if it is from a second ensemble"),
-        )
+            manual_step("find out whose data that is: a new server needs an empty claim, and a member needs its own"),
+        ).with_workaround(Suggestion(command, "erases that data; first copy it if it is from a second ensemble"))

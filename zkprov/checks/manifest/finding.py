@@ -17,6 +17,8 @@ class Finding(msgspec.Struct, frozen=True):
     """`condition`: unsafe for a danger, degraded for a weakness, or unknown.
 
     `is_about_members`: whether a change by one server at a time may avoid it
+    `next`: steps that are harmless whatever else is wrong with the manifest
+    `workaround`: steps that carry the manifest out in spite of this finding, or erase data for it
     """
 
     condition: Condition
@@ -25,6 +27,10 @@ class Finding(msgspec.Struct, frozen=True):
     evidence: tuple[str, ...] = ()
     next: Suggestions = ()
     is_about_members: bool = False
+    workaround: Suggestions = ()
+
+    def with_workaround(self, *steps: Suggestion) -> Finding:
+        return msgspec.structs.replace(self, workaround=steps)
 
     def __str__(self) -> str:
         return f"{self.what} ({self.rule})" if self.rule else self.what

@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.checks.health import Health
 from zkprov.checks.manifest.acceptance import check_acceptance
-from zkprov.checks.manifest.advice import advice_on_members, advice_on_safe, safe_sequence
+from zkprov.checks.manifest.advice import advice_on_findings, advice_on_safe, safe_sequence
 from zkprov.checks.manifest.availability import check_availability
 from zkprov.checks.manifest.connections import check_connections
 from zkprov.checks.manifest.data import check_claims, check_data, check_data_settings, check_releases
@@ -75,11 +75,9 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
 
     notes = list(notes_on(outlook))
     sequence: tuple[SequenceStep, ...] = ()
-    advice = [suggestion for finding in findings if finding.is_about_members for suggestion in finding.next]
     if any(finding.is_about_members for finding in findings):
         sequence = safe_sequence(outlook)
-        advice += advice_on_members(outlook)
-    advice += [suggestion for finding in findings if not finding.is_about_members for suggestion in finding.next]
+    advice = list(advice_on_findings(outlook, findings))
     if not findings:
         advice += advice_on_safe(outlook)
         if any(pod.is_rolled for pod in rollout.pods):

@@ -17,9 +17,11 @@ USE_ON_DELETE = manual_step("set updateStrategy.type to OnDelete, so that Kubern
 _CHANGES_START = (
     "the running pods cannot tell: the manifest changes replicas, an image, a command, a variable or a file"
 )
-_ONLY_THE_SIZE = manual_step("change only replicas and the member list in this manifest, both by one; otherwise:")
+_ONLY_THE_SIZE = manual_step("change only replicas and the member list in this manifest, both by one")
+_KEEP_START = manual_step("keep the present image, command, variables and files")
 _TRY_ONE_POD = (
-    manual_step("read the script: replicas and the member list may change by one at most; apply it with OnDelete"),
+    manual_step("otherwise, read the script: replicas and the member list may change by one at most"),
+    manual_step("if dataDir and dataLogDir also stay at their places on their volumes, apply it with OnDelete"),
     manual_step("then delete one outdated pod at a time, the leader last"),
     Suggestion("zkprov status", "after each pod: must show that it follows the same leader"),
 )
@@ -77,6 +79,7 @@ def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
         evidence = list(names_by_reason)
     evidence += [f"no permission to read the {reference}" for reference in sorted(unread)]
     remedy: tuple[Suggestion, ...] = (SHOW_SERVERS,)
+    workaround: tuple[Suggestion, ...] = ()
     if unread:
         remedy = (manual_step("let the Role get these objects, or put them into the manifest"),)
     elif any(server.pod.following and server.pod.following.start.is_invalid for server in outlook.wanted):
@@ -84,8 +87,10 @@ def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
     elif not all(server.pod.keeps_start for server in outlook.wanted):
         evidence.append(_CHANGES_START)
         is_scaled = outlook.rollout.before.replicas != outlook.rollout.after.replicas
-        remedy = (_ONLY_THE_SIZE, *_TRY_ONE_POD) if is_scaled else _TRY_ONE_POD
-    yield doubt(f"cannot determine which members {listed(names)} would start with", evidence, *remedy)
+        remedy = (_ONLY_THE_SIZE if is_scaled else _KEEP_START,)
+        workaround = _TRY_ONE_POD
+    what = f"cannot determine which members {listed(names)} would start with"
+    yield doubt(what, evidence, *remedy).with_workaround(*workaround)
 
 
 def _rolled_on_assumption(outlook: Outlook) -> Iterator[Finding]:

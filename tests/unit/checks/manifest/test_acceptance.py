@@ -45,7 +45,8 @@ def last_applied(chart: Chart | Documents) -> dict[str, str]:
 def test_a_new_statefulset_is_unsafe_while_the_present_one_takes_its_claims_along() -> None:
     deleting = with_spec(Chart(), persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete"})
     ordered = with_spec(Chart(), podManagementPolicy="OrderedReady")
-    expect(running(deleting).check(ordered), UNSAFE, "erase all data", '"whenDeleted":"Retain"', "--cascade=orphan")
+    expect(running(deleting).check(ordered), UNSAFE, "erase all data", '"whenDeleted":"Retain"')
+    assert "--cascade=orphan" not in str(running(deleting).check(ordered).next)
     expect(running(deleting).check(deleting), SAFE)
     expect(running(Chart()).check(ordered), DEGRADED, "podManagementPolicy cannot be changed", "--cascade=orphan")
 

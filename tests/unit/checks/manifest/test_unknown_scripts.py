@@ -64,12 +64,17 @@ def test_a_change_that_cannot_affect_the_members_is_safe(manifest: Documents) ->
         with_spec(OWN, replicas=2),
         with_text(OWN, "own:1", "own:2"),
         with_text(OWN, "tickTime=2000", "tickTime=3000"),
-        with_text(OWN, "+ 1))", "+ 2))"),
         with_container(OWN, env=[{"name": "SERVERS", "value": "7"}]),
     ],
 )
 def test_any_other_change_is_unknown(manifest: Documents) -> None:
     expect(healthy().check(manifest), UNKNOWN, "the running pods cannot tell", "one outdated pod at a time")
+
+
+def test_a_change_that_may_also_shift_the_ids_is_not_tried_on_a_pod() -> None:
+    verdict = healthy().check(with_text(OWN, "+ 1))", "+ 2))"))
+    expect(verdict, UNKNOWN, "the running pods cannot tell", "which ids", "ZOO_MY_ID")
+    assert "delete" not in str(verdict.next)
 
 
 def test_the_survey_must_know_the_next_start() -> None:

@@ -11,6 +11,7 @@ from zkprov.model.text.printable import printable
 from zkprov.runbooks.approval_request import request_lines
 from zkprov.runbooks.record import RunbookRecord, State
 from zkprov.system.notify.message import Level, Message, NotificationText
+from zkprov.system.notify.origin import Origin, this_machine
 
 LONGEST_TITLE = 200
 MOST_REQUEST_LINES = 60
@@ -59,22 +60,23 @@ def message_of(body: bytes) -> Message:
         notification = msgspec.json.decode(body, type=RunbookNotification)
     except msgspec.MsgspecError:
         return Message(body, NotificationText("a notification of a runbook", opens="notify"))
-    return Message(body, _summary(notification))
+    return Message(body, _summary(notification, this_machine().with_inventory(notification.runbook.inventory)))
 
 
-def _summary(notification: RunbookNotification) -> NotificationText:
+def _summary(notification: RunbookNotification, origin: Origin) -> NotificationText:
     record = notification.runbook
     headline = printable(notification.headline or default_headline(record))
     lines = [headline] if len(headline) > LONGEST_TITLE else []
     lines += _details(notification)
     urgency = _urgency(notification)
     return NotificationText(
-        title=headline[:LONGEST_TITLE],
+        title=f"{headline[:LONGEST_TITLE]} [{printable(origin.label)}]",
         lines=tuple(map(printable, lines)),
         level=urgency.level,
         subject=f"runbook {record.runbook} {record.ensemble} {record.inventory}",
         opens=urgency.opens,
         closes=urgency.closes,
+        origin=origin.identity,
     )
 
 

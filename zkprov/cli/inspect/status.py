@@ -30,6 +30,7 @@ from zkprov.cli.running.monitoring_options import (
     listen_option,
     metrics_options,
     notify_option,
+    origin_of,
     outlets,
 )
 from zkprov.model.exit_codes import ExitCode
@@ -172,11 +173,12 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
         health = watcher.once()
         document = _document(health)
         monitoring.publish(health, document)
-        monitoring.notify_of_change(document, began_s)
+        monitoring.notify_of_change(document, began_s, origin)
         shown = _with_typed_target(document)
         return WatchUpdate(document, [Surveyed(health, shown)]), partial(_screen(health, is_check=False), shown)
 
     with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target, is_routine=True) as watcher:
+        origin = origin_of(watcher.inventory)
         yield next_update
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Callable, Iterator
 from functools import wraps
 from pathlib import Path
@@ -18,8 +19,10 @@ from zkprov.model.errors import ZkprovError
 
 if TYPE_CHECKING:
     from zkprov.checks.health import Health
+    from zkprov.model.inventory.hosts import Inventory
     from zkprov.reports.status.document import StatusDocument
     from zkprov.system.notify.message import Message
+    from zkprov.system.notify.origin import Origin
     from zkprov.system.notify.receiver import Receiver
 
 AT_EXIT_S = 3.0
@@ -114,7 +117,7 @@ class Outlets:
                 warn(f"cannot write {file}: {error.strerror}")
             self._last_write_error = str(error)
 
-    def notify_of_change(self, document: StatusDocument, began_s: float) -> None:
+    def notify_of_change(self, document: StatusDocument, began_s: float, origin: Origin) -> None:
         """`began_s`: when the survey began. The wait for a slow host must not count as the duration of a fault."""
         if self._send is None:
             return
@@ -123,7 +126,25 @@ class Outlets:
 
         notification = self._changes.seen(document, began_s)
         if notification is not None:
-            self._send(watch_message(notification, from_any_folder))
+            self._send(watch_message(notification, from_any_folder, origin))
+
+
+def origin_of(inventory: Inventory) -> Origin:
+    """What tells a watched ensemble from others with its name."""
+    from zkprov.model.inventory.sources import joined_sources, sources_of
+    from zkprov.model.inventory.statefulset_source import statefulset_of
+    from zkprov.system.notify.origin import cluster_origin, this_machine
+
+    if statefulset := statefulset_of(inventory.path):
+        from zkprov.ensemble.kubernetes.pods import pods_of
+
+        login = pods_of(statefulset).access.api.wire.login
+        return cluster_origin(login.configuration.host, login.configuration.ssl_ca_cert, login.context)
+    if not inventory.hosts:
+        return this_machine()  # with --connect, the name has the addresses
+    # links are not followed, because each deployment may give them another target
+    paths = map(os.path.abspath, sources_of(inventory.path))
+    return this_machine().with_inventory(joined_sources(paths))
 
 
 @contextlib.contextmanager

@@ -19,6 +19,7 @@ from zkprov.ensemble.surveys.dependents import watch_brokers
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.ensemble.surveys.recent_readiness import RecentReadiness
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared, Scope
 from zkprov.system.clock import Clock, sleep
@@ -64,6 +65,10 @@ class Watcher:
 
     def __exit__(self, *_: object) -> None:
         self._ensemble.close()
+
+    @property
+    def inventory(self) -> Inventory:
+        return self._ensemble.inventory
 
     @property
     def clock(self) -> Clock:

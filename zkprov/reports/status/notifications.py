@@ -10,6 +10,7 @@ from zkprov.model.suggestion import Completion, Suggestion, parse_suggestion, wi
 from zkprov.model.text.printable import printable
 from zkprov.reports.status.changes import Notification
 from zkprov.system.notify.message import Level, Message, NotificationText
+from zkprov.system.notify.origin import Origin
 
 LEVELS = {
     Severity.OK: Level.SUCCESS,
@@ -22,7 +23,7 @@ MOST_EVIDENCE = 10
 MOST_SUGGESTIONS = 5
 
 
-def watch_message(notification: Notification, complete: Completion) -> Message:
+def watch_message(notification: Notification, complete: Completion, origin: Origin) -> Message:
     """`complete`: makes a suggested command work for the reader."""
     status = notification.status
     title = f"ZooKeeper {notification.ensemble} is {notification.verdict.upper()}: {notification.headline}"
@@ -37,12 +38,13 @@ def watch_message(notification: Notification, complete: Completion) -> Message:
     is_clear = notification.severity is Severity.OK
     problem = Condition.UNSAFE if notification.verdict == Condition.UNSAFE else notification.severity
     summary = NotificationText(
-        printable(title),
+        printable(f"{title} [{origin.label}]"),
         tuple(map(printable, lines)),
         LEVELS[notification.severity],
         subject=f"ensemble {notification.ensemble}",
         opens="" if is_clear else str(problem),
         closes=PROBLEMS if is_clear else (),
+        origin=origin.identity,
     )
     return Message(msgspec.json.encode(notification) + b"\n", summary)
 

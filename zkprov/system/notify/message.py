@@ -22,6 +22,7 @@ class NotificationText(msgspec.Struct, frozen=True):
     `subject`: the ensemble or the runbook that it is about; equal in all notifications about that.
     `opens`: the name of the problem that it reports; empty for an all-clear.
     `closes`: the names of the subject's problems that are over.
+    `origin`: tells apart subjects with the same name; see `Origin.identity`.
     """
 
     title: str
@@ -30,6 +31,7 @@ class NotificationText(msgspec.Struct, frozen=True):
     subject: str = ""
     opens: str = ""
     closes: tuple[str, ...] = ()
+    origin: str = ""
 
 
 class Message(msgspec.Struct, frozen=True):

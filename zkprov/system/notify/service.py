@@ -141,11 +141,13 @@ def _page(plugin: Any, summary: NotificationText, *, has_action: bool) -> Failur
         # the operator has chosen the action in the address, so send only that
         return _notify(plugin, "", title, summary.level)
     key_from_address = plugin.dedup
+    # with `dedup`, the operator has named the place, and any machine may resolve the alert
+    subject = summary.subject if key_from_address else f"{summary.subject} {summary.origin}"
     events = [("trigger", summary.opens)] if summary.opens else []
     events += [("resolve", problem) for problem in summary.closes]
     for action, problem in events:
         plugin.action = action
-        plugin.dedup = _alert_key(key_from_address or "zkprov", summary.subject, problem)
+        plugin.dedup = _alert_key(key_from_address or "zkprov", subject, problem)
         if failure := _notify(plugin, "", title, summary.level):
             return failure
     return None

@@ -14,6 +14,7 @@ from zkprov.cli.running.notified_commands import from_any_folder
 from zkprov.model.suggestion import RESUME, Suggestion, manual_step
 from zkprov.reports.status.document import status_document
 from zkprov.system.notify import lane
+from zkprov.system.notify.origin import this_machine
 from zkprov.system.notify.receiver import Receiver
 
 
@@ -83,7 +84,7 @@ def test_the_commands_for_people_work_from_any_folder(tmp_path, monkeypatch):
     prefix = f"cd {tmp_path} && ZKPROV_INVENTORY='my hosts' ZKPROV_JOURNAL=j.db "
     told = []
     with click.Context(zkprov, obj={"journal": "j.db"}):
-        Outlets(None, told.append).notify_of_change(status_document(outage().health()), 0.0)
+        Outlets(None, told.append).notify_of_change(status_document(outage().health()), 0.0, this_machine())
         assert from_any_folder([RESUME]) == (Suggestion(f"{prefix}zkprov resume"),)
         assert from_any_folder([manual_step("zkprov follows no link")]) == (("", "zkprov follows no link"),)
     assert f"{prefix}zkprov heal --plan" in told[0].summary.lines

@@ -18,6 +18,7 @@ from zkprov.system.notify import service
 from zkprov.system.notify.attempt import deliver
 from zkprov.system.notify.failure import FailureKind
 from zkprov.system.notify.message import Level, Message, NotificationText
+from zkprov.system.notify.origin import this_machine
 from zkprov.system.notify.receiver import receiver_of
 
 pytestmark = pytest.mark.slow
@@ -48,7 +49,7 @@ def watched(*surveys):
     for number, survey in enumerate(surveys):
         document = status_document(survey.health())
         notification = changes.seen(document, 100 * number) or changes.seen(document, 100 * number + SHAKY_S)
-        message = watch_message(notification, tuple)
+        message = watch_message(notification, tuple, this_machine())
         assert message.body == msgspec.json.encode(notification) + b"\n"
         found.append(message.summary)
     return found
@@ -60,7 +61,7 @@ def test_long_advice_is_not_cut_between_a_condition_and_its_command():
     document = msgspec.structs.replace(status_document(outage().health()), next=advice)
     changes = Changes()
     notification = changes.seen(document, 0) or changes.seen(document, SHAKY_S)
-    *_, condition, _label, command = watch_message(notification, tuple).summary.lines
+    *_, condition, _label, command = watch_message(notification, tuple, this_machine()).summary.lines
     assert "if it was wiped:" in condition
     assert "zkprov replace-node zk1 --same-host" in command
 

@@ -37,6 +37,7 @@ from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
 from zkprov.operations.heal.proposal import identity_text, propose
+from zkprov.operations.heal.removals import find_removals
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
@@ -355,7 +356,9 @@ def healed(made: FakeSurvey, words: list[str]) -> Plan | Refusal:
     sides = by_data(health.topology) if by == "data" else sides_of(health.topology)
     unread = frozenset(s.name for s in sides if s.identity is None and not s.leader)
     remembered = frozenset({identity_text(sides[0].identity)}) if "known" in words else frozenset()
-    proposal = propose(sides, unread=unread, remembered=remembered, by_data=by == "data")
+    sides = sorted(sides, key=lambda side: side.name)
+    removals = find_removals(sides, health.topology.survey)
+    proposal = propose(sides, removals, unread=unread, remembered=remembered, by_data=by == "data")
     attested = dict.fromkeys(given["fenced"].split(","), given.get("reason", "")) if "fenced" in given else {}
     request = HealRequest(PROVENANCE, check_options(options, listed), given.get("keep", ""), attested, by)
     return plan_heal(health, sides, proposal, listed, request)

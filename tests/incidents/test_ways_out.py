@@ -60,6 +60,8 @@ def test_each_split_is_detected_and_healed_without_a_loss(broken: Broken, tmp_pa
     lab, incident = broken(name)
     zkprov = Zkprov(lab, tmp_path / "runs")
     seen_s = detected(lab, incident, zkprov, name)
+    if name == "restored-founders":
+        zkprov("heal", "--plan").expect(0, "zkprov heal --keep zk4,zk5,zk6")
     _, row = led_out(lab, incident, zkprov, tmp_path, to_keep(lab, incident))
     outcomes.keep(shape=name, named=NAMED[name], seen_s=seen_s, **row)
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.simulation.explore.checked_play import play_checked
 from tests.simulation.explore.properties import Promise
-from zkprov.operations.heal import plan as heal_plan
+from zkprov.operations.heal.choice import SideChoice
 from zkprov.operations.recover import plan as recover_plan
 
 SPLIT = ("healthy 3", "spare zk4, zk5, zk6, zk7", "outage zk4, zk5, zk6, zk7")
@@ -37,13 +37,13 @@ def assert_loses_writes(scenario: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("scenario", HEALS.values(), ids=HEALS)
 def test_a_heal_that_keeps_the_wrong_side_breaks_the_promise(scenario, monkeypatch):
     assert_keeps_writes(scenario)
-    find_named_side = heal_plan._find_named_side
+    find_named_side = SideChoice.find
 
-    def find_other_side(name, sides, survey):
-        named = find_named_side(name, sides, survey)
-        return next(side for side in sides if side is not named)
+    def find_other_side(choice, keep):
+        named = find_named_side(choice, keep)
+        return next(side for side in choice._sides if side is not named)
 
-    monkeypatch.setattr(heal_plan, "_find_named_side", find_other_side)
+    monkeypatch.setattr(SideChoice, "find", find_other_side)
     assert_loses_writes(scenario)
 
 

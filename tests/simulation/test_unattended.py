@@ -77,8 +77,8 @@ def test_a_bootstrap_writes_nothing_without_a_yes(tmp_path: Path, monkeypatch: p
 @pytest.mark.parametrize(
     ("options", "exit_code", "words"),
     [
-        ("", 2, ("choose which side to keep", "zkprov heal --keep A")),
-        ("--keep C", 2, ("there is no side C", "zkprov heal --keep B")),
+        ("", 2, ("choose which side to keep", "zkprov heal --keep zk1,zk2,zk3")),
+        ("--keep C", 2, ("there is no side or server C", "zkprov heal --keep zk4,zk5,zk6,zk7")),
         ("--keep A --fenced zk7 --reason unplugged", 3, ("zk7 is still running",)),
     ],
 )

@@ -23,6 +23,7 @@ from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT, NAME_DIFFERENC
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestion
+from zkprov.operations.heal.plan import HEAL
 
 READING_S = 15.0
 """How long the operator reads before each command. The lock of a killed run has ended by then."""
@@ -98,7 +99,7 @@ def _advice(outcome: CommandOutcome) -> list[Words | None]:
     """The suggestions in their order; None for a manual step."""
     plan = outcome.plan
     if {"--plan", "--dry-run"}.intersection(outcome.words) and plan is not None and plan.split is not None:
-        return [("heal", "--keep", plan.split.keep)]
+        return [tuple(Suggestion(HEAL.command(plan)).arguments)]
     if outcome.killed:
         return []
     followed = [suggestion for suggestion in outcome.suggestions if not suggestion.line().startswith(_NOT_FOLLOWED)]

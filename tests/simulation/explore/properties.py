@@ -443,7 +443,9 @@ def _kept_by(outcome: CommandOutcome, with_data: Collection[str]) -> Collection[
         # the operator's choice counts, not the side that the plan keeps
         named = next((value for option, value in pairwise(outcome.words) if option == "--keep"), "")
         sides = {side.name: [server.name for server in side.servers] for side in outcome.plan.split.sides}
-        return sides.get(named.upper()) or next((names for names in sides.values() if named in names), [named])
+        servers = named.split(",")
+        with_named = [name for names in sides.values() if set(servers) & set(names) for name in names]
+        return sides.get(named.upper()) or with_named or servers
     if outcome.name != "recover":
         return ()
     confirmed = [word.partition("=")[0] for word in outcome.words if "=" in word]

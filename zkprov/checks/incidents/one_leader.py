@@ -26,12 +26,12 @@ from zkprov.checks.incidents.lost_history import (
     lost_transactions,
     wiped_history,
 )
-from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, left_over, unknown_data
+from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, unknown_data, with_left_over
 from zkprov.checks.incidents.stuck_leader import stuck_leader_evidence
 from zkprov.checks.incidents.uncommitted_reconfig import pending_reconfig, suggest_ending_wait
 from zkprov.checks.incidents.unjoinable import members_that_cannot_join, origin, voters_left_alone
 from zkprov.checks.verdict import Evidence, Signs, listed, names_in
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.znode_stats import Compared
 from zkprov.model.text.shell import shell_command
 
@@ -90,7 +90,7 @@ class UnderOneLeader:
         leaders_origin = origin(self._topology, self._leader, evidence)
         if not leaders_origin.own:
             what += f"; either they were taken over, or a manual change of the configuration stopped before {alone}"
-            steps += _tell_change_from_takeover(alone, name)
+            steps += _tell_change_from_takeover(evidence, name)
         return make_incident(Shape.CAPTURED, what, self._sides, (*evidence, leaders_origin.evidence), steps)
 
     def _lost_data(self) -> Incident | None:
@@ -102,13 +102,13 @@ class UnderOneLeader:
             return None
 
         what = f"data was lost: leader {leader.name} does not have all that the ensemble had"
-        sides = list(self._sides)
+        sides = tuple(self._sides)
         named = {sign.server for sign in evidence}
         keepers = [facts for facts in topology.members if not facts.serving and facts.name in named]
         if keepers:
             what += f"; {listed(facts.name for facts in keepers)} may still have it"
             if not any(facts.name in side.servers for facts in keepers for side in sides):
-                sides.append(left_over(len(sides), keepers))
+                sides = with_left_over(sides, keepers)
         return make_incident(Shape.WIPED, what, sides, evidence)
 
     def _stuck_leader(self) -> Incident | None:
@@ -166,8 +166,10 @@ def _differing_znodes(trees: Compared) -> Iterable[Evidence]:
         yield Evidence(difference.path, "; ".join(f"{', '.join(names)}: {value}" for value, names in by_value.items()))
 
 
-def _tell_change_from_takeover(alone: str, leader: str) -> Suggestions:
+def _tell_change_from_takeover(left_alone: Sequence[Evidence], leader: str) -> Suggestions:
     """What an operator must check if the leader's files do not show where its data comes from."""
+    alone = names_in(left_alone)
+    servers = dict.fromkeys(sign.server for sign in left_alone if sign.server)
     return (
         manual_step(
             f"it was a manual change if both sides have the same identity, and if {alone} has nothing beyond "
@@ -177,7 +179,7 @@ def _tell_change_from_takeover(alone: str, leader: str) -> Suggestions:
             f"after a manual change: write the server lines of {leader} into the zoo.cfg of {alone}, "
             f"and restart {alone} manually"
         ),
-        Suggestion("zkprov heal --keep SIDE", "after a takeover: keep the side that has the data"),
+        *only_if("it was a takeover", shell_command("zkprov heal --keep {}", ",".join(servers))),
     )
 
 

@@ -38,7 +38,7 @@ class SideClient(NamedTuple):
 class SplitSide(msgspec.Struct, frozen=True):
     """Servers that act as one ensemble.
 
-    `name`: a letter; A is the side of the live configuration, if there is one
+    `name`: a letter, see `lettered`
     `servers`: their names, by id
     `ids`: as the servers report them
     `members`: the configuration that they use
@@ -99,7 +99,17 @@ def sides_of(topology: Topology, earlier: Survey | None = None) -> tuple[SplitSi
         return -with_live_id, -len(group.servers), sorted(facts.name for facts in group.servers)
 
     groups.sort(key=position)
-    return tuple(_side(letter, group.leader, group.servers) for letter, group in zip(LETTERS, groups, strict=False))
+    return lettered([_side(group.leader, group.servers) for group in groups])
+
+
+def lettered(sides: Sequence[SplitSide]) -> tuple[SplitSide, ...]:
+    """The sides in the same order, each with its letter. A has the lowest server id.
+
+    So a side keeps its letter when it loses its leader, or when the evidence changes.
+    """
+    sides = sides[: len(LETTERS)]
+    by_id = sorted(sides, key=lambda side: (not side.ids, min(side.ids, default=0), side.servers))
+    return tuple(msgspec.structs.replace(side, name=LETTERS[by_id.index(side)]) for side in sides)
 
 
 def _servers_named(topology: Topology, names: Container[str]) -> list[ServerFacts]:
@@ -158,10 +168,10 @@ def by_groups(topology: Topology, groups: Sequence[Sequence[str]]) -> tuple[Spli
     """The sides for groups of server names."""
     leaders = leaders_of(topology)
     sides = []
-    for letter, names in zip(LETTERS, groups, strict=False):
+    for names in groups:
         leader = next((leader for leader in leaders if leader.name in names), None)
-        sides.append(_side(letter, leader, _servers_named(topology, names)))
-    return tuple(sides)
+        sides.append(_side(leader, _servers_named(topology, names)))
+    return lettered(sides)
 
 
 def _differ(one: ServerFacts, other: ServerFacts, earlier: Survey | None) -> bool:
@@ -228,12 +238,12 @@ def _could_join(facts: ServerFacts, members: Members | None, epoch: int | None) 
     return seat is not None and seat.id == facts.id and 0 < own.version < members.version
 
 
-def left_over(number: int, servers: Iterable[ServerFacts]) -> SplitSide:
-    """Servers without a leader, as the side with that number."""
-    return _side(LETTERS[number % len(LETTERS)], None, servers)
+def with_left_over(sides: Sequence[SplitSide], servers: Iterable[ServerFacts]) -> tuple[SplitSide, ...]:
+    """The sides, and one more of these servers without a leader."""
+    return lettered([*sides, _side(None, servers)])
 
 
-def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> SplitSide:
+def _side(leader: Leader | None, servers: Iterable[ServerFacts]) -> SplitSide:
     by_id = sorted(servers, key=lambda facts: (facts.id is None, facts.id or 0, facts.name))
     leader_name = leader.name if leader else ""
     first = next((facts for facts in by_id if facts.name == leader_name), by_id[0])
@@ -245,7 +255,7 @@ def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> S
     epochs = [epoch for epoch in map(epoch_of, by_id) if epoch is not None]
     leaders_config = leader.members if leader else None
     return SplitSide(
-        name=name,
+        name="",
         servers=tuple(facts.name for facts in by_id),
         ids=frozenset(facts.id for facts in by_id if facts.id is not None),
         leader=leader_name,

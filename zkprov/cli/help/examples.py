@@ -291,8 +291,8 @@ EXAMPLES = {
     "zkprov plan heal": {
         "Compare the sides of the split.":
             "zkprov plan heal -i hosts.yml",
-        "Save a plan that keeps side A.":
-            "zkprov plan heal -i hosts.yml --keep A --out plan.json",
+        "Save a plan that keeps the side that zk1 is on.":
+            "zkprov plan heal -i hosts.yml --keep zk1 --out plan.json",
     },
     "zkprov plan configure": {
         "Show line by line how the files on the hosts would change.":

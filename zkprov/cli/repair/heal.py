@@ -26,6 +26,7 @@ from zkprov.terminal.area import AREA
 if TYPE_CHECKING:
     from zkprov.engine.journal.store import Journal
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.operations.heal.choice import SideChoice
     from zkprov.operations.heal.proposal import HealSurvey
 
 _options = with_options(
@@ -34,7 +35,7 @@ _options = with_options(
         "--keep",
         default="",
         metavar="SIDE",
-        help="Side to keep: its letter, or a server on it. [default: zkprov asks]",
+        help="Side to keep: a server on it, or several as in zk1,zk2. Avoid its letter, which can change. [default: zkprov asks]",
     ),
     click.option(
         "--fenced",
@@ -49,11 +50,12 @@ _options = with_options(
 
 
 class HealArguments(NamedTuple):
-    """`plan_flag`: `--plan`, which only `zkprov heal` has."""
+    """Only `zkprov heal` has `--plan` (`plan_flag`) and `--yes`."""
 
     keep: str
     fenced: tuple[str, ...]
     plan_flag: bool = False
+    yes: bool = False
 
 
 def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
@@ -74,7 +76,7 @@ def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
         survey = survey_sides(ensemble, histories_known(journal, ensemble.inventory.ensemble))
         if survey is None:
             _exit_nothing_to_heal(ensemble, change.output, journal)
-    keep = args.keep.strip() or _choose_side(survey, change)
+    keep = _choose_side(survey, args, change)
     plan = request_heal(ensemble, survey, keep, dict.fromkeys(fenced, reason), options, change.made_by)
     return Decision(plan, Observation(survey.health.topology.survey))
 
@@ -95,29 +97,53 @@ def _exit_nothing_to_heal(ensemble: Ensemble, output: str, journal: Journal) -> 
     exit_with(ExitCode.DONE)
 
 
-def _choose_side(survey: HealSurvey, change: ChangeInput) -> str:
+def _choose_side(survey: HealSurvey, args: HealArguments, change: ChangeInput) -> str:
     """The side that the operator chooses; empty for the proposed one, if the plan is only shown.
 
-    Without a terminal, the command is refused, because zkprov never chooses a side by itself.
+    Ends the command if the side is missing or in doubt, and zkprov cannot ask.
     """
-    from zkprov.operations.heal.plan import refuse_without_side
+    from zkprov.operations.heal.choice import SideChoice
 
-    if change.is_preview and survey.proposal.side:
-        return ""
+    keep = args.keep.strip()
+    if change.is_preview and (keep or survey.proposal.side):
+        return keep
+    choice = SideChoice(survey.health.topology.survey, survey.sides, survey.proposal)
+    refusal = choice.refuse_doubtful_letter(keep) if keep else choice.refuse_without_side()
+    if refusal is None:
+        return keep
+
     can_ask = sys.stdin.isatty() and change.output == "text"
-    if change.is_preview or not can_ask:
-        refusal = refuse_without_side(survey.sides, survey.proposal, survey.health.topology.survey)
+    expects_no_question = change.is_preview or (keep and args.yes)
+    if expects_no_question or not can_ask:
         exit_refused(refusal, change.output)
-    return _ask_for_side(survey)
+    return _ask_for_side(survey, choice, doubtful_letter=keep.upper())
 
 
-def _ask_for_side(survey: HealSurvey) -> str:
+def _ask_for_side(survey: HealSurvey, choice: SideChoice, doubtful_letter: str) -> str:
+    """A letter is a safe answer here, because the plan is made from the survey that is shown."""
+    from zkprov.operations.heal.choice import HOW_TO_CHOOSE, keep_value
+    from zkprov.plan.plan import Refusal
     from zkprov.reports.plan.heal import show_sides
+    from zkprov.reports.text import console, paragraph
+
+    def checked(answer: str) -> str:
+        if not answer.strip():
+            raise click.BadParameter("name a server.")
+        side = choice.find(answer.strip())
+        if isinstance(side, Refusal):
+            raise click.BadParameter(side.headline)
+        return keep_value(side)
 
     show_sides(survey)
-    choices = click.Choice([side.name for side in survey.sides], case_sensitive=False)
+    default = None
+    if doubtful_letter:
+        paragraph(console(), f"Side {doubtful_letter} may have been another side when you chose it.")
+    elif choice.proposed:
+        default = keep_value(choice.proposed)
+    else:
+        paragraph(console(), f"{HOW_TO_CHOOSE.capitalize()}.")
     with AREA.suspended():
-        return str(click.termui.prompt("\nKeep which side?", type=choices, default=survey.proposal.side or None))
+        return str(click.termui.prompt("\nKeep which side? Name a server on it", default=default, value_proc=checked))
 
 
 @click.command("heal")

@@ -61,7 +61,9 @@ def warn_if_no_reconfig_permission(ensemble: Ensemble, survey: Survey, plan: Pla
 def print_how_to_heal(plan: Plan) -> None:
     """Print the command that runs a plan of `heal`. For other changes, that is the command that was typed."""
     if plan.split is not None:
-        click.echo(f"next  zkprov heal --keep {plan.split.keep}{typed_target()}  # repairs it as planned")
+        from zkprov.operations.heal.plan import HEAL
+
+        click.echo(f"next  {HEAL.command(plan)}{typed_target()}  # repairs it as planned")
 
 
 def print_how_to_apply(plan_file: Path, target: TargetOptions) -> None:

@@ -15,6 +15,8 @@ BY_DATA = "data"
 
 The sides are then told apart by their data, not by their leaders.
 """
+VOTERS = "servers"
+"""The kind of evidence that says how many voters are on a side."""
 
 
 class SideServer(msgspec.Struct, frozen=True):

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.incidents.misplaced_brokers import brokers_on, brokers_to_restart
+from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_on, brokers_to_restart
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.surveys.dependents import watch_kafka
 from zkprov.model.inventory.kafka import RegisteredBroker
+from zkprov.model.repair.split_brain import Split
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.heal.plan import split_of
 from zkprov.plan.plan import Plan
+from zkprov.plan.rules.brokers import CLIENT_NOTE
 
 REGISTER_S = 10.0
 """How long a broker may take to register on the kept side by itself."""
@@ -32,6 +34,14 @@ def with_brokers(plan: Plan, survey: Survey) -> Plan:
         return plan
     split = msgspec.structs.replace(split, brokers=tuple(brokers.values()))
     return msgspec.structs.replace(plan, split=split)
+
+
+def broker_notes(split: Split) -> Iterator[str]:
+    """A note for each broker that the run has found on another side."""
+    for broker in split.brokers:
+        yield f"{CLIENT_NOTE} {broker}: this Kafka broker was connected to a fenced side"
+    if split.brokers:
+        yield KEEP_PROPERTIES
 
 
 def record_brokers_to_restart(run: ActiveRun) -> None:

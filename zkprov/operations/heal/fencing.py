@@ -30,9 +30,10 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import SideSeen, SideServer
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.heal.choice import keep_value
 from zkprov.operations.heal.proposal import describe_identity, identity_text
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import Refusal, Restarted
@@ -47,17 +48,13 @@ SHOW_PROOF = Suggestion("zkprov prove", "shows which servers could elect a leade
 class HealRequest(Request, frozen=True):
     """A request to repair a split.
 
-    `keep`: the letter of the side to keep, or a server on it; empty for the side that the evidence supports
+    `keep`: see `SideChoice.find`
     `attested`: server → why it stays off, as a person confirmed
     """
 
     keep: str
     attested: dict[str, str]
     told_by: str = "leaders"
-
-    @property
-    def command(self) -> str:
-        return f"zkprov heal --keep {self.keep or 'SIDE'}"
 
 
 class SideToKeep(NamedTuple):
@@ -251,13 +248,13 @@ class Fencing:
             disk = self.survey.disk(loser.name)
             if loser.gone or disk is None or not disk.data_elsewhere:
                 continue
-            correct = manual_step(f"correct zkprov_data_dir and zkprov_data_log_dir of {loser.name}, then:")
+            correct = f"correct zkprov_data_dir and zkprov_data_log_dir of {loser.name}"
             steps = steps_after_reinstall(self.health.topology, self.survey.by_name(loser.name))
             return Refusal(
                 Rule.ASK_EVERY_SERVER,
                 f"zkprov cannot back up the data of {loser.name}.",
                 evidence=(disk.data_elsewhere,),
-                next=steps or (correct, Suggestion(self._command())),
+                next=steps or step_then(correct, self._command()),
                 exit_code=ExitCode.NOT_HEALTHY,
             )
         return None
@@ -279,7 +276,7 @@ class Fencing:
         running = next((loser for loser in self.losers if loser.gone and loser.up), None)
         if running is None:
             return None
-        suggestions = [manual_step(f"stop {running.name} first, then:"), Suggestion(self._command())]
+        suggestions = list(step_then(f"stop {running.name}", self._command()))
         if running.host:
             suggestions.append(Suggestion(self._command(without=running.name), f"or let zkprov stop {running.name}"))
         return Refusal(
@@ -435,9 +432,9 @@ class Fencing:
         """The same request. `also_off`: other servers to confirm as off; `without`: one not to confirm."""
         fenced = [name for name in dict.fromkeys((*self.request.attested, *also_off)) if name != without]
         if not fenced:
-            return shell_command("zkprov heal --keep {}", self.kept.name)
+            return shell_command("zkprov heal --keep {}", keep_value(self.kept))
         return shell_command(
-            "zkprov heal --keep {}" + " --fenced {}" * len(fenced) + " --reason …", self.kept.name, *fenced
+            "zkprov heal --keep {}" + " --fenced {}" * len(fenced) + " --reason …", keep_value(self.kept), *fenced
         )
 
 

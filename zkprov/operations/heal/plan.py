@@ -17,16 +17,17 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
-from zkprov.checks.incidents.sides import SplitSide, possible_sides
+from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import SideSeen, Split, Weighed
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
+from zkprov.model.suggestion import manual_step
+from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
+from zkprov.operations.heal.choice import SideChoice, suggest_keeping
 from zkprov.operations.heal.fencing import Fencing, HealRequest, SideToKeep
 from zkprov.operations.heal.proposal import Proposal, histories_differ, identity_text
 from zkprov.plan.kinds import PlanKind
@@ -37,7 +38,21 @@ from zkprov.plan.step import Proof, Step
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Permit, Traits
 
-HEAL = Traits(permits=Permit.REPAIR_SPLIT, never_needs=frozenset({Gate.DYNAMIC, Gate.RELEASE}))
+
+def _command_words(plan: Plan) -> list[str]:
+    split = split_of(plan)
+    words = ["heal", "--keep", ",".join(server.name for server in split.kept.servers)]
+    for loser in split.losers:
+        if loser.gone:
+            words += ["--fenced", loser.name]
+    for risk in plan.options.accepted:
+        words += ["--accept", risk]
+    return words
+
+
+HEAL = Traits(
+    command_words=_command_words, permits=Permit.REPAIR_SPLIT, never_needs=frozenset({Gate.DYNAMIC, Gate.RELEASE})
+)
 
 
 def split_of(plan: Plan) -> Split:
@@ -50,7 +65,7 @@ def plan_heal(
     health: Health, sides: Sequence[SplitSide], proposal: Proposal, inventory: Inventory, request: HealRequest
 ) -> Plan | Refusal:
     """Plan the repair. `health` must be checked for `Purpose.LOOK`, by the same survey as `sides`."""
-    kept = _choose_side(health.topology.survey, sides, proposal, request)
+    kept = SideChoice(health.topology.survey, sides, proposal).find(request.keep)
     if isinstance(kept, Refusal):
         return kept
     if kept.members is None or not kept.members.servers:
@@ -68,95 +83,10 @@ def _refuse_unknown_configuration(kept: SplitSide, sides: Sequence[SplitSide]) -
         evidence=(f"no server on side {kept.name} has a readable configuration, in memory or on disk",),
         next=(
             manual_step("make the files of its servers readable, or keep another side:"),
-            *map(_suggest_keeping, readable),
+            *map(suggest_keeping, readable),
         ),
         exit_code=ExitCode.NOT_HEALTHY,
     )
-
-
-def _choose_side(
-    survey: Survey, sides: Sequence[SplitSide], proposal: Proposal, request: HealRequest
-) -> SplitSide | Refusal:
-    """The side that the request names, or else the proposed one. Without a side in the request, the plan is only shown."""
-    if request.keep:
-        return _find_named_side(request.keep, sides, survey)
-    proposed = next((side for side in sides if side.name == proposal.side), None)
-    return proposed or refuse_without_side(sides, proposal, survey)
-
-
-def _find_named_side(name: str, sides: Sequence[SplitSide], survey: Survey) -> SplitSide | Refusal:
-    """`name`: the letter of a side, or a server."""
-    for side in sides:
-        if name.upper() == side.name or name in side.servers:
-            return side
-
-    described = [f"{side.name} ({', '.join(side.servers)})" for side in sides]
-    all_sides = f"the sides are {', '.join(described)}"
-    suggestions = tuple(map(_suggest_keeping, sides))
-    facts = survey.by_name(name)
-    if facts is None:
-        headline = f"there is no side {name}."
-        return Refusal(Rule.NONE, headline, evidence=(all_sides,), next=suggestions, exit_code=ExitCode.WRONG_USAGE)
-
-    possible = () if facts.serving else possible_sides(facts, sides)
-    if len(possible) == 1:
-        return possible[0]
-    return Refusal(
-        Rule.NONE,
-        f"{facts.name} is on no side.",
-        evidence=(_why_on_no_side(facts, possible), all_sides),
-        next=suggestions,
-        exit_code=ExitCode.WRONG_USAGE,
-    )
-
-
-def _why_on_no_side(facts: ServerFacts, possible: Sequence[SplitSide]) -> str:
-    if facts.serving:
-        return "it serves, but neither its leader nor its data shows its side"
-    if possible:
-        letters = " or ".join(side.name for side in possible)
-        return f"it does not serve, and its data may be that of side {letters}"
-    if facts.disk.outcome is FactOutcome.ABSENT:
-        return "it does not serve, and its host has no configuration"
-    if facts.disk.value is None or own_config(facts) is None:
-        return "it does not serve, and its configuration cannot be read"
-    return "it does not serve, and its configuration and epoch fit no side"
-
-
-def _suggest_keeping(side: SplitSide, remark: str = "") -> Suggestion:
-    if side.why_data_unknown:
-        remark = ", whose data is unknown"
-    return Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{remark}")
-
-
-def refuse_without_side(sides: Sequence[SplitSide], proposal: Proposal, survey: Survey | None = None) -> Refusal:
-    """Refuse because the operator has not chosen a side. zkprov never chooses one silently."""
-    suggestions = []
-    if not proposal.side and survey is not None:
-        on_sides = {name for side in sides for name in side.servers}
-        down = [facts.name for facts in topology_of(survey).members if not facts.serving and facts.name not in on_sides]
-        if down:
-            suggestions.append(manual_step(f"if possible, bring {', '.join(down)} back first: that may break the tie"))
-    unknown = [name for side in sides if side.why_data_unknown for name in side.servers]
-    if unknown and not proposal.side:
-        suggestions.append(Suggestion("zkprov check --trees", f"shows the side of {', '.join(unknown)}"))
-    remark = f"; supported by: {proposal.by}"
-    suggestions += [_suggest_keeping(side, remark) for side in sides if side.name == proposal.side]
-    suggestions += [_suggest_keeping(side) for side in sides if side.name != proposal.side]
-
-    return Refusal(
-        Rule.NONE,
-        "choose which side to keep." if proposal.side else "the evidence is a tie, so choose which side to keep.",
-        evidence=tuple(map(_evidence_line, proposal.evidence)),
-        next=tuple(suggestions),
-        exit_code=ExitCode.WRONG_USAGE,
-    )
-
-
-def _evidence_line(row: Weighed) -> str:
-    by_side = "; ".join(f"{name}: {text}" for name, text in row.each.items())
-    line = f"{row.what}: {by_side}"
-    return f"{line} (favours {row.favours})" if row.favours else line
 
 
 class _StepList:
@@ -290,7 +220,7 @@ class _HealPlanner(Fencing):
         unlisted = [server.name for side in self.sides for server in side.servers if not server.host]
 
         notes = [f"{loser.name} stays off, as you confirmed: {loser.gone}" for loser in confirmed_off]
-        notes += _client_notes(split)
+        notes += client_notes(split)
         notes += self._seed_notes()
         notes += brokers_elsewhere(split, self.survey)
         notes += self._correction_notes()
@@ -335,7 +265,7 @@ class _HealPlanner(Fencing):
         return f"{host} is down and on no side; it stays as it is"
 
 
-def _client_notes(split: Split) -> Iterator[str]:
+def client_notes(split: Split) -> Iterator[str]:
     """A note for each client of a server that is fenced."""
     has_newer_data = max((side.zxid for side in split.lost), default=0) > split.kept.zxid
     for loser in split.losers:

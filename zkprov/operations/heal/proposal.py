@@ -1,8 +1,7 @@
 """Compares the sides of a split, and proposes the one to keep. The operator decides.
 
-The first kind of evidence that differs decides. The kinds that a second ensemble cannot reproduce come
-first: a permanent znode, a dynamic configuration, old data. Clients prove less, because they go where
-they are sent. So does an epoch, which grows with each election.
+The first kind of evidence that differs decides: removed servers, a permanent znode, a dynamic configuration, old
+data. Clients and epochs are only shown. Clients go where they are sent, and an epoch grows with each election.
 """
 
 from __future__ import annotations
@@ -14,26 +13,27 @@ import msgspec
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.members import Members
-from zkprov.model.repair.split_brain import Weighed
+from zkprov.model.repair.split_brain import VOTERS, Weighed
 from zkprov.model.survey.facts import LASTING, HistoryIdentity
 from zkprov.model.text.durations import utc
+from zkprov.operations.heal.removals import Removal, config_version, was_reconfigured
 
 NEVER_MS = 2**62
 """The start of a side's history if it has no permanent znode: later than all others."""
 KNOWN_RANK = len(LASTING) + 1
 """The rank of a history that an earlier run knew: above that of any other permanent znode."""
-UNKNOWN = -1
-"""Instead of a number that a side does not report."""
-COUNTER_BITS = 0xFFFFFFFF
-"""These bits of a configuration's version are 0 until the first `reconfig`: the version is the zxid of the change."""
 
 
 class Proposal(msgspec.Struct, frozen=True):
-    """`side`: the side that the evidence supports; empty for a tie. `by`: the kind of evidence that decided."""
+    """`side`: the side that the evidence supports; empty for a tie. `by`: the kind of evidence that decided.
+
+    `removed`: the sides with servers that another side has removed
+    """
 
     side: str
     by: str
     evidence: tuple[Weighed, ...]
+    removed: frozenset[str]
 
 
 class HealSurvey(msgspec.Struct, frozen=True):
@@ -47,6 +47,7 @@ class HealSurvey(msgspec.Struct, frozen=True):
 
 def propose(
     sides: Sequence[SplitSide],
+    removals: Sequence[Removal] = (),
     *,
     unread: Set[str] = frozenset(),
     remembered: Set[str] = frozenset(),
@@ -54,33 +55,35 @@ def propose(
 ) -> Proposal:
     """Compare the sides.
 
+    `removals`: no evidence counts for a side with removed servers
     `unread`: the sides whose permanent znodes could not be read
     `remembered`: the histories (`path@czxid/ctime`) that earlier runs knew
-    `by_data`: whether one leader leads all sides, and their data differs. Then a majority counts, and
-        clients and epochs do not
+    `by_data`: whether one leader leads all sides, and their data differs. Then a majority counts
     """
     unknown = {side.name: side.why_data_unknown for side in sides if side.why_data_unknown}
     sides = [side for side in sides if side.name not in unknown]
     outdated = {side.name for side in sides if any(_may_be_earlier_state(side, other) for other in sides)}
-    identity = _not_for(outdated, _weigh_identity(sides, unread, remembered))
-    history = _not_for(outdated, _weigh_history(sides, unread))
-    configuration = _weigh_configuration(sides, older_side=history.favours)
-    evidence = [identity, configuration, history]
+    removed = frozenset(removal.side for removal in removals)
+    identity = _not_for(outdated | removed, _weigh_identity(sides, unread, remembered))
+    history = _not_for(outdated | removed, _weigh_history(sides, unread))
+    configuration = _not_for(removed, _weigh_configuration(sides, older_side=history.favours))
+    strong = [identity, configuration]
+    if removals:
+        strong.insert(0, _weigh_removals(sides, removals))
+
+    evidence = [*strong, history]
     if by_data:
-        evidence.append(_weigh_quorum(sides))
+        evidence.append(_not_for(removed, _weigh_quorum(sides)))
     if unknown:
         evidence.append(Weighed("unknown", unknown))
-    circumstances = [_weigh_clients(sides), _weigh_epoch(sides)]
-    if by_data:
-        circumstances = [msgspec.structs.replace(row, favours="") for row in circumstances]
-    evidence += circumstances
+    evidence += [_describe_clients(sides), _describe_epochs(sides)]
 
-    # as long as it is unknown which data is the original, clients and epochs prove nothing
-    may_decide = [identity, configuration] if unread or outdated else evidence
+    # as long as it is unknown which data is the original, its age and a majority prove nothing
+    may_decide = strong if unread or outdated else evidence
     for row in may_decide:
         if row.favours:
-            return Proposal(side=row.favours, by=row.what, evidence=tuple(evidence))
-    return Proposal(side="", by="", evidence=tuple(evidence))
+            return Proposal(side=row.favours, by=row.what, evidence=tuple(evidence), removed=removed)
+    return Proposal(side="", by="", evidence=tuple(evidence), removed=removed)
 
 
 def _may_be_earlier_state(side: SplitSide, other: SplitSide) -> bool:
@@ -117,6 +120,19 @@ def describe_identity(identity: HistoryIdentity | None, *, unread: bool = False)
     return f"{identity.path}, created at zxid {identity.czxid:#x}"
 
 
+def _weigh_removals(sides: Sequence[SplitSide], removals: Sequence[Removal]) -> Weighed:
+    """A side that has removed servers of all others is the present ensemble, unless one of them says the same of it."""
+    texts = {}
+    favoured = ""
+    for side in sides:
+        against = [str(removal) for removal in removals if removal.side == side.name]
+        texts[side.name] = "; ".join(against) or "none"
+        succeeded = [removal for removal in removals if removal.by == side.name and removal.is_proved]
+        if not against and len(succeeded) == len(sides) - 1:
+            favoured = side.name
+    return Weighed("removed", texts, favours=favoured)
+
+
 def _weigh_identity(sides: Sequence[SplitSide], unread: Set[str], remembered: Set[str]) -> Weighed:
     """A permanent znode that identifies the ensemble. One that an earlier run of zkprov knew is certain."""
     ranks = {}
@@ -149,13 +165,23 @@ def _weigh_configuration(sides: Sequence[SplitSide], older_side: str) -> Weighed
     A new server begins with a dynamic one too, so an unchanged one counts only if there is no `older_side`.
     """
     texts = {side.name: _describe_configuration(side.members) for side in sides}
-    dynamic = {side.name: side.members.version for side in sides if side.members and side.members.version}
+    dynamic = [side for side in sides if config_version(side)]
     if len(dynamic) != 1:
         return Weighed("config", texts)
 
-    name, version = dynamic.popitem()
-    was_changed = bool(version & COUNTER_BITS)
-    return Weighed("config", texts, favours=name if was_changed or not older_side else "")
+    (side,) = dynamic
+    if side.name == older_side:
+        return Weighed("config", texts, favours=side.name)
+    if any(_may_have_left_behind(other, side) for other in sides):
+        return Weighed("config", texts)
+    return Weighed("config", texts, favours=side.name if was_reconfigured(side) or not older_side else "")
+
+
+def _may_have_left_behind(static: SplitSide, dynamic: SplitSide) -> bool:
+    """Whether `static` may be the ensemble with overwritten files, and `dynamic` the servers that have missed its writes."""
+    may_have_data = static.identity is not None or static.is_identity_unread
+    leads_alone = bool(static.leader) and not dynamic.leader
+    return may_have_data and (leads_alone or len(static.servers) > len(dynamic.servers))
 
 
 def _describe_configuration(members: Members | None) -> str:
@@ -185,25 +211,19 @@ def _weigh_quorum(sides: Sequence[SplitSide]) -> Weighed:
         texts[side.name] = f"{len(side.servers)} of {voters} voters"
         if side.members is not None and side.members.quorums.contains_quorum(side.ids):
             with_quorum.append(side.name)
-    return Weighed("servers", texts, favours=with_quorum[0] if len(with_quorum) == 1 else "")
+    return Weighed(VOTERS, texts, favours=with_quorum[0] if len(with_quorum) == 1 else "")
 
 
-def _weigh_clients(sides: Sequence[SplitSide]) -> Weighed:
+def _describe_clients(sides: Sequence[SplitSide]) -> Weighed:
     counts = {}
     for side in sides:
         sessions = {session for _server, _address, session in side.clients if session}
-        counts[side.name] = len(sessions)
-    return _weigh_numbers("clients", counts)
+        counts[side.name] = str(len(sessions))
+    return Weighed("clients", counts)
 
 
-def _weigh_epoch(sides: Sequence[SplitSide]) -> Weighed:
-    epochs = {side.name: UNKNOWN if side.epoch is None else side.epoch for side in sides}
-    return _weigh_numbers("epoch", epochs)
-
-
-def _weigh_numbers(what: str, numbers: Mapping[str, int]) -> Weighed:
-    texts = {name: "unknown" if number < 0 else str(number) for name, number in numbers.items()}
-    return Weighed(what, texts, favours=_only_highest(numbers))
+def _describe_epochs(sides: Sequence[SplitSide]) -> Weighed:
+    return Weighed("epoch", {side.name: "unknown" if side.epoch is None else str(side.epoch) for side in sides})
 
 
 def _only_highest(numbers: Mapping[str, int]) -> str:

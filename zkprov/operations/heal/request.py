@@ -17,7 +17,7 @@ from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.incident import Shape
-from zkprov.checks.incidents.sides import LETTERS, SplitSide, by_data, by_groups, sides_of, unknown_data
+from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, lettered, sides_of, unknown_data
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
@@ -34,6 +34,7 @@ from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
 from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text, propose
+from zkprov.operations.heal.removals import find_removals
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step_kinds import StepKind
 
@@ -130,8 +131,10 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
         return None
 
     _check_leaders_answer(_on_sides_without_leader(sides), survey)
+    sides = tuple(sorted(sides, key=lambda side: side.name))
     unread = frozenset(side.name for side in sides if _is_unread(side, disks))
-    proposal = propose(sides, unread=unread, remembered=remembered, by_data=told_by == BY_DATA)
+    removals = find_removals(sides, survey)
+    proposal = propose(sides, removals, unread=unread, remembered=remembered, by_data=told_by == BY_DATA)
     return HealSurvey(health=health, sides=sides, proposal=proposal, told_by=told_by)
 
 
@@ -281,8 +284,7 @@ def with_disks(
             by_identity.setdefault(identity, []).append(name)
     on_disk = [_side_on_disks(identity, names, topology.survey, disks) for identity, names in by_identity.items()]
 
-    lettered = zip(LETTERS, (*led, *electing, *on_disk), strict=False)
-    return tuple(msgspec.structs.replace(side, name=letter) for letter, side in lettered)
+    return lettered([*led, *electing, *on_disk])
 
 
 def _differs_from_any(identity: HistoryIdentity, sides: Sequence[SplitSide]) -> bool:

@@ -33,12 +33,12 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import name_of
 from zkprov.model.suggestion import RESUME, Suggestion, suggestion_lines
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.heal.plan import split_of
+from zkprov.operations.heal.brokers import broker_notes
+from zkprov.operations.heal.plan import client_notes, split_of
 from zkprov.operations.heal.proposal import histories_differ
 from zkprov.plan.bounds import unsafe_name_in
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
-from zkprov.plan.rules.brokers import CLIENT_NOTE
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step_kinds import StepKind
 
@@ -307,14 +307,15 @@ def with_disk_notes(
         return result
     earlier = [disk for side in before for disk in side.disks]
     moved = [f"data moved to {disk}" for disk in (*aside, *earlier)]
-    clients = [note for note in plan.notes if note.startswith(CLIENT_NOTE)]
+    split = split_of(plan)
+    kept = f"kept: side {split.keep} ({', '.join(server.name for server in split.kept.servers)})"
     salvages = [
         Suggestion(lost.salvage, f"saves what only side {lost.side} has, in {lost.file}")
         for lost in lost_sides(plan, aside, before)
     ]
     return msgspec.structs.replace(
         result,
-        evidence=(*result.evidence, f"kept: side {split_of(plan).keep}", *moved, *clients),
+        evidence=(*result.evidence, kept, *moved, *client_notes(split), *broker_notes(split)),
         next=(*result.next, *suggestion_lines(salvages)),
     )
 
@@ -367,8 +368,8 @@ def run_named(sources: Sequence[Path]) -> str:
     return text if _RUN.fullmatch(text) and not Path(text).exists() else ""
 
 
-def find_moved_data(named: str, letter: str, ensemble: Ensemble, journal: Journal) -> MovedData:
-    """The disks of the side `letter`, which may be empty if there is only one.
+def find_moved_data(named: str, side: str, ensemble: Ensemble, journal: Journal) -> MovedData:
+    """The disks of the side with this letter or server. `side` may be empty if there is only one.
 
     `named`: the id of a repair, the beginning of one, or `last` for the last one that moved data aside
 
@@ -380,9 +381,9 @@ def find_moved_data(named: str, letter: str, ensemble: Ensemble, journal: Journa
             raise BusyError(f"heal {run.id} is unfinished", place=run.ensemble, remedy=RESUME)
         disks = set_aside_by(run, ensemble, journal)
         before = still_lost(ensemble, journal, run.plan, salvaged=True) if disks else ()
-        sides = [side for side in lost_sides(run.plan, disks, before) if side.run == run.id]
+        sides = [lost for lost in lost_sides(run.plan, disks, before) if lost.run == run.id]
         if sides:
-            return _with_copies(run, _choose_side(sides, letter), ensemble, journal)
+            return _with_copies(run, _choose_side(sides, side), ensemble, journal)
 
     newest = runs[0]
     places = [f"{disk.host}:{disk.data}" for disk in fenced_disks(newest.plan, ensemble, journal, newest.head)]
@@ -422,8 +423,10 @@ def _is_whole(copy: SetAsideDisk, ensemble: Ensemble) -> bool:
     return any(backup.has_manifest and backup.name == Path(copy.data).name for backup in on_host)
 
 
-def _choose_side(sides: Sequence[LostSide], letter: str) -> LostSide:
-    matching = [lost for lost in sides if letter.upper() in ("", lost.side)]
+def _choose_side(sides: Sequence[LostSide], side: str) -> LostSide:
+    """The letters are stored with the run, so they do not change."""
+    with_letter = [lost for lost in sides if side.upper() in ("", lost.side)]
+    matching = with_letter or [lost for lost in sides if any(disk.host == side for disk in lost.disks)]
     if len(matching) == 1:
         return matching[0]
 
@@ -431,7 +434,7 @@ def _choose_side(sides: Sequence[LostSide], letter: str) -> LostSide:
     for lost in sides:
         hosts = ", ".join(disk.host for disk in lost.disks)
         described.append(f"{lost.side}: {hosts}")
-    problem = f"the repair fenced no side {letter}" if letter else f"the repair fenced {len(sides)} sides"
+    problem = f"the repair fenced no side {side}" if side else f"the repair fenced {len(sides)} sides"
     remedy = [Suggestion(lost.salvage) for lost in sides]
     raise BadInput(f"{problem} ({'; '.join(described)})", place="--side", remedy=remedy)
 

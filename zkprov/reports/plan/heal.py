@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from zkprov.model.repair.split_brain import VOTERS
 from zkprov.reports.text import console, paragraph, table
 
 if TYPE_CHECKING:
@@ -12,9 +13,6 @@ if TYPE_CHECKING:
 
     from zkprov.model.repair.split_brain import Split, Weighed
     from zkprov.operations.heal.proposal import HealSurvey
-
-VOTERS = "servers"
-"""The kind of evidence that says how many voters are on a side. The table has the names of the servers below that word."""
 
 
 class _Column(NamedTuple):

@@ -90,6 +90,7 @@ def test_one_of_several_sides_must_be_chosen(journal: Journal) -> None:
     assert commands == ["zkprov salvage from aaa --side B", "zkprov salvage from aaa --side C"]
     found = find_moved_data("aaa", "c", here, journal)
     assert [d.host for d in found.side.disks] == ["zk6", "zk7"] and found.side.file == "stranded-aaa-C"
+    assert find_moved_data("aaa", "zk7", here, journal) == found
 
 
 def test_an_unfinished_heal_is_refused(journal: Journal) -> None:

@@ -8,6 +8,7 @@ import pytest
 from tests.support.surveys import OTHERS, OURS, members
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.repair.split_brain import Weighed
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.operations.heal.proposal import Proposal, identity_text, propose
 
@@ -40,10 +41,9 @@ def test_two_sides_of_the_same_size_and_age_are_a_tie() -> None:
     ("a", "b", "expected"),
     [
         ({"identity": OURS}, {"identity": APP}, ("A", "identity")),
-        ({"members": members((1, 2, 3), version=5)}, {"identity": None}, ("A", "config")),
+        ({"members": members((1, 2, 3), version=5)}, {"identity": None, "leader": "zk7"}, ("A", "config")),
         ({"identity": LATER}, {"identity": APP}, ("B", "history")),
-        ({"clients": sessions("zk1", "0x1", "0x2")}, {"clients": sessions("zk4", "0x3")}, ("A", "clients")),
-        ({"clients": sessions("zk1", "0x1", "0x1", "")}, {"clients": sessions("zk4", "0x3")}, ("", "")),
+        ({"clients": sessions("zk1", "0x1", "0x2")}, {"clients": sessions("zk4", "0x3")}, ("", "")),
         # B may be an earlier state of A; but not if A would then show /app too
         ({"identity": HistoryIdentity("/a", 2 << 32, 1_790_000_000_000), "epoch": 2}, {"identity": APP}, ("", "")),
         (
@@ -51,7 +51,7 @@ def test_two_sides_of_the_same_size_and_age_are_a_tie() -> None:
             {"identity": APP},
             ("B", "history"),
         ),
-        ({"epoch": 2}, {"epoch": 3}, ("B", "epoch")),
+        ({"epoch": 2}, {"epoch": 3}, ("", "")),
         # a new server alone has a dynamic configuration, and the members have a static one
         ({"identity": APP}, {"identity": LATER, "members": members((4,), version=1 << 32)}, ("A", "history")),
         # the order: an old history comes before clients and a higher epoch
@@ -66,6 +66,23 @@ def test_the_first_kind_of_evidence_that_differs_decides(
     a: dict[str, object], b: dict[str, object], expected: tuple[str, str]
 ) -> None:
     assert decided(side("A", **a), side("B", **b)) == expected
+
+
+def test_each_session_is_shown_as_one_client() -> None:
+    proposal = propose([side("A", clients=sessions("zk1", "0x1", "0x1", "")), side("B")])
+    assert Weighed("clients", {"A": "1", "B": "0"}) in proposal.evidence
+
+
+@pytest.mark.parametrize("version", [1 << 32, (1 << 32) + 5])
+@pytest.mark.parametrize(
+    ("ids", "leader", "proposed"), [((4,), "", ""), ((4,), "zk4", ""), ((4, 5, 6), "", ""), ((4, 5, 6), "zk4", "B")]
+)
+def test_a_dynamic_file_does_not_count_for_servers_that_may_be_outdated(
+    version: int, ids: tuple[int, ...], leader: str, proposed: str
+) -> None:
+    static = side("A", identity=OURS, leader="zk3")
+    dynamic = side("B", ids=ids, identity=OURS, leader=leader, members=members(ids, version=version))
+    assert propose([static, dynamic]).side == proposed
 
 
 def test_equal_identities_prove_nothing() -> None:

@@ -18,6 +18,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.ensemble.server_files import as_static
 from zkprov.hosts.acts.backup import DataHistory
 from zkprov.model.cluster.server import Server, ServerAddress
+from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal, why_sides_differ
@@ -188,6 +189,21 @@ def test_a_disk_of_another_side_that_cannot_be_reached_is_refused(outcome: FactO
 def test_a_disk_of_the_side_to_keep_that_cannot_be_copied_is_refused() -> None:
     refused = planned(outage().having(2, disk=found("disk", FactOutcome.TIMEOUT)), keep="A")
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R8", 4)
+
+
+def test_the_result_names_clients_and_brokers_whatever_the_notes_say() -> None:
+    plan = planned()
+    assert isinstance(plan, Plan) and plan.split is not None
+    replace = msgspec.structs.replace
+    (lost,) = plan.split.lost
+    visited = replace(lost, servers=(replace(lost.servers[0], clients=("10.1.0.9:4000 0x1",)),))
+    split = replace(
+        plan.split, sides=(plan.split.kept, visited), brokers=(RegisteredBroker("/brokers/ids/1", "k1:9092"),)
+    )
+    result = with_disk_notes(replace(plan, split=split, notes=()), Result("4f1c", State.DONE, 0, "done"), [])
+    kept, client, broker, warning = result.evidence
+    assert kept == "kept: side A (zk1, zk2, zk3)"
+    assert "10.1.0.9:4000" in client and "k1:9092" in broker and "meta.properties" in warning
 
 
 def test_the_result_names_the_disks_and_the_salvage_command() -> None:

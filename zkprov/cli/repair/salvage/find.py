@@ -74,7 +74,10 @@ class SalvageFromArguments(NamedTuple):
     help="Log file of a server. The log of a leader shows which transactions it removed from others.",
 )
 @click.option(
-    "--side", default="", metavar="SIDE", help="With RUN: the letter of the side, if the repair fenced several."
+    "--side",
+    default="",
+    metavar="SIDE",
+    help="With RUN: a server of the side, or its letter in that run, if it fenced several.",
 )
 @click.option(
     "-o",

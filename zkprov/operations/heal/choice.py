@@ -1,0 +1,161 @@
+"""Finds the side that the operator means. zkprov never chooses one silently.
+
+The sides may change between the command that shows them and the one that repairs the split, which may run on another
+machine. A letter may then pass to another side, and a server may stop or join another side. So a printed command
+names all servers of its side, and is refused if they are no longer together.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zkprov.checks.cluster.server_reports import own_config
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.incidents.sides import SplitSide, possible_sides
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.repair.split_brain import VOTERS, Weighed
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
+from zkprov.model.text.shell import shell_command
+from zkprov.operations.heal.proposal import Proposal
+from zkprov.plan.plan import Refusal
+
+HOW_TO_CHOOSE = "keep the side whose data your applications need; no data is deleted"
+
+
+def keep_value(side: SplitSide) -> str:
+    """What follows `--keep` for this side."""
+    return ",".join(side.servers)
+
+
+def suggest_keeping(side: SplitSide, remark: str = "") -> Suggestion:
+    if side.why_data_unknown:
+        remark = ", whose data is unknown"
+    return Suggestion(shell_command("zkprov heal --keep {}", keep_value(side)), f"keeps side {side.name}{remark}")
+
+
+class SideChoice:
+    """The sides of one survey, from which the operator chooses."""
+
+    def __init__(self, survey: Survey, sides: Sequence[SplitSide], proposal: Proposal) -> None:
+        self._survey = survey
+        self._sides = sides
+        self._proposal = proposal
+        self.proposed = next((side for side in sides if side.name == proposal.side), None)
+
+    def find(self, keep: str) -> SplitSide | Refusal:
+        """`keep`: a letter, or servers of one side; empty for the proposed side."""
+        if not keep:
+            return self.proposed or self.refuse_without_side()
+        return self._side_with_letter(keep) or self._side_with_servers(keep.replace(",", " ").split() or [keep])
+
+    def _side_with_letter(self, keep: str) -> SplitSide | None:
+        """None also if a server has that name."""
+        if self._survey.by_name(keep) is not None:
+            return None
+        return next((side for side in self._sides if side.name == keep.upper()), None)
+
+    def _side_with_servers(self, names: Sequence[str]) -> SplitSide | Refusal:
+        found: dict[str, SplitSide] = {}
+        on_no_side = None
+        for name in names:
+            facts = self._survey.by_name(name)
+            if facts is None:
+                return self._refuse(f"there is no side or server {name}.")
+            possible = self._sides_of(facts)
+            if len(possible) == 1:
+                found[possible[0].name] = possible[0]
+            else:
+                on_no_side = self._refuse(f"{name} is on no side.", _why_on_no_side(facts, possible))
+        if len(found) > 1:
+            return self._refuse(f"{', '.join(names)} are on different sides now.")
+
+        # if some have stopped, and the rest is among other servers, then the rest may have changed sides
+        if on_no_side and not any(set(side.servers) <= set(names) for side in found.values()):
+            return on_no_side
+        (side,) = found.values()
+        return side
+
+    def _sides_of(self, facts: ServerFacts) -> Sequence[SplitSide]:
+        """The side of the server, or else those that it may belong to."""
+        own = [side for side in self._sides if facts.name in side.servers]
+        return own if own or facts.serving else possible_sides(facts, self._sides)
+
+    def refuse_doubtful_letter(self, keep: str) -> Refusal | None:
+        """Refuse a letter that an earlier command may have shown for another side, or that the evidence does not support."""
+        side = self._side_with_letter(keep)
+        if side is None or (side is self.proposed and self._has_steady_letter(side)):
+            return None
+        return self._refuse(
+            f"name the servers to keep, instead of the letter {side.name}.",
+            "letters can change when a server stops, starts or joins another side",
+        )
+
+    def _has_steady_letter(self, side: SplitSide) -> bool:
+        """Whether the side has this letter whichever servers of the two sides run. The letters follow the ids."""
+        if len(self._sides) > 2:
+            return False
+        others = list(self._survey.servers)
+        for lower in sorted(self._sides, key=lambda one: one.name):
+            others = [facts for facts in others if facts.name not in lower.servers]
+            if not lower.ids or any(facts.id is not None and facts.id <= max(lower.ids) for facts in others):
+                return False
+            if lower is side:
+                break
+        return True
+
+    def refuse_without_side(self) -> Refusal:
+        """Refuse because the operator has not chosen a side."""
+        evidence = map(_evidence_line, self._proposal.evidence)
+        if self.proposed:
+            return self._refuse("choose which side to keep.", *evidence)
+        headline = "the evidence favours no side, so choose which side to keep."
+        return self._refuse(headline, *evidence, HOW_TO_CHOOSE, first=self._how_to_decide())
+
+    def _how_to_decide(self) -> Suggestions:
+        suggestions = []
+        on_sides = {name for side in self._sides for name in side.servers}
+        members = topology_of(self._survey).members
+        down = [facts.name for facts in members if not facts.serving and facts.name not in on_sides]
+        # a majority counts only among sides with one leader; between two, a starting server could join the wrong one
+        if down and any(row.what == VOTERS for row in self._proposal.evidence):
+            suggestions.append(manual_step(f"if possible, bring {', '.join(down)} back first: that may break the tie"))
+        if unknown := [name for side in self._sides if side.why_data_unknown for name in side.servers]:
+            suggestions.append(Suggestion("zkprov check --trees", f"shows the side of {', '.join(unknown)}"))
+        return tuple(suggestions)
+
+    def _refuse(self, headline: str, *evidence: str, first: Suggestions = ()) -> Refusal:
+        """A refusal with a command for each side. `first`: the suggestions before those."""
+        removed = self._proposal.removed
+        others = [side for side in self._sides if side is not self.proposed]
+        commands = [suggest_keeping(side) for side in others if side.name not in removed]
+        commands += [suggest_keeping(side, ", whose data may be outdated") for side in others if side.name in removed]
+        if self.proposed:
+            commands.insert(0, suggest_keeping(self.proposed, ", which the evidence favours"))
+        return Refusal(
+            Rule.NONE,
+            headline,
+            evidence=(*map(str, self._sides), *evidence),
+            next=(*first, *commands),
+            exit_code=ExitCode.WRONG_USAGE,
+        )
+
+
+def _why_on_no_side(facts: ServerFacts, possible: Sequence[SplitSide]) -> str:
+    if facts.serving:
+        return "it serves, but neither its leader nor its data shows its side"
+    if possible:
+        letters = " or ".join(side.name for side in possible)
+        return f"it does not serve, and its data may be that of side {letters}"
+    if facts.disk.outcome is FactOutcome.ABSENT:
+        return "it does not serve, and its host has no configuration"
+    if facts.disk.value is None or own_config(facts) is None:
+        return "it does not serve, and its configuration cannot be read"
+    return "it does not serve, and its configuration and epoch fit no side"
+
+
+def _evidence_line(row: Weighed) -> str:
+    by_side = "; ".join(f"{name}: {text}" for name, text in row.each.items())
+    line = f"{row.what}: {by_side}"
+    return f"{line} (favours {row.favours})" if row.favours else line

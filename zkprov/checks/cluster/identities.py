@@ -4,6 +4,8 @@ A server that reports its configuration says itself who it is (`member_at`). For
 
 1. its address, as written or as this machine resolves it;
 2. if the addresses cannot be compared, its names in the inventory, its disk and its `zkprov_id`. These must agree.
+
+The id alone is not enough for an empty host, because the member's disk may still exist elsewhere.
 """
 
 from __future__ import annotations

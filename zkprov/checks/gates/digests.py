@@ -2,7 +2,8 @@
 
 There are two sources. The AdminServer has each server's log of digests (`digest_comparison`). And
 `mntr` counts the transactions after which a server did not have the leader's digest. That count
-never falls, and a sync under writes raises it, so only its growth shows a difference.
+never falls, and a sync under writes raises it, so only its growth shows a difference. It also rises
+at a start, if the server has logged transactions twice.
 """
 
 from __future__ import annotations

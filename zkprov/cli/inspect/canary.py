@@ -42,6 +42,9 @@ def canary(args: CanaryArguments) -> None:
     Start it before the maintenance, and end it with Ctrl-C afterwards. It writes small znodes below /zkprov/canary through each
     member. At the end it verifies that every acknowledged write exists exactly once on every member, and deletes them.
 
+    It writes every second, and repeats a write that fails, which then counts as delayed. Writes with an unknown outcome stay
+    in the folder `canary` next to the journal. After a crash, the next canary on this machine settles them.
+
     Exit codes: 0 nothing lost or duplicated, 3 lost or duplicated, 4 unknown.
     """
     from zkprov.operations.canary.run import watch_writes

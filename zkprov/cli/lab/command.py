@@ -94,6 +94,10 @@ def up(args: LabUpArguments) -> None:
 
     To rehearse a change on a busy ensemble, add --znodes and --load. The heap and the time limits of all servers then
     suit the data. `zkprov lab load` reports lost writes and the longest write pause.
+
+    A lab can have 5,000,000 znodes, 500,000 bytes in a znode, 5,000 writes a second and 2,000 sessions, if it fits into
+    this machine. Each server gets a heap of 128 MB, plus 1 kB and twice the data for each znode. Each session sends one
+    write at a time, so add sessions if the load writes less than you requested.
     """
     from zkprov.lab.open_or_create import open_or_create
     from zkprov.terminal.line import working

@@ -136,7 +136,12 @@ def season_option(newcomers: str = "a new voter") -> Decorator:
 
 
 def drain_option(server: str) -> Decorator:
-    return duration_option("--drain", "30s", f"Before {server} stops, wait at most this long for its clients to leave.")
+    return duration_option(
+        "--drain",
+        "30s",
+        f"Before {server} stops, wait at most this long for its clients to leave. "
+        "This has no effect on a leader that is stopped without a handover.",
+    )
 
 
 no_backup_option = click.option("--no-backup", is_flag=True, help="Skip the backup of configuration, epochs and data.")

@@ -1,4 +1,8 @@
-"""Installs the software on a joiner's host while the steps before its start run."""
+"""Installs the software on a joiner's host while the steps before its start run.
+
+In the replacement of a dead member, these are the backup and the removal. If the installation has failed before the removal
+begins, the dead server stays a member.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 A step begins the watch when it acts, and each wait of the run then calls `check`. Without a leader there is neither a lock nor a
 ledger, so the watch relies on the fences of the hosts, and on the journal.
+
+The watch acts when an election should be over: after 5 s for a small ensemble, and about 15 s at 1,000,000 znodes. It restarts
+no server for a leader that serves but cannot commit. The step then fails by its gates or its time limit.
 """
 
 from __future__ import annotations

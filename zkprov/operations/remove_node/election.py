@@ -3,7 +3,10 @@
 Elsewhere a handover is safer, also with much data: an election after a stop needs a quorum of the larger configuration.
 
 The others elect a leader, which changes the configuration. The server stays down until it has lost its vote, so it cannot
-win that election.
+win that election. A removed server then stays stopped, and one that has become an observer starts again. If the step fails
+before that, the server starts again with its vote.
+
+If a stop would replace the leader's container, the leader hands over all the same, and the plan warns.
 """
 
 from __future__ import annotations

@@ -2,6 +2,7 @@
 
 A backup is a folder `<dir>/<name>` with `config/` and `data/`. `manifest.json` with the SHA-256 of each file is written last, so a folder
 without it is incomplete. Files are copied, not linked, because ZooKeeper truncates finished logs in place.
+They get a `portable_name`. If two files have the same name, the one in use keeps it, and the other gets `.2`.
 
 `request`: the arguments, see `zkprov.hosts.acts.backup`.
 """

@@ -54,6 +54,7 @@ class ByCompose(object):
         return not any(map(is_running, self._containers()))
 
     def prepare_stop(self) -> None:
+        """With `restart: always`, the runtime could start the stopped container. The next start restores that policy."""
         for found in self._containers():
             if policy_of(found) == "always":
                 self._set_policy(found, "unless-stopped")

@@ -2,6 +2,9 @@
 
 Each receiver has a `Lane`, so that one that hangs delays no other. zkprov reports each failure, and each notification
 that it gives up.
+
+The pause after a failure doubles from 2 s up to 60 s. A notification that has reached only some recipients of a service is not
+repeated. One that a runbook cannot deliver before it ends stays in the journal, and the next `runbook run` sends it.
 """
 
 from __future__ import annotations

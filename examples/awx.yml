@@ -1,4 +1,4 @@
-# AWX: restart the ensembles that the survey's variable `zk_limit` names. The execution environment needs zkprov 1.1.0.
+# AWX: restart the ensembles that the survey's variable `zk_limit` names. The execution environment needs zkprov.
 # Use the project's inventory, not that of AWX: a plan is bound to it. Put an approval node before this template.
 - hosts: localhost
   connection: local

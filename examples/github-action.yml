@@ -1,4 +1,6 @@
 # GitHub Actions: each job runs this after its checkout. Copy it to .github/actions/zkprov/action.yml.
+# In the line with `pipx install`, write the address of your copy of zkprov. Replace VERSION with a tag or a commit,
+# so that all jobs use the same version. `git ls-remote ADDRESS` lists them.
 name: zkprov
 description: Installs zkprov, and gives it the SSH key and the vault's password.
 runs:
@@ -8,7 +10,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c081fce554b7e156e9caee9b7e06e93998156ecb'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@VERSION'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

@@ -1,4 +1,5 @@
 # GitHub Actions: upgrade many ensembles, one job for each: the canary first, then four at a time, none after a failure.
+# A failure also interrupts the jobs that are running.
 # It needs github-action.yml. Afterwards, set `zkprov_release` in the inventory.
 name: zookeeper-fleet
 on:

@@ -1,7 +1,24 @@
-# GitLab: make the ensemble match the inventory. Copy it to .gitlab-ci.yml, and protect the environment `zookeeper`.
-# It needs these protected variables, which a fork never gets:
-#   masked:        ZKPROV_SUPER_PASSWORD, COMMENT_TOKEN
-#   of type File:  ANSIBLE_PRIVATE_KEY_FILE, ANSIBLE_VAULT_PASSWORD_FILE
+# GitLab: make the ensemble match the inventory. See docs/change/plans-and-ci.md.
+# It needs GitLab 18.1 or later, and the project's package registry.
+# It also needs a runner with the tag `zookeeper`, and with bash, git, ssh, pipx and curl.
+#
+# 1. Copy this file to .gitlab-ci.yml, and set ZKPROV_ENSEMBLE to your ensemble's group.
+# 2. In the line with `pipx install`, write the address of your copy of zkprov. Replace VERSION with a tag or a commit,
+#    so that all jobs use the same version. `git ls-remote ADDRESS` lists them.
+# 3. Add these CI/CD variables as protected ones, which a fork never gets:
+#      masked:        ZKPROV_SUPER_PASSWORD, COMMENT_TOKEN
+#      of type File:  ANSIBLE_PRIVATE_KEY_FILE, ANSIBLE_VAULT_PASSWORD_FILE
+#    COMMENT_TOKEN is a project access token with the scope `api`. The SSH key must end with a line break.
+# 4. Protect the runner, and the branches `zookeeper/*`. Open merge requests from such branches, as a user who may merge
+#    into main. Other merge requests get neither the runner nor the secrets.
+# 5. Turn on "Allow merge request pipelines to access protected variables and runners".
+# 6. Protect the environment `zookeeper`. Every user who may deploy to it can approve a plan.
+# 7. Add a package protection rule for the generic package `zookeeper-plan`, so that only Maintainers may push it.
+#    Otherwise every Developer can replace a saved plan between the review and the merge.
+# 8. Add a nightly pipeline schedule for main.
+#
+# The pipeline waits for `apply` even if the ensemble is in sync. That job then does nothing.
+# To read the journal in a job's artifact, run `zkprov --journal journal.db history`.
 variables:
   ZKPROV_INVENTORY: inventory/
   ZKPROV_ENSEMBLE: kafka_zk
@@ -15,7 +32,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c081fce554b7e156e9caee9b7e06e93998156ecb'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@VERSION'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

@@ -9,6 +9,7 @@
 #
 # The StatefulSet must exist already, and so must the service account zkprov with the rights of look.yml.
 # A selective sync runs no hook. Use one to apply a repair while the ensemble is unhealthy.
+# After the sync, run `zkprov restart` to replace the outdated pods.
 set -eu
 statefulset=$1
 image=$2

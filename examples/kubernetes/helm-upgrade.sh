@@ -3,7 +3,7 @@
 #
 #   helm-upgrade.sh NAMESPACE/STATEFULSET RELEASE CHART [-f FILE] [--set KEY=VALUE] [--version VERSION]
 #
-# It needs Helm 3.13 or later, and the rights of roll.yml besides those of Helm.
+# It needs Helm 3.13 or later, and the rights of roll.yml besides those of Helm. Pass all your Helm values in each call.
 set -eu
 statefulset=$1
 namespace=${statefulset%%/*}

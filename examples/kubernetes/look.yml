@@ -1,4 +1,8 @@
-# The rights for status, check, prove and ok-to-stop. Apply this in the namespace of the StatefulSet.
+# The rights for status, check, prove and ok-to-stop. Apply this in the namespace of the StatefulSet:
+#
+#   kubectl -n kafka apply -f look.yml
+#   kubectl -n kafka create serviceaccount zkprov
+#   kubectl -n kafka create rolebinding zkprov-look --role zkprov-look --serviceaccount kafka:zkprov
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -18,3 +22,13 @@ rules:
   - apiGroups: [""]
     resources: [pods/portforward, pods/exec]
     verbs: [get, create]
+
+  # The following rights are optional.
+  # To read members from a Secret, and to see changed credentials. zkprov prints no value of a Secret.
+  # - {apiGroups: [""], resources: [secrets], verbs: [get]}
+  # For a dry run of a manifest. This right also allows real changes.
+  # - {apiGroups: [apps], resources: [statefulsets], verbs: [patch]}
+  # To check a rolling update with a partition.
+  # - {apiGroups: [apps], resources: [controllerrevisions], verbs: [get]}
+  # To show why a container crashes.
+  # - {apiGroups: [""], resources: [pods/log], verbs: [get]}

@@ -1,5 +1,9 @@
-# Runs the watch as a Deployment. Set the image and the name of the StatefulSet.
-# Then apply look.yml and this file in the namespace of the StatefulSet.
+# Runs the watch as a Deployment. Build the image from the Containerfile. Set that image and the name of the StatefulSet
+# below. Then apply this file with its Role, in the namespace of the StatefulSet:
+#
+#   kubectl -n kafka apply -f look.yml -f watch.yml
+#
+# The target for Prometheus is then zkprov.kafka.svc:9141.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -136,6 +136,6 @@ def test_the_line_of_the_ci_examples_installs_this_release(tmp_path: Path) -> No
     if not (ROOT / ".git").exists():
         pytest.skip("this copy has no history")
     home = Home(tmp_path / "home")
-    pipx(home, pinned.replace("https://git.example.com/zkprov.git", f"file://localhost{ROOT}"))
-    installed = home.run(".local/bin/zkprov", "--version").split()[-1]
-    assert installed.split(".")[:2] == __version__.split(".")[:2], "pin the examples again; see CONTRIBUTING.md"
+    commit = home.run("git", "-C", ROOT, "rev-parse", "HEAD").strip()
+    pipx(home, pinned.replace("https://git.example.com/zkprov.git@VERSION", f"file://localhost{ROOT}@{commit}"))
+    assert home.run(".local/bin/zkprov", "--version").split()[-1] == __version__

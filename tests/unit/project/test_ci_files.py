@@ -86,11 +86,10 @@ def test_ansible_pull_fails_if_a_person_is_needed(code: int, severity: str, fail
     assert jinja.compile_expression(condition)(fleet={"rc": code, "stdout": printed}) is fails
 
 
-def test_the_examples_pin_one_commit() -> None:
-    """A clone may have no tags. `tests/real/test_installed.py` installs this commit."""
+def test_the_examples_let_the_user_pin_a_version() -> None:
+    """Without a pin, `plan` and `apply` could run different versions. `tests/real/test_installed.py` runs that line."""
     pins = {pin for path in EXAMPLES.rglob("*.yml") for pin in re.findall(r"zkprov\.git([^']*)'", path.read_text())}
-    (pin,) = pins
-    assert re.fullmatch(r"@[0-9a-f]{40}", pin)
+    assert pins == {"@VERSION"}
 
 
 def test_each_job_that_changes_the_ensemble_needs_an_approval() -> None:

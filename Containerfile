@@ -1,4 +1,4 @@
-# zkprov for CI and jump hosts: docs/index.md says how it is built and run. Each stage is pinned by the version of its base.
+# zkprov for CI and jump hosts: docs/start/install.md says how it is built and run. Each stage is pinned by the version of its base.
 FROM docker.io/library/python:3.14.8-slim-trixie AS build
 WORKDIR /src
 COPY requirements-uv.lock ./

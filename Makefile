@@ -68,14 +68,14 @@ series: $(STAMP)
 	@$(PY) -m tests.soak.series $(if $(CHANGES),--changes $(CHANGES)) $(if $(ZNODES),--znodes $(ZNODES)) \
 	  $(if $(RELEASE),--release $(RELEASE))
 
-# Creates, detects and heals each known kind of second ensemble, and writes the table in docs/measurements.md.
+# Creates, detects and heals each known kind of second ensemble, and writes the table in docs/reference/measurements.md.
 outcomes: $(STAMP)
 	@rm -f .outcomes
 	@ZKPROV_OUTCOMES=.outcomes CI=true $(PY) -m pytest tests/incidents/test_ways_out.py tests/incidents/test_no_other_side.py --whole -n 2 -q
-	@$(PY) -m tests.incidents.outcomes .outcomes docs/measurements.md
+	@$(PY) -m tests.incidents.outcomes .outcomes docs/reference/measurements.md
 	@rm -f .outcomes
 
-# Copies the screens in README.md and docs/ from real runs, in a few minutes. For one page: PAGES=docs/first.md.
+# Copies the screens in README.md and docs/ from real runs, in a few minutes. For one page: PAGES=docs/start/quick-start.md.
 screens: $(STAMP)
 	@$(PY) -m tools.docs_generator.screens $(PAGES)
 

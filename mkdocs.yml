@@ -29,50 +29,67 @@ markdown_extensions:
 nav:
   - Start:
       - index.md
-      - Quick start: first.md
-      - How zkprov keeps an ensemble safe: safety.md
-  - Tasks:
-      - Rehearse in a lab: rehearsing.md
-      - Hosts and inventory: hosts.md
-      - Servers in containers: containers.md
-      - Kubernetes: kubernetes.md
-      - Adopt an existing ensemble: adopting.md
-      - Stop using zkprov: leaving.md
-      - Make the ensemble match the inventory: sync.md
-      - Add, remove and replace servers: members.md
-      - Kafka and other dependents: dependents.md
-      - Restart, patch and upgrade: restarting.md
-      - Large and busy ensembles: large-ensembles.md
-      - Back up and restore: backup.md
-      - Review a plan: plans.md
-      - Change through CI: automation.md
-      - Patch in a maintenance window: runbooks.md
-      - Resume, abort or pause a run: runs.md
-      - Many ensembles: fleet.md
-      - Look at an ensemble: watching.md
-      - Monitoring and notifications: monitoring.md
-      - For application developers: applications.md
-  - Problems:
-      - Troubleshooting: troubleshooting.md
-      - Rules and refusals: rules.md
-      - Incidents: incidents.md
-      - Repair a split: heal.md
-      - Rebuild after quorum loss: recover.md
+      - start/install.md
+      - start/quick-start.md
+      - start/safety.md
+      - start/lab.md
+      - start/inventory.md
+      - start/adopt.md
+      - upgrading.md
+      - start/leave.md
+  - Change:
+      - change/members.md
+      - change/restart.md
+      - change/upgrade.md
+      - change/sync.md
+      - change/plans-and-ci.md
+      - change/runbooks.md
+      - change/hooks.md
+      - change/fleet.md
+      - change/large-ensembles.md
+      - change/dependents.md
+      - change/applications.md
+  - Watch:
+      - watch/status.md
+      - watch/monitoring.md
+  - Repair:
+      - repair/troubleshooting.md
+      - repair/runs.md
+      - repair/dead-server.md
+      - repair/incidents.md
+      - repair/split.md
+      - repair/quorum-loss.md
+      - repair/backup.md
+  - Platforms:
+      - platforms/containers.md
+      - platforms/kubernetes.md
+      - platforms/static-members.md
   - Security:
-      - TLS, SASL and permissions: security.md
-      - Kerberos: kerberos.md
-      - Renew certificates: certificates.md
+      - security/trust.md
+      - security/tls.md
+      - security/logins.md
   - Reference:
       - Commands: commands/
-      - Configuration file: configuration.md
-      - Variables of the inventory: variables.md
-      - Limits of inputs: limits.md
-      - ZooKeeper releases: releases.md
-      - ZooKeeper's settings: settings.md
-      - Exit codes, JSON, reports, formats: reference.md
-      - Measurements: measurements.md
-      - Design, for developers: design.md
-      - How zkprov is tested: testing.md
+      - reference/glossary.md
+      - reference/variables.md
+      - reference/configuration.md
+      - reference/runbook-keys.md
+      - reference/rules.md
+      - reference/checks.md
+      - reference/gates.md
+      - reference/alerts.md
+      - reference/scripting.md
+      - reference/events.md
+      - reference/files.md
+      - reference/releases.md
+      - reference/settings.md
+      - reference/limits.md
+      - reference/supported.md
+      - reference/measurements.md
+  - Develop:
+      - dev/design.md
+      - dev/extending.md
+      - dev/testing.md
 validation:
   omitted_files: warn
   absolute_links: warn

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/schema/runbook.json
 # Patches and reboots each host, one at a time, the leader last. The hook patching/before-reboot.yml installs the patches: copy its
-# folder too, and write its path into `playbooks`, from the folder where you start zkprov (docs/restarting.md).
+# folder too, and write its path into `playbooks`, from the folder where you start zkprov (docs/change/restart.md).
 format: 1
 runbook: os-patching
 window:

@@ -24,10 +24,10 @@ LIMIT_S = 120.0
 MARKERS = (
     "matrix(keep, of): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
     "always: this test is in the sample, although it needs servers",
-    "changes(*kinds): this test runs plans of these kinds to their end",
-    "main_changes: `make test` runs this test on real servers",
+    "changes(*kinds): this test runs plans of these kinds to their end; each kind needs one such test with `always`",
+    "main_changes: `make test` runs this `always` test on real servers, which costs every contributor a minute",
     "programs: this test starts programs, such as Ansible, ssh or git; `make check` and `make test` leave it out",
-    "slow: `make check` and `make test` leave this test out",
+    "slow: this test takes seconds without servers; `make check` and `make test` leave it out",
 )
 LEFT_OUT = pytest.StashKey[dict[str, str]]()
 """Test → why `--part quick` has left it out."""

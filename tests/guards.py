@@ -2,7 +2,7 @@
 
 A guard counts if an earlier line of the function reaches it, or if that is so in each caller. Functions are found by
 their names, within one package. The rule cannot see whether the answer is obeyed; the simulation's promises test that.
-`docs/safety.md` explains the guards. That for moving data runs on the host, within the act.
+`docs/reference/checks.md` explains the guards. That for moving data runs on the host, within the act.
 """
 
 from __future__ import annotations

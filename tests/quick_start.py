@@ -1,4 +1,4 @@
-"""Reads the commands of the quick start, docs/first.md, and says which test runs each block."""
+"""Reads the commands of the quick start and of the creation of an ensemble, and says which test runs each block."""
 
 from __future__ import annotations
 
@@ -7,9 +7,10 @@ from enum import Enum
 from pathlib import Path
 from typing import NamedTuple
 
-PAGE = Path(__file__).parents[1] / "docs/first.md"
+PAGE = Path(__file__).parents[1] / "docs/start/quick-start.md"
 LAB_SCREEN = "<!-- screen: tour -->"
-HOSTS_HEADING = "On your own machines"
+HOSTS_PAGE = Path(__file__).parents[1] / "docs/start/inventory.md"
+HOSTS_HEADING = "Create an ensemble"
 LEFT_OUT = ("…", "[…]")
 
 

@@ -1,4 +1,4 @@
-# An ensemble is a group of hosts. This one starts with three. See docs/hosts.md.
+# An ensemble is a group of hosts. This one starts with three. See docs/start/inventory.md.
 # To add a server, uncomment its line and run `zkprov add-node` with its name.
 all:
   children:

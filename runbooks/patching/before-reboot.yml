@@ -1,4 +1,4 @@
-# Patches a host while its ZooKeeper server is stopped. Then zkprov reboots the host (docs/restarting.md).
+# Patches a host while its ZooKeeper server is stopped. Then zkprov reboots the host (docs/change/restart.md).
 - name: Patch
   hosts: "{{ zkprov_host }}"
   become: true

@@ -1,0 +1,5 @@
+"""Tests on hardened systemd machines, over SSH.
+
+The machines' base system and the archives are cached in `~/.cache/zkprov-tests`, and built again when their recipe changes.
+The test archives have no entries for the top folder and `lib/`, like Apache's.
+"""

@@ -1,4 +1,4 @@
-"""An ensemble has Ansible's mask as its passwords. `check` finds them, and the steps of docs/security.md replace them."""
+"""An ensemble has Ansible's mask as its passwords. `check` finds them, and the steps of docs/upgrading.md replace them."""
 
 from __future__ import annotations
 

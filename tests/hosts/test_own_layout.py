@@ -18,7 +18,42 @@ from tests.real.driver import Load, Zkprov, client, epoch, live_config, mode, wa
 from zkprov.inventory.read import read_inventory
 
 pytestmark = pytest.mark.real
-DOCS = Path(__file__).parents[2] / "docs" / "hosts.md"
+INVENTORY = """\
+all:
+  children:
+    kafka_zk:
+      hosts:
+        zk1: {ansible_host: 10.0.0.11}
+        zk2: {ansible_host: 10.0.0.12}
+        zk3: {ansible_host: 10.0.0.13}
+        zk4: {ansible_host: 10.0.0.14}
+      vars:
+        ansible_user: ops
+        ansible_become: true
+        zkprov_config_dir: /srv/zk/conf
+        zkprov_data_dir: /data/zk/snap
+        zkprov_data_log_dir: /data/zk/log
+        zkprov_log_dir: /var/log/zk-prod
+        zkprov_unit: zk-prod
+        zkprov_user: zkuser
+        zkprov_client_port: 12181
+        zkprov_quorum_port: 12888
+        zkprov_election_port: 13888
+        zkprov_admin_port: 0
+        zkprov_settings:
+          tickTime: 1000
+          initLimit: 20
+          syncLimit: 10
+          maxClientCnxns: 500
+          4lw.commands.whitelist: srvr
+        zkprov_release: "3.9.7"
+        zkprov_releases:
+          "3.9.7":
+            archive: /srv/archives/apache-zookeeper-3.9.7-bin.tar.gz
+            sha512: "…"
+        zkprov_install_dir: /srv/zk
+        zkprov_heap: 128m
+"""
 # zkprov's own names for things, none of which may turn up here
 OURS = (
     "/opt/zookeeper",
@@ -40,14 +75,13 @@ def dana(operator: Callable[[int], Operator], monkeypatch: pytest.MonkeyPatch) -
 
 
 class Dana:
-    """With the inventory of the docs: put in are only the machines' addresses, how they are reached, and the archive."""
+    """With `INVENTORY`: put in are only the machines' addresses, how they are reached, and the archive."""
 
     def __init__(self, made: Operator) -> None:
         self.made = made
         self.machines = list(made.machines)
         self.folder = made.folder
-        block = next(b for b in re.findall(r"```yaml\n(.*?)```", DOCS.read_text(), re.DOTALL) if "zkuser" in b)
-        self.document = yaml.safe_load(block)
+        self.document = yaml.safe_load(INVENTORY)
         self.zkprov = self.inventory()
 
     def inventory(self, count: int = 4, **changes: Any) -> Zkprov:
@@ -55,7 +89,7 @@ class Dana:
         reached = yaml.safe_load(self.made.machines.inventory(self.folder / "reached.yml").read_text())
         reached = reached["all"]["children"]["kafka"]["vars"]
         group = yaml.safe_load(yaml.safe_dump(self.document))["all"]["children"]["kafka_zk"]
-        assert set(group["hosts"]) == {m.name for m in self.machines}, "the docs are of as many"
+        assert set(group["hosts"]) == {m.name for m in self.machines}
         group["hosts"] = {m.name: {"ansible_host": m.address} for m in self.machines[:count]}
         (release,) = group["vars"]["zkprov_releases"].values()
         release["archive"] = self.made.variables["zkprov_archive"]
@@ -99,7 +133,7 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
 ) -> None:
     she = dana(4)
     by_hand = joins != "a bare host"
-    # a bare host would take further flags from the members, which the inventory of the docs does not name
+    # a bare host would take further flags from the members, which `INVENTORY` does not name
     layout = Layout(kind) if by_hand else Layout(kind, flags="")
     joiner = she.machines[3]
     she.found(layout, zookeeper_archive[0])

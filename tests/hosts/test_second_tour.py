@@ -1,4 +1,4 @@
-"""The tour on the reader's own machines in docs/first.md: its commands run as written, and print what the page shows."""
+"""The tour on the reader's own machines in docs/start/inventory.md: its commands run as written, and print what the page shows."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machines
 from tests.hosts.rights import administered_znodes
 from tests.pace import patient
-from tests.quick_start import PAGE, Place, Typed, commands_for
+from tests.quick_start import HOSTS_PAGE, Place, Typed, commands_for
 from zkprov.connect.keyring import Credentials
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.security.ansible_mask import MASKED_LOGIN
@@ -115,7 +115,7 @@ def reader(make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp
 
 @pytest.mark.timeout(600)
 def test_the_tour_on_own_machines(reader: Callable[[], Reader]) -> None:
-    tour = commands_for(Place.HOSTS, PAGE.read_text())
+    tour = commands_for(Place.HOSTS, HOSTS_PAGE.read_text())
     follows = reader()
     done = follows.follow(tour)
     for typed, (code, said) in zip(tour, done, strict=False):

@@ -1,4 +1,4 @@
-"""The table of `docs/measurements.md`, written by a whole run of `test_ways_out.py`: `make outcomes`."""
+"""The table of `docs/reference/measurements.md`, written by a whole run of `test_ways_out.py`: `make outcomes`."""
 
 from __future__ import annotations
 

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
-from tests.alerts import RULES, Phase, fired, firing, read_by_rules, run_rules
+from tests.alerts import Phase, fired, firing, read_by_rules, run_rules
 from tests.cases.test_judge_cases import health_of
 from tests.cases.test_one_verdict import CASES
 from tests.support.surveys import FakeSurvey, healthy, outage
@@ -126,10 +124,3 @@ def test_degraded_alert_names_the_failed_checks_and_ends_with_the_fault() -> Non
         for at, alerts in (("9m", []), ("10m", [alert]), ("23m", []))
     ]
     assert run_rules({"watch": [during(20, FIVE.down(2)), during(5, FIVE)]}, alert_rule_test=expected) == ""
-
-
-def test_manual_explains_each_alert() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "monitoring.md").read_text()
-    assert [
-        rule["alert"] for rule in RULES if f"| `{rule['alert']}` | {rule['labels']['severity']} |" not in page
-    ] == []

@@ -1,4 +1,4 @@
-"""Types the lab commands of docs/first.md as they are written, in an empty home, and compares what they print."""
+"""Types the lab commands of docs/start/quick-start.md as they are written, in an empty home, and compares what they print."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Runs `status`, `add-node` and `restart` with the settings of ZooKeeper's administrator's guide. docs/settings.md has the results.
+"""Runs `status`, `add-node` and `restart` with the settings of ZooKeeper's administrator's guide.
+
+docs/reference/settings.md has the results.
 
 Independent settings share an ensemble: most have some for words, metrics or digests, and some for sessions or members.
 If one fails, halve its settings to find the cause.

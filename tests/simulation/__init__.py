@@ -1,1 +1,1 @@
-"""One ensemble in memory, under the real command line. `docs/testing.md` explains it."""
+"""One ensemble in memory, under the real command line. `docs/dev/testing.md` explains it."""

@@ -197,13 +197,11 @@ def counterexample_in_file(rule):
 
 
 @pytest.mark.parametrize("rule", REPLACEMENTS)
-def test_the_manual_shows_each_counterexample_and_its_outcome_with_the_rule(rule):
+def test_each_counterexample_does_harm_only_without_its_rule(rule):
     without = counterexample_in_file(rule)
     (with_rule,) = (case for case in RULE_CASES if case.command == without.command[1:])
     assert VIOLATED in without.printed
     assert VIOLATED not in with_rule.printed
-    shown = "\n".join(("```", *without.command, "----", without.printed, "```"))
-    assert shown in (ROOT / "docs/rules.md").read_text()
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 Members = frozenset[tuple[int, str]]
 """(id, `participant` or `observer`)"""
 UNTOUCHED = (2, 5, 6)
-"""Exit codes after which the former members are all there is, see docs/reference.md."""
+"""Exit codes after which the former members are all there is, see docs/reference/scripting.md."""
 REFUSED = 3
 STOPPED = "Stopped at step"
 """A command ends with this code if it is refused; and if danger appears during the run, which then has these words."""

@@ -1,4 +1,26 @@
-"""Runs the tests of some or all suites in one queue, and sums them up."""
+"""Runs the tests of some or all suites in one queue, and sums them up.
+
+All suites share one queue, in which the longest file comes first. Each file or folder gets a pytest of its own, and as many run
+at once as keep the cores busy. An interrupted run ends its servers and machines.
+
+`make test-all` records each pass in `~/.cache/zkprov-tests/passes.db`, which all checkouts on a machine share. When you
+repeat it, it runs only the tests without a valid pass. Its summary counts all tests, and names the commits on which each
+suite passed. To begin again, delete that file.
+
+A pass stays valid until the seed, the version of Python, or one of these changes:
+
+- the product: `zkprov/` without its version number, the playbooks, the templates and the dependencies;
+- the file of the test, the test modules that it imports, and the data in their folders;
+- a page or an example that one of these modules names.
+
+The tests in `tests/unit/project` check the whole checkout, so any change repeats them.
+
+After a small correction of the product, repeat the suites that it can affect, and keep the other passes. The summary counts
+the passes that are older than the correction:
+
+    .ci/test --whole real faults       # the suites that the correction can affect
+    .ci/test --whole --keep-passes     # only the tests that have no pass at all
+"""
 
 from __future__ import annotations
 
@@ -38,7 +60,9 @@ MOST_CORES = 8
 def _parse_arguments() -> argparse.Namespace:
     names = [suite.name for suite in SUITES]
     seed = int(os.environ.get("ZKPROV_SEED") or SEED)
-    parser = argparse.ArgumentParser(prog=".ci/test", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog=".ci/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"of {', '.join(names)}")
     size = parser.add_mutually_exclusive_group()
     size.add_argument("--part", choices=("quick", "rest"), help="of the sample; `make test` runs the quick part")

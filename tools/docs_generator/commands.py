@@ -11,7 +11,7 @@ from pathlib import Path
 from zkprov.cli import SECTIONS, man_page
 from zkprov.cli.help.layout import KEEPS_LINES
 
-RULES = Path(__file__).resolve().parents[2] / "docs/rules.md"
+RULES = Path(__file__).resolve().parents[2] / "docs/reference/rules.md"
 SHARED_FROM = 6
 """An option that so many commands have, with the same help, is explained once, on the overview."""
 
@@ -68,7 +68,7 @@ def _overview(root: man_page.Command) -> str:
         lines += [f"| [`zkprov {name}`]({name}.md) | {_inline_markdown(text)} |" for name, (_, text) in section.items()]
         lines.append("")
     lines += [
-        "`man zkprov` and the `--help` of each command say the same. See [Exit codes](../reference.md#exit-codes).",
+        "`man zkprov` and the `--help` of each command say the same. See [Exit codes](../reference/scripting.md#exit-codes).",
         "",
     ]
     lines += [
@@ -124,18 +124,18 @@ def _options(options: tuple[Option, ...]) -> Iterator[str]:
 
 
 def _inline_markdown(text: str) -> str:
-    """The text on one line. Outside backticks, Markdown is escaped and each rule links to docs/rules.md."""
+    """The text on one line. Outside backticks, Markdown is escaped and each rule links to docs/reference/rules.md."""
     parts = re.split(r"(`[^`]+`)", " ".join(text.split()))
     return "".join(part if part.startswith("`") else _link_rules(_escape_markdown(part)) for part in parts)
 
 
 def _link_rules(text: str) -> str:
-    return re.sub(r"\bR\d+\b", lambda rule: f"[{rule[0]}](../rules.md#{_anchors()[rule[0]]})", text)
+    return re.sub(r"\bR\d+\b", lambda rule: f"[{rule[0]}](../reference/rules.md#{_anchors()[rule[0]]})", text)
 
 
 @cache
 def _anchors() -> dict[str, str]:
-    """`R2` → its anchor in docs/rules.md."""
+    """`R2` → its anchor in docs/reference/rules.md."""
     headings = re.findall(r"^## ((R\d+): .*)$", RULES.read_text(encoding="utf-8"), re.MULTILINE)
     return {rule: re.sub(r"\W+", "-", heading.lower()) for heading, rule in headings}
 

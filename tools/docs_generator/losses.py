@@ -4,7 +4,7 @@ Real servers of a test ensemble run on this machine. All services write the same
 at the same time, while leaders are killed, servers restart one at a time, and the quorum is gone
 for some seconds. Afterwards the script compares what was offered with what is in the ensemble.
 
-The table is the one in docs/measurements.md; `--write` renews it there. `--seed` decides the order
+The table is the one in docs/reference/measurements.md; `--write` renews it there. `--seed` decides the order
 of the disturbances and the pauses between them. How many requests are under way when a server dies
 depends on the machine, so the figures differ a little from run to run.
 """
@@ -43,7 +43,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.ready import mode
 from zkprov.model.inventory.hosts import InventoryHost
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "measurements.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/measurements.md"
 PLACE = re.compile(r"(<!-- losses: .*? -->\n).*?(<!-- end of losses -->)", re.DOTALL)
 WORKERS = 8
 """Requests that each service may have under way."""
@@ -291,10 +291,9 @@ def _present(client: Any, folder: str) -> set[int]:
 
 
 class Offered(NamedTuple):
-    """The records that were offered to each service. `disconnected`: how many of them came without a connection."""
+    """The records that were offered to each service."""
 
     records: int
-    disconnected: int
     took_s: float
 
 
@@ -303,7 +302,6 @@ class Outcome(NamedTuple):
 
     offered: Offered
     without_retries: set[int]
-    failed_without_retries: set[int]
     before_replay: set[int]
     after_replay: set[int]
     consumed: Consumed
@@ -325,7 +323,7 @@ def measure(lab: Lab, folder: Path, *, seed: int, rate: float, outage_s: float) 
         consumer = Consumer(consumer_client, "/patient", folder / "consumer.db")
 
         faults = pool.submit(disturb, lab, random.Random(seed), outage_s)  # noqa: S311 — not for secrets
-        offered = _offer_records(services, once_client, rate, until=faults)
+        offered = _offer_records(services, rate, until=faults)
         for service in services:
             service.finish()
         consumed = consumer.finish()
@@ -336,27 +334,23 @@ def measure(lab: Lab, folder: Path, *, seed: int, rate: float, outage_s: float) 
         return Outcome(
             offered=offered,
             without_retries=without_retries,
-            failed_without_retries=set(single_attempt.failed),
             before_replay=before_replay,
             after_replay=_present(checker, "/limited"),
             consumed=consumed,
         )
 
 
-def _offer_records(services: Sequence[Service], watched_client: Any, rate: float, *, until: Future[None]) -> Offered:
+def _offer_records(services: Sequence[Service], rate: float, *, until: Future[None]) -> Offered:
     """Offers `rate` records a second to each service. Raises the error of `until`, if it has one."""
     began = time.monotonic()
     records = 0
-    disconnected = 0
     while not until.done():
         for service in services:
             service.offer(records)
         records += 1
-        if not watched_client.connected:
-            disconnected += 1
         time.sleep(max(0.0, began + records / rate - time.monotonic()))
     until.result()
-    return Offered(records, disconnected, took_s=time.monotonic() - began)
+    return Offered(records, took_s=time.monotonic() - began)
 
 
 def _replay_dead_letters(client: Any, letters: Path) -> None:
@@ -389,22 +383,16 @@ def _table(outcome: Outcome) -> str:
 def _report(outcome: Outcome, lab: Lab, *, seed: int, rate: float, outage_s: float) -> str:
     """The table and the conditions of the measurement, in Markdown."""
     offered = outcome.offered
-    failed = outcome.failed_without_retries
-    written_despite_error = outcome.without_retries & failed
-    errors = (
-        f"The service without retries had no connection for {offered.disconnected / rate:.0f} s in all, "
-        f"and saw {len(failed)} errors. Of these records, {len(written_despite_error)} had been written all the same."
-    )
     conditions = (
         f"**Conditions:** `python -m tools.docs_generator.losses --seed {seed}`; {rate:g} records a second for "
         f"{offered.took_s:.0f} s, up to {WORKERS} requests at a time, session timeout 10 s. "
         "Meanwhile two leaders were killed, each server was restarted once, and "
         f"there was no quorum for {outage_s:g} s and the start of the servers. "
         f"All clients (kazoo {kazoo.__version__}) and {len(lab.founders)} servers (ZooKeeper {lab.release}) "
-        f"ran on one machine with {os.cpu_count()} cores and a load of {os.getloadavg()[2]:.0f}."
+        f"ran on one machine with {os.cpu_count()} cores."
     )
-    paragraphs = [textwrap.fill(text, 120, break_on_hyphens=False) for text in (errors, conditions)]
-    return "\n\n".join([_table(outcome), *paragraphs])
+    paragraph = textwrap.fill(conditions, 120, break_on_hyphens=False)
+    return "\n\n".join([_table(outcome), paragraph])
 
 
 def main() -> None:

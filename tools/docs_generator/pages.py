@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from tools.docs_generator import commands, releases, variables
+from tools.docs_generator import alerts, commands, events, gates, limits, releases, runbook_keys, variables
 
 ROOT = Path(__file__).resolve().parents[2]
 RENEW = "make pages"
@@ -21,8 +21,13 @@ BEGINNING = re.compile(rf"^<!-- {RENEW}:", re.MULTILINE)
 def generated() -> dict[str, str]:
     """Path → text of each page that is made from the code alone."""
     pages = {f"{COMMANDS}/{name}": text for name, text in commands.pages().items()}
-    pages["docs/variables.md"] = variables.page()
-    pages["docs/releases.md"] = releases.page()
+    pages["docs/reference/alerts.md"] = alerts.page()
+    pages["docs/reference/events.md"] = events.page()
+    pages["docs/reference/gates.md"] = gates.page()
+    pages["docs/reference/limits.md"] = limits.page()
+    pages["docs/reference/releases.md"] = releases.page()
+    pages["docs/reference/runbook-keys.md"] = runbook_keys.page()
+    pages["docs/reference/variables.md"] = variables.page()
     return {name: f"{text.rstrip()}\n\n{NOTICE}\n" for name, text in pages.items()}
 
 
@@ -41,8 +46,8 @@ def with_parts(page: str, root: Path) -> str:
 def outdated(root: Path = ROOT) -> dict[str, str | None]:
     """Path → correct text of each outdated page. None means that the page's command was removed."""
     wanted: dict[str, str | None] = {}
-    for path in root.glob("docs/*.md"):
-        wanted[f"docs/{path.name}"] = with_parts(_read(path), root)
+    for path in root.glob("docs/**/*.md"):
+        wanted[str(path.relative_to(root))] = with_parts(_read(path), root)
     for path in root.glob(f"{COMMANDS}/*.md"):
         wanted[f"{COMMANDS}/{path.name}"] = None
     wanted.update(generated())

@@ -29,10 +29,6 @@ from zkprov.system.user_folders import cache_home
 from zkprov.terminal.activity import LOG_MARK
 
 _EDIT_INVENTORY = " && sed -i '{}' .local/state/zkprov/labs/kafka_zk/inventory.yml"
-_REGISTER_BILLING = (
-    "import sys, time; from kazoo.client import KazooClient; zk = KazooClient(sys.argv[1]); zk.start(); "
-    "[zk.create('/billing/nodes/' + n, ephemeral=True, makepath=True) for n in ('n1', 'n2')]; time.sleep(60)"
-)
 _GROW_TO_FIVE = (
     "import sys, yaml; inventory = yaml.safe_load(open(sys.argv[1])); group = inventory['all']['children']['kafka_zk']; "
     "group['hosts'] = dict(list(group['hosts'].items())[:5]); yaml.safe_dump(inventory, open(sys.argv[1], 'w'))"
@@ -40,30 +36,17 @@ _GROW_TO_FIVE = (
 SCENES = {
     "tour": ":",  # the page itself starts the lab
     "three": "zkprov lab up --name kafka_zk",
-    "five": "zkprov lab up --name kafka_zk --servers 5",
-    "new-port": "zkprov lab up --name kafka_zk --servers 5"
-    + _EDIT_INVENTORY.format("/ zk3:$/,/_client_port/s/_client_port: .*/_client_port: 2182/"),
     "new-setting": "zkprov lab up --name kafka_zk"
     + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/"),
     "new-inventory": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.7"
     + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/; s/zkprov_release: .*/zkprov_release: 3.9.7/")
     + f' && python -c "{_GROW_TO_FIVE}" .local/state/zkprov/labs/kafka_zk/inventory.yml',
-    "billing": "zkprov lab up --name kafka_zk"
-    + _EDIT_INVENTORY.format(
-        "/zkprov_lab:/{p;s|zkprov_lab.*|zkprov_dependents: "
-        "[{name: billing, paths: {members: /billing/nodes/*}, members: [n1, n2]}]|}"
-    )
-    + f' && setsid -f python -c "{_REGISTER_BILLING}" $(zkprov connect-string) >/dev/null 2>&1 </dev/null; sleep 5',
     "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
     "static": "zkprov lab up --name kafka_zk --static",
-    "fleet": "for n in hbase kafka solr; do zkprov lab up --name $n; done; zkprov lab break kill zk1 --name solr",
-    "down": "zkprov lab up --name kafka_zk && zkprov lab break kill zk2 --name kafka_zk",
-    "restore": "zkprov lab up --name kafka_zk",
     "lost": "zkprov lab up --name kafka_zk && zkprov lab break kill 2 && zkprov lab break kill 3"
     " && rm -r $(find ~ -path '*/zk[23]/*' -name version-2) && sleep 5",
     "outage": "zkprov lab break outage",
-    # the runbook is made by the page's own commands
-    "window": "zkprov lab up --name kafka_zk && sed -n '/^cat >.*<<EOF/,/^EOF/p' $PYTHONPATH/docs/runbooks.md | sh",
+    "window": "zkprov lab up --name kafka_zk && cp $PYTHONPATH/runbooks/rehearsal.yml patch.yml",
 }
 """Scene → the shell commands that prepare it."""
 
@@ -290,7 +273,7 @@ def main() -> None:
     parser.add_argument("--check", action="store_true", help="change nothing; exit 1 if a page is out of date")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
-    pages = arguments.pages or [Path("README.md"), *sorted(Path("docs").glob("*.md"))]
+    pages = arguments.pages or [Path("README.md"), *sorted(Path("docs").rglob("*.md"))]
     stale = [page for page in pages if _renew_page(page, check=arguments.check)]
     sys.exit(1 if arguments.check and stale else 0)
 

@@ -50,7 +50,7 @@ KINDS = {
 }
 """What the readers accept, by the name of the function."""
 FIELD_KINDS = {
-    "id": "[0 or more](members.md#server-ids), usually 1 to 255",
+    "id": "[0 or more](settings.md#server-ids), usually 1 to 255",
     "release": "release, like 3.9.7",
     "role": _choices(Role),
     "user": "name of a user",
@@ -141,7 +141,7 @@ SECTIONS = (
             "zkprov_super_password": (
                 "zkprov changes members as ZooKeeper's super user, with this password. `zkprov_auth_file` and "
                 "`$ZKPROV_SUPER_PASSWORD` override it. A certificate or SASL [can replace "
-                "it](security.md#who-may-change-the-ensemble)."
+                "it](../security/logins.md#who-may-change-the-ensemble)."
             ),
         },
     ),
@@ -158,7 +158,7 @@ SECTIONS = (
             ),
             "zkprov_role": (
                 "The server is added with this role. `--role` overrides it. To change the role of a member, use "
-                "[`set-role`](members.md#change-a-role) or `sync`."
+                "[`set-role`](../change/members.md#change-a-role) or `sync`."
             ),
             "zkprov_state": (
                 "With `absent`, `sync` removes the host's server, and no command adds one there. Keep the host in the "
@@ -166,7 +166,7 @@ SECTIONS = (
                 "switch the machine off and delete its line."
             ),
             "zkprov_quorum_group": (
-                "The server votes in this group. If the ensemble has [groups](members.md#groups-and-weights), a new "
+                "The server votes in this group. If the ensemble has [groups](settings.md#groups-and-weights), a new "
                 "voter needs this variable."
             ),
             "zkprov_quorum_weight": "The server's vote has this weight in its group.",
@@ -177,18 +177,18 @@ SECTIONS = (
         (
             "A server line is a member's entry in the configuration: "
             "`server.ID=ADDRESS:QUORUM_PORT:ELECTION_PORT;CLIENT_PORT`. After you change one of its parts for a "
-            "member, run [`set-address`](members.md#change-ports-or-the-host-name)."
+            "member, run [`set-address`](../change/members.md#change-ports-or-the-host-name)."
         ),
         {
             "zkprov_address": "The other servers reach the server at this address.",
             "zkprov_further_addresses": (
-                "The server line also has [these addresses](members.md#several-addresses-for-each-server), for "
+                "The server line also has [these addresses](settings.md#several-addresses-for-each-server), for "
                 "example in a second network."
             ),
             "zkprov_client_port": "Clients connect to this port without TLS.",
             "zkprov_client_host": (
                 "The client port listens on this address. If it is `127.0.0.1`, zkprov reaches the port [over "
-                "SSH](hosts.md#ports-that-only-the-host-itself-reaches)."
+                "SSH](../start/inventory.md#ports-that-only-the-host-itself-reaches)."
             ),
             "zkprov_quorum_port": "Followers connect to this port when the server is the leader.",
             "zkprov_election_port": "The servers elect their leader through this port.",
@@ -218,7 +218,7 @@ SECTIONS = (
     ),
     Section(
         "Configure the server",
-        "To apply changed settings to running servers, use [`restart --config`](restarting.md#configuration-changes).",
+        "To apply changed settings to running servers, use [`restart --config`](../change/restart.md#configuration-changes).",
         {
             "zkprov_settings": (
                 "zkprov adds these [settings](settings.md) to `zoo.cfg`. Server lines, and settings that a rule or "
@@ -226,7 +226,7 @@ SECTIONS = (
             ),
             "zkprov_kept_settings": (
                 "These settings of `zoo.cfg` keep the values that the members have. Use it to [keep a secret out of "
-                "the inventory](security.md#which-values-are-shown)."
+                "the inventory](../security/trust.md#which-values-are-shown)."
             ),
             "zkprov_heap": (
                 "The JVM gets a heap of this size, as with `-Xmx`. Without this variable, a joiner takes the heap "
@@ -245,7 +245,7 @@ SECTIONS = (
         "These variables add to [the essentials](#the-essentials).",
         {
             "zkprov_releases": (
-                "[`upgrade`](restarting.md#upgrade) and `downgrade` choose from these releases. An entry looks like "
+                "[`upgrade`](../change/upgrade.md#upgrade) and `downgrade` choose from these releases. An entry looks like "
                 "`3.9.7: {archive: …, sha512: …}`. For a local host (`ansible_connection: local`), it has `classpath` "
                 "and optionally `java` instead."
             ),
@@ -263,21 +263,21 @@ SECTIONS = (
     Section(
         "Describe servers that you set up yourself",
         (
-            "[`zkprov discover`](hosts.md#hosts-that-you-set-up-yourself) finds most of these values. Set all three "
+            "[`zkprov discover`](../start/inventory.md#describe-a-running-ensemble) finds most of these values. Set all three "
             "commands or none."
         ),
         {
             "zkprov_foreign_config_manager": (
                 "With this value you confirm that no other program, such as Puppet, writes `zoo.cfg` any more. "
-                "[`adopt`](adopting.md) requires it."
+                "[`adopt`](../start/adopt.md) requires it."
             ),
             "zkprov_config_file": (
-                "The server reads this file [instead of `zoo.cfg`](adopting.md#kafka-and-confluent). The file must be "
+                "The server reads this file [instead of `zoo.cfg`](../start/adopt.md#kafka-and-confluent). The file must be "
                 "outside `zkprov_config_dir`."
             ),
             "zkprov_start_command": (
                 "This command starts a [server without a unit of its "
-                "own](hosts.md#servers-without-a-unit-of-their-own)."
+                "own](../start/inventory.md#servers-without-a-unit-of-their-own)."
             ),
             "zkprov_stop_command": "This command stops such a server.",
             "zkprov_is_active_command": "This command exits with 0 if such a server runs.",
@@ -286,7 +286,7 @@ SECTIONS = (
                 "refuses to add a server there, unless the inventory has those servers in another group."
             ),
             "zkprov_stop_timeout": (
-                "If you run [a playbook](hosts.md#playbooks-of-your-own-and-hooks) manually, the server has this long "
+                "If you run [a playbook](../change/hooks.md) manually, the server has this long "
                 "to stop before it is killed. zkprov's commands do not use this value."
             ),
         },
@@ -294,7 +294,7 @@ SECTIONS = (
     Section(
         "Describe servers in containers",
         (
-            "[`zkprov discover`](containers.md#write-the-inventory) finds these values. The folder variables name the paths "
+            "[`zkprov discover`](../platforms/containers.md#what-you-need) finds these values. The folder variables name the paths "
             "on the host to which the container's mounts lead, and the port variables name the ports that it publishes."
         ),
         {
@@ -314,7 +314,7 @@ SECTIONS = (
     ),
     Section(
         "Back up",
-        "See [Back up and restore](backup.md).",
+        "See [Back up and restore](../repair/backup.md).",
         {
             "zkprov_backup_dir": (
                 "The host keeps its backups in this folder, preferably on another disk. It must be outside the "
@@ -326,7 +326,7 @@ SECTIONS = (
     Section(
         "Use TLS",
         (
-            "See [TLS](security.md#tls). Every mode except `plain` needs both stores. `tls` and `tls-only` also need "
+            "See [TLS](../security/tls.md). Every mode except `plain` needs both stores. `tls` and `tls-only` also need "
             "`zkprov_ca_file`."
         ),
         {
@@ -338,7 +338,7 @@ SECTIONS = (
             "zkprov_secure_client_port": "Clients connect to this port with TLS.",
             "zkprov_key_store": (
                 "This store on the host has the server's private key and its certificate chain, "
-                "as [PEM, PKCS#12 or JKS](certificates.md#what-zkprov-checks)."
+                "as [PEM, PKCS#12 or JKS](../security/tls.md#certificates)."
             ),
             "zkprov_trust_store": "This store on the host has the CAs that the server trusts.",
             "zkprov_ca_file": "This PEM file on this machine has the CAs that zkprov trusts.",
@@ -353,7 +353,7 @@ SECTIONS = (
     Section(
         "Use SASL",
         (
-            "See [SASL](security.md#sasl). The environment overrides a password file, and a password file overrides "
+            "See [SASL](../security/logins.md#sasl). The environment overrides a password file, and a password file overrides "
             "the inventory."
         ),
         {
@@ -382,7 +382,7 @@ SECTIONS = (
     ),
     Section(
         "Set credentials and permissions",
-        "See [Who may change the ensemble](security.md#who-may-change-the-ensemble).",
+        "See [Who may change the ensemble](../security/logins.md#who-may-change-the-ensemble).",
         {
             "zkprov_auth_file": (
                 "This file on this machine has one line, `digest:USER:PASSWORD`, for a user that may change the "
@@ -403,18 +403,18 @@ SECTIONS = (
         "Set these for the whole group.",
         {
             "zkprov_dependents": (
-                "These systems, [such as Kafka](dependents.md), keep their state in the ensemble. zkprov watches them "
+                "These systems, [such as Kafka](../change/dependents.md), keep their state in the ensemble. zkprov watches them "
                 "during a change."
             ),
             "zkprov_ensemble": (
-                "The host belongs to this ensemble. [`--all` and `--limit`](fleet.md#which-groups-are-ensembles) need "
+                "The host belongs to this ensemble. [`--all` and `--limit`](../change/fleet.md#which-groups-are-ensembles) need "
                 "it if groups are nested or overlap. It cannot be a template or a vaulted value."
             ),
             "zkprov_canary": (
-                "If true, this is a canary ensemble: a [change of many ensembles](fleet.md#change) begins with it."
+                "If true, this is a canary ensemble: a [change of many ensembles](../change/fleet.md#change) begins with it."
             ),
             "zkprov_lab": (
-                "If true, this is a test ensemble, which may use a [newcomer period](safety.md#the-four-waits) that "
+                "If true, this is a test ensemble, which may use a [newcomer period](../start/safety.md#the-four-waits) that "
                 "is too short for real data."
             ),
         },
@@ -467,7 +467,7 @@ def page() -> str:
         lines += ["| variable | meaning | value | default |", "|---|---|---|---|"]
         lines += [f"| `{row.name}` | {row.meaning} | {row.kind} | {row.default} |" for row in rows]
         lines.append("")
-    return "\n".join(lines)
+    return "\n".join([*lines, DEPENDENTS])
 
 
 EXAMPLE = """\
@@ -487,9 +487,9 @@ all:
 """
 
 INTRODUCTION = f"""\
-This page lists every variable that zkprov reads from an [Ansible inventory](hosts.md#inventory). Most have a default,
+This page lists every variable that zkprov reads from an [Ansible inventory](../start/inventory.md). Most have a default,
 so you need only a few. If your ensemble already runs, let
-[`zkprov discover`](hosts.md#hosts-that-you-set-up-yourself) write the inventory.
+[`zkprov discover`](../start/inventory.md#describe-a-running-ensemble) write the inventory.
 
 ## A minimal inventory
 
@@ -499,8 +499,40 @@ ensemble on three empty hosts:
 ```yaml
 {EXAMPLE}```
 
-- Ansible's own variables, such as `ansible_host`, say [how zkprov reaches a host](hosts.md#ssh).
+- Ansible's own variables, such as `ansible_host`, say [how zkprov reaches a host](../start/inventory.md#ssh).
 - Set passwords, the TLS mode, SASL and files on this machine for the whole group. They must be the same for all its
   hosts. "This machine" is the one on which you run zkprov.
-- Keep each password in a vault, a file with mode 0600, or the environment. See [Secrets](security.md#secrets).
+- Keep each password in a vault, a file with mode 0600, or the environment. See [Secrets](../security/trust.md#secrets).
+- In `zkprov_settings`, a list such as `[srvr, mntr]` becomes one value with commas.
 - zkprov refuses an unknown variable that begins with `zkprov_`, and suggests the name that you probably meant."""
+
+DEPENDENTS = """\
+## The keys of a dependent
+
+Each entry of `zkprov_dependents` has these keys:
+
+| key | meaning |
+|---|---|
+| `preset` | one of the [presets](../change/dependents.md#presets) |
+| `name` | the system's name in messages; by default its preset |
+| `chroot` | the znode below which the system has its paths; for HBase, its parent znode |
+| `members` | the instances that must be registered, each by its address, or by the name of its znode or replica |
+| `brokers` | the same for Kafka. zkprov also [asks these brokers](../change/dependents.md#ask-kafkas-brokers). |
+| `watch` | `stop` (default), `warn`, or `off`. Without a `chroot`, `off` applies to the preset everywhere. |
+| `command` | your own check, which runs on this machine before each step. Unless it ends with 0 within 60 s, the run stops. |
+| `paths` | [other znodes](#paths-of-your-own) than those of the preset |
+
+## Paths of your own
+
+| key below `paths` | znodes |
+|---|---|
+| `members` | ephemeral, one for each running instance |
+| `single` | ephemeral, held by the leader |
+| `counters` | a number that never decreases |
+| `lasting` | created only once |
+| `moving` | exists while the system leaves ZooKeeper, so that instances need not be registered |
+| `renamed: true` | an instance gets a new name with each session |
+| `roster: true` | each instance has a permanent parent znode; if that is empty, the instance is lost |
+
+`*` stands for any name, and `**` for up to six names. For ClickHouse tables outside `/clickhouse`, write
+`{preset: clickhouse, paths: {members: /ch/**/replicas/*/is_active}}`."""

@@ -119,8 +119,8 @@ Look at your ensemble:   zkprov status --connect HOST:2181
 Help for a command:      zkprov help COMMAND
 """
 
-EXIT_CODES = """A DURATION is written as 30s, 15m, 1h or 7d. Names such as R2 are safety rules, which the manual
-explains in "Rules and evidence".
+EXIT_CODES = """A DURATION is written as 30s, 15m, 1h or 7d. Names such as R2 are safety rules: see
+docs/reference/rules.md.
 
 \b
 Exit codes:

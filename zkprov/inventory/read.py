@@ -272,7 +272,7 @@ def _unknown_variables(path: str, name: str, variables: Mapping[str, Any]) -> It
             yield BadInput(
                 f"unknown variable {variable}",
                 place=f"{path}: {name}",
-                remedy=_did_you_mean(variable.lower(), VARIABLES) or 'see the docs, "Variables of the inventory"',
+                remedy=_did_you_mean(variable.lower(), VARIABLES) or "see docs/reference/variables.md",
             )
 
 

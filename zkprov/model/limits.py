@@ -1,6 +1,6 @@
 """The limits of zkprov's inputs, and the refusal of an input that is beyond its limit.
 
-Each limit is far above real use. docs/limits.md lists all of them, and a test compares that page with this module.
+Each limit is far above real use. `make pages` lists all of them in docs/reference/limits.md.
 Read a file with `limited_read.py`, or on a host with `read_whole` of `remote/files/safe_files.py`.
 `python -m bench.slow_patterns` lists the regular expressions whose time grows faster than their text.
 """
@@ -137,4 +137,7 @@ CHECKSUM_FILE = Limit("the checksum file of a jar", 64 * KB, remedy=_CHECK_MAVEN
 DOWNLOAD = Limit("a jar that a lab downloads", 1 * GB, remedy=_CHECK_MAVEN)
 
 SLOW_HOST_S = 30.0
-"""How much longer than usual zkprov waits for the answer of a host that is alive."""
+"""How much longer than usual zkprov waits for the answer of a host that is alive.
+
+A host that misses this longer limit too gets only `--timeout` for further questions, until it has answered one.
+"""

@@ -1,4 +1,4 @@
-"""The safety rules. docs/rules.md explains each one under its number."""
+"""The safety rules. docs/reference/rules.md explains each one under its number."""
 
 from __future__ import annotations
 

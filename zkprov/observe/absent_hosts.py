@@ -2,6 +2,8 @@
 
 The machine of a removed server is often switched off, and each survey would wait its whole time for it. It is still
 asked, because a server may run there again (R7). Any sign of life gives it the whole time.
+
+In a run, later surveys give a dead host a short time limit. A gate that fails, or a wait until stable, ends that.
 """
 
 from __future__ import annotations

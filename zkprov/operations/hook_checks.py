@@ -31,7 +31,7 @@ def check_hooks(folder: Path, plan: Plan) -> Plan:
             raise BadInput("this hook is not executable", place=str(command), remedy=remedy)
 
     if ignored := ", ".join(path.name for path in _ignored_in(folder)):
-        plan = plan.with_warnings(f"zkprov never runs {ignored} in {folder}; docs/hosts.md lists the names")
+        plan = plan.with_warnings(f"zkprov never runs {ignored} in {folder}; docs/change/hooks.md lists the names")
 
     unmentioned = {path.stem for path in _hooks_in(folder)}
     if plan.options.reboot:

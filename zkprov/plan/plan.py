@@ -28,6 +28,7 @@ FORMAT = 11
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
 run all of it:
 
+11: it creates the container of a new static member
 10: it removes zkprov from the ensemble and its hosts
 9: it switches SASL between servers on or off
 8: it creates containers again, or finishes a change of a static configuration

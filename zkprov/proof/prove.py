@@ -1,6 +1,6 @@
 """Proves R1: whether two leaders could be elected at once, by the configurations that each server may use.
 
-The conditions (a) to (d) are in docs/rules.md, section "The proof". Where they leave room, the
+The conditions (a) to (d) are in docs/reference/rules.md, "The proof". Where they leave room, the
 source of release 3.9.5 decides:
 
 - With a newer `.next`, a server needs a quorum of both configurations

@@ -38,11 +38,24 @@ PARAMETERS: Schema = {
     "additionalProperties": PARAMETER_VALUE,
     "description": "Names and values. Use {{ name }} in steps, and --set name=value for another value.",
 }
-RECURRENCE: Schema = {"type": "string", "description": "An RRULE of RFC 5545.", "examples": ["FREQ=WEEKLY;BYDAY=SA"]}
+RECURRENCE: Schema = {
+    "type": "string",
+    "description": "When the window repeats, as an RRULE of RFC 5545. Without it, there is one window.",
+    "examples": ["FREQ=WEEKLY;BYDAY=SA"],
+}
 COMMAND_WORD: Schema = {"type": ["string", "integer"]}
-STEPS: Schema = {"type": "array", "minItems": 1, "items": {"$ref": "#/$defs/step"}}
-STEP_NAME: Schema = {"type": "string", "maxLength": 60, "description": "Name of the step. [default: its verb]"}
-ON_FAILURE: Schema = {"enum": ["stop", "continue"], "default": "stop"}
+STEPS: Schema = {
+    "type": "array",
+    "minItems": 1,
+    "items": {"$ref": "#/$defs/step"},
+    "description": "The steps, in their order.",
+}
+STEP_NAME: Schema = {"type": "string", "maxLength": 60, "description": "Unique name of the step. [default: its verb]"}
+ON_FAILURE: Schema = {
+    "enum": ["stop", "continue"],
+    "default": "stop",
+    "description": "With `continue`, the runbook continues if this step fails, unless it leaves a change unfinished.",
+}
 OUTCOME: Schema = {"enum": ["done", "nothing", "failed", "skipped"]}
 EXIT_CODE: Schema = {"type": "integer", "minimum": 0, "maximum": 255}
 _DURATION: Schema = {"type": ["string", "integer"], "description": "A duration: 30s, 15m, 1h, 7d.", "examples": ["10m"]}
@@ -61,18 +74,23 @@ def _one_or_many(one: Schema) -> Schema:
 WINDOW: Schema = _mapping(
     required=["time_zone", "start", "length"],
     properties={
-        "time_zone": {"type": "string", "examples": ["Europe/Berlin", "UTC"]},
+        "time_zone": {"type": "string", "description": "Time zone of `start`.", "examples": ["Europe/Berlin", "UTC"]},
         "start": {
             "type": "string",
             "description": "Local time at which the first window opens, without a zone.",
             "examples": ["2026-12-05T01:00"],
         },
         "recurrence": RECURRENCE,
-        "length": _DURATION,
+        "length": {**_DURATION, "description": "How long each window stays open, in elapsed time, such as 4h."},
     },
+    description="When the runbook may run. Without this key, it can run at any time.",
 )
 FREEZE: Schema = _mapping(required=["from"], properties={"from": _DATE, "to": _DATE, "reason": {"type": "string"}})
-FREEZES: Schema = {"type": "array", "items": FREEZE, "description": "Dates without changes."}
+FREEZES: Schema = {
+    "type": "array",
+    "items": FREEZE,
+    "description": "Dates without a window, such as `[{from: 2026-12-19, to: 2027-01-03, reason: holidays}]`. Both are included.",
+}
 NOTIFY: Schema = _mapping(
     properties={
         "command": {"type": "array", "items": COMMAND_WORD, "minItems": 1},
@@ -86,7 +104,10 @@ CONDITION: Schema = _mapping(
     required=["step"],
     anyOf=[{"required": ["outcome"]}, {"required": ["exit"]}],
     properties={"step": {"type": "string"}, "outcome": _one_or_many(OUTCOME), "exit": _one_or_many(EXIT_CODE)},
-    description="Run the step only if an earlier one had this outcome or exit code.",
+    description=(
+        "Run the step only if an earlier one had this `outcome` or `exit` code, as in `{step: ask, exit: 3}`. "
+        f"The outcomes are: {', '.join(OUTCOME['enum'])}."
+    ),
 )
 
 
@@ -98,7 +119,7 @@ def runbook_schema(verbs: Mapping[str, Verb]) -> Schema:
         "additionalProperties": False,
         "required": ["runbook", "steps"],
         "properties": {
-            "format": {"const": FORMAT},
+            "format": {"const": FORMAT, "description": f"Version of the file format, which is {FORMAT}."},
             "runbook": RUNBOOK_NAME,
             "ensemble": ENSEMBLE,
             "parameters": PARAMETERS,

@@ -246,7 +246,7 @@ OWN = {
         ),
         _own(
             "notify",
-            "Send the state of the run.",
+            "Send the state of the run. This step never fails the runbook.",
             Option("command", _COMMAND, many=True),
             Option("webhook", "URL that gets JSON by POST."),
             Option("service", "Address of a service such as slack://…; needs zkprov[notify]."),

@@ -1,0 +1,1 @@
+"""These tests share one bootstrap: each boots its machines from a copy of those disks."""

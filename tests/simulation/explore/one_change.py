@@ -163,7 +163,7 @@ def _decide_alike(command: CommandOutcome, sync: CommandOutcome) -> bool:
 
 
 def _deliberate_difference(world: World, command: CommandOutcome, sync: CommandOutcome) -> str:
-    """The reason why the sync may decide otherwise; empty if there is none. `docs/sync.md` tells the operator."""
+    """The reason why the sync may decide otherwise; empty if there is none. `docs/change/sync.md` tells the operator."""
     change = command.words[1]
     live = live_config(world)
     members = [machine for machine in world.machines.values() if live and machine.host.id in live.ids]

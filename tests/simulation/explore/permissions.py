@@ -1,6 +1,16 @@
 """The promise that withholding an answer never makes zkprov more permissive, and that one lost answer changes nothing.
 
 A command is played twice on the same ensemble: with all answers, and without some. This module compares the two.
+
+Without some answers, the command must not:
+
+- stop a member, or give or take a vote, if it refused that;
+- end with 0 instead of another exit code, or say `SAFE` instead of another verdict;
+- leave out the row of a gate, or pass a gate that failed;
+- leave out a step of its plan without a note about that server, or drop a warning without naming what is unknown.
+
+The converse guards against false alarms: an answer that is withheld only once must change neither the exit code, nor the
+verdict, the rule or the gates that fail. `Excuse` lists the exceptions.
 """
 
 from __future__ import annotations

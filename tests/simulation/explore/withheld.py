@@ -2,6 +2,8 @@
 
 Each case is played without each question that its command asks. The seed draws the machine, the way, and whether one
 answer or each is withheld. Each case is also played without whole hosts, and with a first survey that has no answers.
+
+The cases run on hosts, containers and pods. `check --manifest` is not simulated.
 """
 
 from __future__ import annotations

@@ -74,7 +74,7 @@ def test_every_scenario_is_explained_in_two_lines() -> None:
         assert shape.name == name
         assert all(20 < len(line) < 120 and "\n" not in line for line in (shape.what, shape.why)), name
         assert shape.needs.servers + shape.needs.spares <= 9
-    page = (Path(__file__).parents[3] / "docs" / "measurements.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/reference/measurements.md").read_text()
     assert all(f"`{name}`" in page for name in SHAPES), "the table of outcomes lacks a scenario"
 
 

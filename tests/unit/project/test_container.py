@@ -15,7 +15,7 @@ from zkprov.cli import zkprov
 ROOT = Path(__file__).resolve().parents[3]
 TEXT = (ROOT / "Containerfile").read_text().replace("\\\n", " ")
 LINES = [re.split(r"\s+", line, maxsplit=1) for line in TEXT.splitlines() if line and not line.startswith("#")]
-INSTALLING = (ROOT / "docs/index.md").read_text()
+INSTALLING = (ROOT / "docs/start/install.md").read_text()
 
 
 def of(instruction: str) -> list[str]:

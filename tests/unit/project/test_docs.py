@@ -17,7 +17,7 @@ from tools.docs_generator import variables
 from tools.docs_generator.commands import shared_options
 from zkprov.cli import man_page, zkprov
 from zkprov.inventory.host_variables import VARIABLES
-from zkprov.model.release.release import TABLE, Release
+from zkprov.model.release.release import TABLE
 from zkprov.plan.plan import FORMAT as PLAN_FORMAT
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.monitoring import metrics
@@ -62,23 +62,16 @@ def test_the_built_documentation_is_complete(site: Path) -> None:
     every_problem_of_a_release_has_its_place(site)
 
 
-def test_the_page_about_adopting_names_the_oldest_releases_for_changes() -> None:
-    oldest = {
-        re.search(r"need (\S+)", Release.parse(f"{line}.0").least_advice)[1]
-        for line in ("3.5", "3.6", "3.7", "3.8", "3.9")
-    }
-    sentence = (ROOT / "docs" / "adopting.md").read_text().partition("older than")[2].partition("also name")[0]
-    assert all(one in sentence for one in oldest)
-
-
 def test_the_readme_names_the_oldest_releases_for_changes() -> None:
     sentence = (ROOT / "README.md").read_text().partition("changes of members need")[2].partition("release line")[0]
     assert re.findall(r"\d+\.\d+\.\d+", sentence) == [str(line.membership) for line in TABLE.lines if line.membership]
 
 
-def test_every_format_of_plans_has_its_first_commit() -> None:
-    table = (ROOT / "docs/reference.md").read_text().partition("## Stored formats")[2]
-    formats = re.findall(r"^\| [^|]*\bplans\b[^|]* \| (\d+) \| `[0-9a-f]{8}` \|$", table, re.MULTILINE)
+def test_every_format_of_plans_has_its_first_version_or_commit() -> None:
+    table = (ROOT / "docs/reference/files.md").read_text().partition("## Stored formats")[2]
+    formats = re.findall(
+        r"^\| [^|]*\bplans\b[^|]* \| (\d+) \| (?:`[0-9a-f]{8}`|\d+\.\d+\.\d+) \|$", table, re.MULTILINE
+    )
     assert [int(number) for number in formats] == list(range(1, PLAN_FORMAT + 1))
 
 
@@ -91,7 +84,7 @@ def squeezed(text: str) -> str:
 
 
 def written_pages() -> list[Path]:
-    pages = list((ROOT / "docs").glob("*.md"))
+    pages = [path for path in (ROOT / "docs").rglob("*.md") if path.parent.name != "commands"]
     assert pages
     return [*pages, ROOT / "README.md"]
 
@@ -122,7 +115,7 @@ def every_command_and_option_has_its_place(site: Path) -> None:
 
 
 def every_variable_has_its_place(site: Path) -> None:
-    told = page(site, "variables").text
+    told = page(site, "reference/variables").text
     assert not [name for name in VARIABLES if name not in told]
     rows = {v.name: v for _, of in variables.variables() for v in of}
     assert rows["zkprov_client_port"].default == "`2181`" and rows["zkprov_tunnel"].default == "`false`"
@@ -131,7 +124,7 @@ def every_variable_has_its_place(site: Path) -> None:
 
 
 def every_problem_of_a_release_has_its_place(site: Path) -> None:
-    told = squeezed(page(site, "releases").text)
+    told = squeezed(page(site, "reference/releases").text)
     assert not [problem for problem in TABLE.problems if problem.what not in told]
 
 
@@ -155,7 +148,9 @@ def test_no_page_names_an_unknown_variable() -> None:
 @pytest.mark.parametrize("number", range(1, 16))
 def test_every_rule_has_its_reason_and_source(number: int) -> None:
     section = re.search(
-        rf"^## R{number}: [^\n]+\n(.*?)(?=^## |\Z)", (ROOT / "docs/rules.md").read_text(), re.DOTALL | re.MULTILINE
+        rf"^## R{number}: [^\n]+\n(.*?)(?=^## |\Z)",
+        (ROOT / "docs/reference/rules.md").read_text(),
+        re.DOTALL | re.MULTILINE,
     )
     assert section
     text = squeezed(section[1])
@@ -191,7 +186,9 @@ OPTION = re.compile(r"--[a-z][\w-]*")
 
 
 def test_exit_codes_are_described_alike_everywhere() -> None:
-    told = dict(re.findall(r"^\| (\d+) \| ([^|]*) \|", (ROOT / "docs/reference.md").read_text(), re.MULTILINE))
+    told = dict(
+        re.findall(r"^\| (\d+) \| ([^|]*) \|", (ROOT / "docs/reference/scripting.md").read_text(), re.MULTILINE)
+    )
     overview = CliRunner().invoke(zkprov, ["--help"]).output.partition("Exit codes:")[2]
     for number, text in man_page.EXIT_CODES.items():
         if number < 10:

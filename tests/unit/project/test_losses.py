@@ -1,4 +1,4 @@
-"""The parts of the measurement in docs/measurements.md, with clients made for the purpose."""
+"""The parts of the measurement in docs/reference/measurements.md, with clients made for the purpose."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import pytest
 from kazoo.exceptions import ConnectionLoss, NodeExistsError
 from kazoo.retry import RetryFailedError
 
+from tests.unit.project.repository import ROOT
 from tools.docs_generator import losses
 
 
@@ -87,7 +88,7 @@ class Orders:
 
 
 def test_the_example_on_the_page_repeats_without_harm_and_gives_up_in_the_end() -> None:
-    guide = losses.PAGE.with_name("applications.md").read_text()
+    guide = (ROOT / "docs/change/applications.md").read_text()
     example = re.search(r"```python\n(.*?def save.*?)```", guide, re.DOTALL)
     assert example
     page: dict[str, Any] = {}

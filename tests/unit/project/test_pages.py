@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
-from tools.docs_generator import commands, pages
+from tools.docs_generator import alerts, commands, events, gates, limits, pages
 from tools.docs_generator.__main__ import check
 from zkprov.cli import man_page
+from zkprov.model.limits import Limit
 
 WRITTEN = "Before.\n\n<!-- make pages: example.yml -->\n<!-- end -->\n\nAfter.\n"
 
@@ -17,16 +19,16 @@ WRITTEN = "Before.\n\n<!-- make pages: example.yml -->\n<!-- end -->\n\nAfter.\n
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A checkout with one generated page and one written page, both up to date."""
     monkeypatch.setattr(pages, "generated", lambda: {"docs/commands/status.md": "# zkprov status\n"})
-    (tmp_path / "docs").mkdir()
-    (tmp_path / "docs/automation.md").write_text(WRITTEN)
+    (tmp_path / "docs/change").mkdir(parents=True)
+    (tmp_path / "docs/change/ci.md").write_text(WRITTEN)
     (tmp_path / "example.yml").write_text("key: \\1\n")
-    assert pages.renew(tmp_path) == ["docs/automation.md", "docs/commands/status.md"]
+    assert pages.renew(tmp_path) == ["docs/change/ci.md", "docs/commands/status.md"]
     return tmp_path
 
 
 def test_copies_an_example_between_its_comments(root: Path) -> None:
     copied = WRITTEN.replace("<!-- end", "\n```yaml\nkey: \\1\n```\n\n<!-- end")
-    assert (root / "docs/automation.md").read_text() == copied
+    assert (root / "docs/change/ci.md").read_text() == copied
 
 
 @pytest.mark.parametrize(
@@ -34,7 +36,7 @@ def test_copies_an_example_between_its_comments(root: Path) -> None:
     [
         ("docs/commands/status.md", "docs/commands/status.md"),
         ("docs/commands/removed.md", "docs/commands/removed.md"),
-        ("example.yml", "docs/automation.md"),
+        ("example.yml", "docs/change/ci.md"),
     ],
 )
 def test_names_an_outdated_page_and_the_command_that_renews_it(
@@ -48,7 +50,7 @@ def test_names_an_outdated_page_and_the_command_that_renews_it(
 
 
 def test_a_part_without_an_end_swallows_no_text(root: Path) -> None:
-    (root / "docs/automation.md").write_text(WRITTEN.replace("<!-- end -->", "") + WRITTEN)
+    (root / "docs/change/ci.md").write_text(WRITTEN.replace("<!-- end -->", "") + WRITTEN)
     with pytest.raises(ValueError, match="needs its own"):
         pages.renew(root)
 
@@ -59,3 +61,25 @@ def test_an_example_keeps_its_lines_on_every_python(indent: str, monkeypatch: py
     command = man_page.Command(("one",), "zkprov one", (example,), (), ())
     monkeypatch.setattr(man_page, "commands", lambda: [command._replace(path=()), command])
     assert "```\nzkprov one\nzkprov two\n```" in commands.pages()["one.md"]
+
+
+def test_a_gate_without_a_docstring_is_named() -> None:
+    source = 'class Gate:\n  BROKERS = "brokers"\n  "Described."\n  CERTIFICATES = "certificates"'
+    with pytest.raises(KeyError, match="py: CERTIFICATES"):
+        gates.descriptions(source)
+
+
+def test_a_limit_without_a_row_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zkprov.model.limits.NEW_FILE", Limit("a new file", 1), raising=False)
+    with pytest.raises(KeyError, match="NEW_FILE"):
+        limits.page()
+
+
+def test_alerts_are_described_without_templates() -> None:
+    assert "| `ZooKeeperUnsafe` | critical |" in alerts.page()
+    assert "{{" not in alerts.page()
+
+
+def test_events_are_described_without_names_of_classes() -> None:
+    assert "| `step.failed` |" in events.page()
+    assert re.findall(r"`[A-Z]\w+`", events.page()) == []

@@ -1,25 +1,19 @@
-"""Every block of the quick start is run by a test, or is listed here with the reason why not."""
+"""Every block of the quick start is run by a test."""
 
 from __future__ import annotations
 
-from tests.quick_start import HOSTS_HEADING, LAB_SCREEN, PAGE, Block, Place, Typed, blocks, commands_for
-
-NOT_RUN = {
-    "zkprov status --connect zk1:2181,zk2:2181,zk3:2181\n": (
-        "It names the reader's own servers. tests/real/test_connect.py runs `status --connect` on a lab."
-    ),
-}
+from tests.quick_start import HOSTS_HEADING, HOSTS_PAGE, LAB_SCREEN, PAGE, Block, Place, Typed, blocks, commands_for
 
 
-def test_every_block_is_run_or_has_a_reason() -> None:
+def test_every_block_is_run() -> None:
     untested = [block.text for block in blocks(PAGE.read_text()) if block.place is Place.NOWHERE]
-    assert untested == list(NOT_RUN)
+    assert untested == []
 
 
 def test_both_tests_find_their_commands() -> None:
     page = PAGE.read_text()
     assert commands_for(Place.LAB, page)[0].command == "zkprov lab up"
-    assert "zkprov bootstrap" in [typed.command for typed in commands_for(Place.HOSTS, page)]
+    assert "zkprov bootstrap" in [typed.command for typed in commands_for(Place.HOSTS, HOSTS_PAGE.read_text())]
 
 
 def test_reads_commands_and_their_output() -> None:

@@ -1,4 +1,4 @@
-"""docs/rules.md explains each gate, and says which rules can be overridden. Each refusal names its own way on."""
+"""docs/reference/rules.md says which rules can be overridden. Each refusal names its own way on."""
 
 from __future__ import annotations
 
@@ -8,12 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.surveys import healthy
-from zkprov.checks.gate_names import Gate
 from zkprov.plan.options import OVERRIDABLE
 
 ROOT = Path(__file__).resolve().parents[3]
-TEXT = (ROOT / "docs/rules.md").read_text()
+TEXT = (ROOT / "docs/reference/rules.md").read_text()
 _NEXT_IS_ADDED_LATER = {"zkprov/plan/rules/quorum_groups.py", "zkprov/runbooks/preview.py"}
 
 
@@ -32,13 +30,6 @@ def test_each_refusal_says_what_to_do_next() -> None:
         name for name, call in refusals if len(call.args) < 4 and "next" not in [k.arg for k in call.keywords]
     }
     assert without_next == _NEXT_IS_ADDED_LATER
-
-
-def test_the_page_has_the_gates_of_check_and_no_unknown_one() -> None:
-    table = TEXT.partition("| gate | what it checks")[2].partition("\n\n")[0]
-    listed = {line.split("|")[1].strip() for line in table.splitlines()[2:]}
-    names = {gate: gate.value if gate.label == gate else f"{gate.label} (`{gate}`)" for gate in Gate}
-    assert {names[gate.gate] for gate in healthy(3).health().gates} <= listed <= set(names.values())
 
 
 @pytest.mark.parametrize("rule", ["R1", "R2", "R4", "R6"])

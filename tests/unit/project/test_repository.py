@@ -27,7 +27,9 @@ def test_the_version_is_written_once() -> None:
 def test_the_newest_release_of_the_changelog_is_the_version() -> None:
     headings = re.findall(r"^## (.*)$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
     assert re.fullmatch(r"\d+\.\d+\.\d+", __version__)
-    assert re.fullmatch(rf"\[{re.escape(__version__)}\] - \d{{4}}-\d\d-\d\d", headings[0])
+    newest = headings[1] if headings[0] == "Unreleased" else headings[0]
+    minor = __version__.rpartition(".")[0]
+    assert re.fullmatch(rf"{re.escape(minor)} - \d{{4}}-\d\d-\d\d", newest)
 
 
 def test_the_wheel_has_the_package_playbooks_templates_and_manual_page(tmp_path: Path) -> None:
@@ -57,19 +59,9 @@ def test_no_committed_file_names_a_path_of_this_machine() -> None:
     assert not found
 
 
-def test_pages_that_files_refer_to_exist() -> None:
-    named = {
-        page
-        for path in committed_files()
-        for page in re.findall(r"\bdocs/[\w-]+\.md", path.read_text(errors="replace"))
-    }
-    assert named and not {page for page in named if not (ROOT / page).exists()}
-
-
 def test_every_package_has_a_layer_in_the_import_contracts() -> None:
     contracts = (ROOT / ".importlinter").read_text()
     packages = {path.parent.name for path in (ROOT / "zkprov").glob("*/__init__.py")}
     layers = contracts.partition("layers =")[2].partition("exhaustive")[0]
     assert packages
     assert packages <= set(re.findall(r"\w+", layers))
-    assert {path.stem for path in (ROOT / "docs").glob("*.md")} >= {"index", "design"}

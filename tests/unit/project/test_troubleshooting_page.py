@@ -1,4 +1,4 @@
-"""The test of the bad week runs each command in the first table of docs/troubleshooting.md."""
+"""The test of the bad week runs each command in the first table of docs/repair/troubleshooting.md."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ RUNS_ZKPROV = {"week.zkprov", "week.change_members"}
 
 
 def commands_of_the_table() -> list[list[str]]:
-    paragraphs = (ROOT / "docs/troubleshooting.md").read_text().split("\n\n")
+    paragraphs = (ROOT / "docs/repair/troubleshooting.md").read_text().split("\n\n")
     table = next(paragraph for paragraph in paragraphs if paragraph.startswith("|"))
     return [shlex.split(command) for command in re.findall(r"`zkprov ([^`]+)`", table)]
 

@@ -280,7 +280,7 @@ def _retired_name(retired: Retired) -> str:
 
 
 def _may_not_vote(disk: Disk) -> bool:
-    """Whether the server is empty and may not vote: condition (d) in docs/rules.md."""
+    """Whether the server is empty and may not vote: condition (d) in docs/reference/rules.md."""
     return not disk.has_data and not disk.autocreate and not disk.initialize
 
 

@@ -2,6 +2,14 @@
 
 Sources (3.9.5): `EphemeralType.get`, `ZooKeeperServer.loadData` and `checkACL`, `FileSnap.deserialize`,
 `BinaryInputArchive`, `ProviderRegistry` and `SaslServerCallbackHandler`.
+
+The data is searched if one of these settings or the release changes, or if `zoo.cfg` or a file of flags is newer than the
+server. A member that is down may always start with the files that it has. These settings need no such check:
+
+- `dataDir`, `dataLogDir`: zkprov refuses other folders than those with the data.
+- `snapshot.trust.empty`: zkprov refuses to restart a server that has neither this setting nor a snapshot.
+- `snapshot.compression.method`: ZooKeeper reads each snapshot by the ending of its name.
+- `znode.container.*`, `autopurge.*`, `skipACL`, TLS for clients: Deleting or denying is what you ask for with these.
 """
 
 from __future__ import annotations

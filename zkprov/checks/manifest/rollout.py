@@ -17,7 +17,14 @@ from zkprov.model.release.release import Release
 
 
 class Basis(StrEnum):
-    """The evidence that a verdict rests on."""
+    """The evidence that a verdict rests on.
+
+    `dry-run`: the answer of the API server
+    `comparison`: a comparison with the present StatefulSet
+    `definition`: the variables, files and start script of each pod
+    `running-pods`: the present pods, whose start the manifest does not change
+    `assumed`: the present pods, and the number of servers in the manifest
+    """
 
     DRY_RUN = "dry-run"
     COMPARISON = "comparison"

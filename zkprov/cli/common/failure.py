@@ -83,7 +83,10 @@ def _print_own_defect(error: BaseException, words: Sequence[str]) -> None:
     )
     if platform.system() != "Linux" and isinstance(error, AttributeError):
         message = "inventories and labs need Linux; on this system, only the commands with --connect can work"
-        remedy = (manual_step("run zkprov on a Linux machine"), manual_step("or in its container: see docs/index.md"))
+        remedy = (
+            manual_step("run zkprov on a Linux machine"),
+            manual_step("or in its container: see docs/start/install.md"),
+        )
     click.echo(f"error: {message}", err=True)
     lines = ("  # ".join(filter(None, suggestion)) for suggestion in remedy)
     click.echo("next   " + "\n       ".join(lines), err=True)

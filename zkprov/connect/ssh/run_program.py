@@ -22,7 +22,7 @@ PROMPT = "zkprov-sudo-password:"
 _MAX_STDERR = 64_000
 _PYTHONS = " ".join([*(f"python3.{n}" for n in range(14, 5, -1)), "/usr/libexec/platform-python"])
 _WHOLE_STDIN = "-I -S -"
-"""The arguments of Python in the narrow sudoers line of docs/security.md."""
+"""The arguments of Python in the narrow sudoers line of docs/security/trust.md."""
 _FIRST_LINE = '-I -S -c "import io;exec(io.FileIO(0,closefd=False).readline())"'
 # The host does not import `json`, because that would double the time in which Python starts.
 _PRELUDE = """\
@@ -291,7 +291,7 @@ def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError
         line = f"{access.user or 'USER'} ALL=(root) NOPASSWD: /bin/{shell}, /usr/bin/{shell}"
         remedy = (
             "add -K, or set ansible_become_password; or add this line to sudoers there with visudo: "
-            f"{line} (for status and plans; for changes see docs/security.md)"
+            f"{line} (for status and plans; for changes see docs/security/trust.md)"
         )
         return denied_by_sudo(host.name, f"sudo requires a password, or refuses{why}", remedy)
     if status == 127 or "not found" in message or "No such file" in message:

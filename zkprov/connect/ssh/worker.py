@@ -1,4 +1,11 @@
-"""Our end of `zkprov.remote.worker`, with which a program costs one round trip."""
+"""Our end of `zkprov.remote.worker`, with which a program costs one round trip.
+
+Only a change starts a worker. A command that reads gives each program an SSH session of its own, because the sudoers line
+for reading allows nothing else. So does a change if sudo refuses the worker.
+
+A request to a worker is never sent twice, because it may have run. After an idle time, the worker must first show a sign of life.
+It runs no request that arrives after zkprov has stopped waiting.
+"""
 
 from __future__ import annotations
 

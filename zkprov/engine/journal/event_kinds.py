@@ -63,7 +63,7 @@ class RunStopped(EventBody, frozen=True, kw_only=True, tag="run.stopped"):
 
 
 class RunEnded(EventBody, frozen=True, kw_only=True, tag="run.ended"):
-    """The last event of an attempt, with the fields of its `Result`. `exit_code`: None only in a damaged journal."""
+    """The last event of an attempt, with its result. `exit_code`: None only in a damaged journal."""
 
     state: str
     exit_code: int | None

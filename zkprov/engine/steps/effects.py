@@ -1,4 +1,20 @@
-"""Proves that the act of a step has taken effect. A healthy ensemble does not show that, because it was healthy before."""
+"""Proves that the act of a step has taken effect. A healthy ensemble does not show that, because it was healthy before.
+
+A start or stop command may succeed and do nothing, for example with a stale pid file. An act is done when this holds:
+
+- start: the server answers; with a quorum, it serves and is in sync
+- stop: the server does not answer, and its host shows no process
+- restart: another process serves
+- reboot: the host has a new boot id
+- switch of the release: the server reports the new release
+- new files: the host has them after the start, so no hook or script has replaced them
+- move of the data: the data folders are empty
+- `reconfig`: all members have the new configuration, and a server that lost its vote does not lead
+- `leave`: the ledger and zkprov's files are gone
+
+If zkprov may not see the server's process, it judges a restart by the server's uptime. ZooKeeper 3.5 reports none, and the
+result then says that the restart was not checked.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,21 @@
-"""The one observation of an ensemble from which a plan is made and checked."""
+"""The one observation of an ensemble from which a plan is made and checked.
+
+A planner calls `observe` once, and returns its plan together with that `Observation`. `check_plan` and `annotate_plan` get it
+as an argument. An `Ensemble` keeps no survey for decisions.
+
+`surveys.take_once` never surveys again. `ensemble.survey` does so while an answer is late, and `observe` while a gate may
+still come to pass.
+
+`Observation.judge` is pure. Derive its arguments, such as the excused members, from the same observation.
+In a run, `plan/needs.py` derives them from the plan and the step.
+
+A command that must first locate a moved member, or wait for new pods, does that before it observes. `heal`, `recover`,
+`bootstrap` and `backup restore` expect no healthy ensemble. They have their own conditions to survey again, and decide from the
+last survey.
+
+A planner may ask a host more than a survey does, such as for its Java flags. If a host has answered the survey but not that
+question, zkprov asks it again, and then refuses the plan with exit code 4.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,19 @@
 
 Clients write znodes, and ZooKeeper's user names files and processes. So no value is put into a command manually:
 `tests/unit/project/test_suggested_commands.py` looks for that.
+
+zkprov trusts none of these in its advice:
+
+- a value in a shell command: It is quoted. If it has control characters or would be read as an option, zkprov shows no
+  command.
+- a folder to delete: It must be where zkprov moves the data of that host. zkprov never advises to delete a folder that
+  a server of the inventory uses.
+- an entry of the ledger: If zkprov cannot have written it, it is reported and not used.
+- a removed server on the host of a member: zkprov advises neither to remove that host nor to delete its data.
+- a host name in the configuration: Characters of the shell are written as in a URL: `$HOST` becomes `%24HOST`. Name
+  such a server by its id.
+- a name in a plan file or in `/zkprov/run`: A plan with an invalid host name or id is refused.
+- the unit of a running server: zkprov advises to stop it only if it is `zkprov_unit`.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 A trial also depends on what no file shows, such as a KDC or a security policy. So a stop relies only on a recent trial of this process.
 A routine look also relies on the last trial of an earlier command, which a file in the user's cache has.
 That file is empty after a failure, and after a check without a result.
+
+So `status` runs a trial only if Java, a flag or a file has changed since the server's start and since the last trial.
+With Kerberos, it always runs one.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ from zkprov.plan.names import names_in
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import CORRECTED, CURRENT
 
-OWN_UNIT = 'docs/adopting.md, "supervisord, rc.local and cron"'
+OWN_UNIT = 'docs/start/adopt.md, "supervisord, rc.local and cron"'
 KEEP_UNIT = Suggestion("zkprov adopt --keep-unit", "or, to leave units and releases as they are")
 
 

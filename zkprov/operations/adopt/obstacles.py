@@ -27,7 +27,7 @@ from zkprov.plan.rules.refusals import AGAIN
 COMMAND = "zkprov adopt"
 ONCE_FIXED = Suggestion(COMMAND, AGAIN)
 MAKE_READABLE = manual_step("make it readable: check zkprov_config_dir and the access to the host")
-CLOSED_FOLDER = 'docs/adopting.md, "If ZooKeeper cannot write next to zoo.cfg"'
+CLOSED_FOLDER = 'docs/start/adopt.md, "If ZooKeeper cannot write next to zoo.cfg"'
 
 
 def common_obstacles(

@@ -135,7 +135,13 @@ def _drop_unfit_security(security: Security, unfit: Unfit, gaps: list[Gap]) -> N
     problems = []
     for field, value in security.values.items():
         if why := unfit(field, value):
-            problems.append(Gap((), f"zkprov_{field}: {why}", "set TLS and SASL manually: see docs/security.md"))
+            problems.append(
+                Gap(
+                    (),
+                    f"zkprov_{field}: {why}",
+                    "set TLS and SASL manually: see docs/security/",
+                )
+            )
     if problems:
         gaps += problems
         security.values = {}

@@ -233,7 +233,9 @@ class _RecoveryPlanner:
             names = ", ".join(map(self._name_of, needed))
             result = "that completes a quorum, and nothing is lost"
             suggestions.append(manual_step(f"if possible, bring {names} back with their disks: {result}"))
-        suggestions.append(manual_step('or rebuild it manually, without groups: docs/recover.md, "Quorum groups"'))
+        suggestions.append(
+            manual_step('or rebuild it manually, without groups: docs/repair/quorum-loss.md, "Quorum groups"')
+        )
         headline = "zkprov cannot rebuild an ensemble with quorum groups."
         return Refusal(Rule.DYNAMIC_CONFIG, headline, evidence=tuple(evidence), next=tuple(suggestions))
 
@@ -256,7 +258,9 @@ class _RecoveryPlanner:
         newer = next((other for other in ranked if other.members.version > best.members.version), None)
         if newer is None:
             return None
-        choose = manual_step('choose one of them, and move the disk of the other aside: docs/incidents.md, "No quorum"')
+        choose = manual_step(
+            'choose one of them, and move the disk of the other aside: docs/repair/quorum-loss.md, "No quorum"'
+        )
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             f"{best.host} has the newest data, but an older configuration than {newer.host}.",

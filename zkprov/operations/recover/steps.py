@@ -190,7 +190,9 @@ class RecoverRun(FirstServerRun):
                     if self.recovery.restore and not self.begun.moving:
                         drop_received(host)
             except ZkprovError:
-                notes.append(f'{name} could not be reached and may still have the fence: docs, "Interrupted runs"')
+                notes.append(
+                    f'{name} could not be reached and may still have the fence: docs/repair/runs.md, "A host is fenced"'
+                )
         self.journal.drop(UNFINISHED, self.recovery.ensemble)
         return notes
 

@@ -74,7 +74,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
             Rule.DYNAMIC_CONFIG,
             "zkprov cannot restore an ensemble with quorum groups.",
             evidence=(str(base),),
-            next=(manual_step('restore it manually: docs/backup.md, "Restore manually"'),),
+            next=(manual_step('restore it manually: docs/repair/quorum-loss.md, "Restore manually"'),),
         )
     return _RestorePlanner(health, inventory, request, base, is_foreign=is_foreign).plan()
 
@@ -142,7 +142,11 @@ class _RestorePlanner:
                 Rule.ASK_EVERY_SERVER,
                 "no voter is left that could load the backup.",
                 evidence=tuple(map(str, gone)),
-                next=(manual_step('create a new ensemble, and restore into it: docs/backup.md, "All hosts are gone"'),),
+                next=(
+                    manual_step(
+                        'create a new ensemble, and restore into it: docs/repair/quorum-loss.md, "All hosts are gone"'
+                    ),
+                ),
             )
         first = returning[0]
         if refusal := _refuse_unreadable(first, self.request) or _refuse_without_space(returning, self.request):

@@ -20,7 +20,7 @@ from zkprov.plan.step_kinds import RETIRING, StepKind
 
 ADOPT = Suggestion("zkprov adopt", "makes the configuration dynamic")
 AFTER_THAT = "again, after that"
-EDIT_ONE_BY_ONE = manual_step("change the members in the definitions, by one server: see docs/containers.md")
+EDIT_ONE_BY_ONE = manual_step("change the members in the definitions, by one server: see docs/platforms/containers.md")
 _MOVING_ASIDE = RETIRING | {StepKind.RETURN}
 
 
@@ -74,7 +74,9 @@ def _refuse_forgetful(
 
     suggestions = []
     if any(recreation.to_keep_config for recreation in forgetful.values()):
-        copy = "add these lines, and copy the container's present files into that folder: see docs/containers.md"
+        copy = (
+            "add these lines, and copy the container's present files into that folder: see docs/platforms/containers.md"
+        )
         suggestions.append(manual_step(copy))
         suggestions.append(manual_step("set zkprov_config_dir to the folder on the host"))
     suggestions.append(Suggestion("zkprov restart", "creates the containers again, one at a time"))

@@ -174,7 +174,7 @@ def refuse_early_vote(
         suggestions = bring_back(missing, names, command)
     else:
         # only groups can be the reason
-        advice = f'give {name} another {GROUP}, or first add a server to its group: docs, "Groups and weights"'
+        advice = f'give {name} another {GROUP}, or first add a server to its group: docs/reference/settings.md, "Groups and weights"'
         suggestions = (manual_step(advice),)
     refusal = _explain_early_vote(promotion, name, names)
     return msgspec.structs.replace(refusal, evidence=(*refusal.evidence, *evidence), next=suggestions)

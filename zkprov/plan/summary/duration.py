@@ -1,4 +1,7 @@
-"""Estimates how long the run of a plan takes. docs/plans.md has the method.
+"""Estimates how long the run of a plan takes.
+
+A wait counts with its full length. Any other step counts with the median of such steps in this machine's journal.
+Without such a record, it gets a fixed time plus the time for the data.
 
 This is the usual time. `time_window.py` needs the longest one instead, because a run must not outlast its window.
 """

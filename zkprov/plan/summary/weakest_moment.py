@@ -1,4 +1,11 @@
-"""Finds how many failures an ensemble tolerates during the steps of a plan. `Step.spare_after` says that only after each."""
+"""Finds how many failures an ensemble tolerates during the steps of a plan. `Step.spare_after` says that only after each.
+
+A voter does not count while it is down, restarts, hands over leadership, gets its vote or changes its quorum address.
+
+While a static ensemble grows or shrinks by one, some servers have the old member list and some the new one. zkprov counts
+the tolerated failures for each list, and shows the lower number. During the last restart, which is that of the leader, only
+the new list counts. The pause for an election does not count as a stop of writes.
+"""
 
 from __future__ import annotations
 

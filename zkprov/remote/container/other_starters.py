@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 DETACHED = {"-d", "--detach", "--wait", "--no-start"}
 MOST_BYTES = 1000000
-LET_IT_DETACH = 'let that unit run `up -d` once: see "A unit that runs Compose" in docs/containers.md'
+LET_IT_DETACH = 'let that unit run `up -d` once: see docs/platforms/containers.md, "A unit that runs Compose"'
 DROP_DEPENDENCY = "remove that depends_on, and create those containers again"
 
 

@@ -5,6 +5,19 @@ hosts use this module, and zkprov itself uses it through `zkprov.model.disclosur
 
 `names_password` answers another question: whether a value is surely a secret. That decides permissions of files and
 refusals, where a wrong guess would break a working host. It never permits showing a value.
+
+By type of file, zkprov shows:
+
+- `zoo.cfg`, `-D` flags: the settings of ZooKeeper 3.4 to 3.9 except its passwords, and common ones of Java; `true` and
+  `false`. It hides every other value.
+- other JVM flags: Java's own options, such as `-Xmx`. It hides the options of agents; commands such as `-XX:OnError`.
+- units, environment variables: systemd's common directives, the variables of `zkServer.sh`, paths, and flags as above.
+  It hides the rest of the line from the first other word.
+- `logback.xml`, `log4j.properties`: levels, patterns, files and sizes. It hides every other value.
+- `jaas.conf`: names of users, modules and keytabs. It hides every other value.
+- URLs: host, port, and the name of a ZooKeeper archive. It hides user, password, query and the rest of the path.
+- comments, quoted logs and commands: sentences. It hides `NAME=VALUE` and URLs as above, and what follows a word such
+  as `password:`.
 """
 
 import re

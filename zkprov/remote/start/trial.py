@@ -3,6 +3,19 @@
 `trial.jar` has the program, and `tools/trial_java/` of the repository its sources. It starts a server of its own, with a scratch
 folder and loopback ports. Java reads the jar from its standard input, together with the planned files, so no secret is in a
 command line. The program ends with one line: `trial passes`, `trial fails WORDS` or `trial waits`.
+
+The trial is a whole server, because many settings fail only when a server begins to serve. It reads `zoo.cfg`, finds a route
+to the members, logs in, and writes a transaction. With TLS, it also makes a handshake with itself. Only a program in the same
+process gets ZooKeeper's exceptions. Hosts have no compiler, so the jar is committed; `make trial` renews it.
+The jar stays in memory, so fapolicyd and `noexec` have no file to deny.
+
+Python still reads what a trial cannot tell, or where none can run:
+
+- `remote/stores/`: for dates, names, the trust between members and the link test, in each survey and in containers
+- `model/config/starting.py`: for manifests, containers and releases that are not installed yet; it also names the line
+- `remote/start/mounted_jars.py`: a trial runs outside the mounts of an adopted unit, and before the links to a new
+  release exist
+- `remote/start/data.py`: a trial must not load the data, which would take the server's whole heap
 """
 
 import io

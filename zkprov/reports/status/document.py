@@ -92,7 +92,7 @@ class SideRow(msgspec.Struct, frozen=True):
 
 
 class IncidentRow(msgspec.Struct, frozen=True):
-    """A shape of a second, a lost or a stuck ensemble (docs: incidents). `foreign`: it has nothing of ours, at hosts of the inventory.
+    """A shape of a second, a lost or a stuck ensemble. `foreign`: it has nothing of ours, at hosts of the inventory.
 
     `weak`: writes go on all the same, so the verdict is degraded, and not unsafe.
     """

@@ -22,8 +22,9 @@ class ServerRow(msgspec.Struct, frozen=True):
 
     `observer_master`: the id of the follower that serves this observer (`observerMasterPort`).
     `outdated`: whether its container was made from another definition than the present one; null without a container.
-    `next_start`: how zkprov knows what a new container starts with: unchanged, harmless-change, predicted, other-pod
-    or assumed. Null if it does not.
+    `next_start`: how zkprov knows what a new container starts with: from the running one (unchanged, harmless-change),
+    from the start script (predicted), from another pod with the same definition (other-pod), or from the running pod and the
+    number of servers in the template (assumed). Null if it does not.
     """
 
     id: int | None

@@ -1,4 +1,4 @@
-# docs/variables.md describes every variable.
+# docs/reference/variables.md describes every variable.
 
 # How zkprov reaches the hosts. These are Ansible's own variables.
 ansible_user: ops
@@ -9,7 +9,7 @@ zkprov_release: "3.9.7"
 zkprov_archive: https://mirror.example/zookeeper/zookeeper-3.9.7/apache-zookeeper-3.9.7-bin.tar.gz
 zkprov_archive_sha512: "00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000" # put the published one here
 # The releases that `zkprov upgrade --to` can install. Also name the running release, because a rollback needs it.
-# See "Upgrade" in docs/restarting.md.
+# See docs/change/upgrade.md.
 # zkprov_releases:
 #   3.8.6: {archive: https://mirror.example/…/apache-zookeeper-3.8.6-bin.tar.gz, sha512: …}
 #   3.9.7: {archive: https://mirror.example/…/apache-zookeeper-3.9.7-bin.tar.gz, sha512: …}
@@ -37,7 +37,7 @@ zkprov_settings:
   maxClientCnxns: 200
   autopurge.purgeInterval: 1
 
-# TLS. Put the certificates on the hosts first. See docs/security.md.
+# TLS. Put the certificates on the hosts first. See docs/security/tls.md.
 # zkprov_posture: tls
 # zkprov_key_store: /etc/zookeeper/tls/server.pem
 # zkprov_trust_store: /etc/zookeeper/tls/ca.pem
@@ -46,7 +46,7 @@ zkprov_settings:
 # zkprov_cert_file: /home/ops/zkprov/zkprov.pem
 # zkprov_key_file: /home/ops/zkprov/zkprov.key
 
-# SASL authenticates servers and clients. Keep its passwords in the vault or in the environment. See docs/security.md.
+# SASL authenticates servers and clients. Keep its passwords in the vault or in the environment. See docs/security/logins.md.
 # zkprov_quorum_sasl: true
 # zkprov_client_sasl: true
 # zkprov_enforce_auth: true

@@ -24,7 +24,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import History
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity, Survey
 
-PAGE = (Path(__file__).parents[4] / "docs/incidents.md").read_text()
+PAGE = (Path(__file__).parents[4] / "docs/repair/incidents.md").read_text()
 
 
 def with_history(made: FakeSurvey, server_id: int, **given: Any) -> FakeSurvey:

@@ -21,7 +21,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.inventory.defaults import KEYS
 from zkprov.model.inventory.hosts import Inventory
 
-PAGE = Path(__file__).parents[4] / "docs/configuration.md"
+PAGE = Path(__file__).parents[4] / "docs/reference/configuration.md"
 
 
 @pytest.fixture(autouse=True)

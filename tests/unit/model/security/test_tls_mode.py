@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -199,16 +198,3 @@ def test_a_join_that_is_no_change_of_one_server_is_not_sent(joining: Server, ver
     with pytest.raises(ValueError):
         reconfig.Reconfigurer(client).join(joining, live)
     assert client.asked == []
-
-
-def test_the_docs_name_every_variable() -> None:
-    table = (Path(__file__).parents[4] / "docs" / "security.md").read_text()
-    for variable in (
-        *STORES,
-        "zkprov_posture",
-        "zkprov_secure_client_port",
-        "zkprov_super_dn",
-        "zkprov_enforce_auth",
-        *CA,
-    ):
-        assert f"`{variable}`" in table

@@ -1,0 +1,69 @@
+"""Makes the page about the keys of a runbook, from its JSON Schema and its verbs."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from zkprov.cli.runbook.verbs import verbs
+from zkprov.runbooks.schema import WINDOW, Schema, runbook_schema
+from zkprov.runbooks.verbs import Verb, VerbKind
+
+
+def page() -> str:
+    known = verbs()
+    runbook = runbook_schema(known)
+    return f"""\
+# The keys of a runbook
+
+`zkprov runbook validate FILE` checks the keys of a [runbook](../change/runbooks.md), and says how to correct each error.
+
+{_keys(runbook)}
+
+## Steps
+
+A step has one verb. These verbs take the options of their [command](../commands/index.md), written without `--`, as in
+`add-node: {{hosts: [zk4]}}` or `ok-to-stop: {{servers: [zk2]}}`:
+
+{_command_verbs(known)}
+
+These verbs exist only in runbooks:
+
+{_own_verbs(known)}
+
+Each step can also have these keys:
+
+{_keys(runbook["$defs"]["step"], without=known)}
+
+## Windows
+
+{_keys(WINDOW)}"""
+
+
+def _keys(mapping: Schema, without: Collection[str] = ()) -> str:
+    rows = ["| key | meaning |", "|---|---|"]
+    for key, schema in mapping["properties"].items():
+        if key not in without:
+            required = " This key is required." if key in mapping.get("required", ()) else ""
+            rows.append(f"| `{key}` | {schema['description']}{required} |")
+    return "\n".join(rows)
+
+
+def _command_verbs(known: Mapping[str, Verb]) -> str:
+    names_of: dict[str, list[str]] = {}
+    for name, verb in known.items():
+        if verb.kind is not VerbKind.OWN:
+            command = " ".join(verb.command).removeprefix("plan ")
+            names_of.setdefault(command, []).append(f"`{name}`")
+    rows = [f"| {', '.join(names)} | `zkprov {command}` |" for command, names in names_of.items()]
+    return "\n".join(["| verb | command |", "|---|---|", *rows])
+
+
+def _own_verbs(known: Mapping[str, Verb]) -> str:
+    rows = ["| verb | option | meaning |", "|---|---|---|"]
+    for name, verb in known.items():
+        if verb.kind is VerbKind.OWN:
+            rows.append(f"| `{name}` | | {verb.help} |")
+            rows += [f"| | `{option.name}` | {option.help} |" for option in verb.options]
+        if verb.kinds:
+            rows.append("| | `kind` | The verb of a change. Write its options beside this key. |")
+    return "\n".join(rows)

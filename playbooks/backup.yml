@@ -13,7 +13,7 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: What is saved
+    - name: Copy the files to the backup
       zkprov_backup:
         dir: "{{ zkprov_backup_dir }}"
         name: "{{ zkprov_backup_name }}"

@@ -11,7 +11,7 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: The files
+    - name: Write the configuration files
       zkprov_files:
         src: "{{ zkprov_files }}"
         config_dir: "{{ zkprov_config_dir }}"

@@ -37,47 +37,47 @@
       start_command: "{{ zkprov_start_command }}"
       folders: "{{ zkprov_folders_wanted if not zkprov_start_command else [] }}"
   tasks:
-    - name: What the host has
+    - name: Inspect the host
       zkprov_look:
         <<: *look
         require: true
         java_comes: "{{ zkprov_java == 'java' }}"
       register: zkprov_seen
 
-    - name: Software and unit
+    - name: Install the software and the unit
       when: not zkprov_start_command
       block:
-        - name: Java from the distribution
+        - name: Install Java from the distribution
           when: not zkprov_seen.java.path
           block:
-            - name: Which distribution
+            - name: Detect the distribution
               ansible.builtin.setup:
                 gather_subset: ["!all", "!min", distribution]
             # The modules apt and dnf need the system's own Python, which may be too old for Ansible (RHEL 8 has 3.6).
-            - name: The package with Java (Debian)
+            - name: Install Java (Debian)
               ansible.builtin.shell: >-
                 apt-get -q update;
                 apt-get -qy -o DPkg::Lock::Timeout=60 --no-install-recommends install {{ zkprov_java_package | quote }}
               environment: {DEBIAN_FRONTEND: noninteractive}
               when: ansible_facts['os_family'] == 'Debian'
-            - name: The package with Java (RHEL)
+            - name: Install Java (RHEL)
               ansible.builtin.shell: '"$(command -v dnf || echo yum)" -y install {{ zkprov_java_package | quote }}'
               when: ansible_facts['os_family'] == 'RedHat'
-            - name: What the host has now
+            - name: Inspect the host again
               zkprov_look:
                 <<: *look
                 require: "{{ not ansible_check_mode }}"
                 java_comes: false
               register: zkprov_seen_now
 
-        - name: User and folders
+        - name: Create the user and the folders
           zkprov_folders:
             user: "{{ zkprov_user }}"
             home: "{{ zkprov_data_dir }}"
             folders: "{{ zkprov_folders_wanted | selectattr('path', 'in', zkprov_seen.folders | map(attribute='path')) }}"
           when: not zkprov_seen.user or zkprov_seen.folders | length > 0
 
-        - name: The release
+        - name: Install the release
           zkprov_release:
             install_dir: "{{ zkprov_install_dir }}"
             release: "{{ zkprov_release }}"
@@ -91,7 +91,7 @@
             zkprov_release | length > 0 and not zkprov_classpath and not zkprov_seen.foreign_unit
             and (not zkprov_seen.release_there or zkprov_seen.current != zkprov_release)
 
-        - name: The unit
+        - name: Write the systemd unit
           zkprov_unit:
             name: "{{ zkprov_unit }}"
             text: "{{ lookup('ansible.builtin.template', 'zookeeper.service.j2') }}"

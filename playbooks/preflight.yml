@@ -29,7 +29,7 @@
       archive: "{{ zkprov_archive }}"
       start_command: "{{ zkprov_start_command }}"
   tasks:
-    - name: What the host has
+    - name: Inspect the host
       zkprov_look:
         <<: *look
         require: true

@@ -9,5 +9,5 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: The host answers
+    - name: Ping the host
       ansible.builtin.ping:

@@ -11,13 +11,13 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: The host is back
+    - name: Reboot the host and wait for it
       ansible.builtin.reboot:
         reboot_timeout: "{{ zkprov_reboot_timeout }}"
       when: not zkprov_run
 
     # zkprov itself waits for the host, and recognizes the reboot by the new boot id
-    - name: The host reboots
+    - name: Reboot the host
       zkprov_reboot:
         control: "{{ zkprov_control }}"
         run: "{{ zkprov_run }}"
@@ -26,5 +26,5 @@
       when: zkprov_run | length > 0
 
     # otherwise Ansible would reuse the dead connection, and wait for an answer on it
-    - name: The connection ends
+    - name: Reset the connection
       ansible.builtin.meta: reset_connection

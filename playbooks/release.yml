@@ -10,7 +10,7 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: The release lies there
+    - name: Unpack the release
       zkprov_release:
         install_dir: "{{ zkprov_install_dir }}"
         release: "{{ zkprov_release }}"

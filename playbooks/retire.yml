@@ -11,7 +11,7 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: The server is gone
+    - name: Stop the server and move its data aside
       zkprov_service:
         state: retired
         unit: "{{ zkprov_unit }}"

@@ -10,7 +10,7 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: The server runs
+    - name: Start the server
       zkprov_service:
         state: started
         unit: "{{ zkprov_unit }}"

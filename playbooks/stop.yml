@@ -11,7 +11,7 @@
   any_errors_fatal: true
   roles: [zkprov]
   tasks:
-    - name: The server is down
+    - name: Stop the server
       zkprov_service:
         state: stopped
         unit: "{{ zkprov_unit }}"

@@ -337,6 +337,10 @@ def held(play: str) -> str:
     tasks = document["tasks"]
     if play == "install":
         tasks = next(task["block"] for task in tasks if "block" in task)
-    before = {"install": "The release", "configure": "The files", "start": "The server runs"}[play]
+    before = {
+        "install": "Install the release",
+        "configure": "Write the configuration files",
+        "start": "Start the server",
+    }[play]
     tasks.insert(next(i for i, task in enumerate(tasks) if task["name"] == before), waits)
     return yaml.safe_dump([document], sort_keys=False)

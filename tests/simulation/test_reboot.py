@@ -19,7 +19,7 @@ from zkprov.remote.problem import Problem
 
 REBOOT = "restart zk1 --reboot"
 LOST = UnreachableError("no route to host", outcome="timeout", place="zk1")
-FAILED = PlayFailed("shutdown is not there", place="zk1", task="The host reboots")
+FAILED = PlayFailed("shutdown is not there", place="zk1", task="Reboot the host")
 
 
 @pytest.fixture

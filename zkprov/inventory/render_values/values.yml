@@ -6,5 +6,5 @@
   gather_facts: false
   become: false
   tasks:
-    - name: What the variables come to
+    - name: Render the variables
       zkprov_values:

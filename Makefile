@@ -3,55 +3,55 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo check test test-rest test-newest test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages trial lint docs wheel dist bench lock clean
-setup: $(STAMP)
+.PHONY: setup help demo check test test-rest test-newest test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages trial lint docs wheel dist bench lock clean
+setup: $(STAMP) ## Create .venv from the lock files (the default)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
 $(STAMP): requirements.lock requirements-uv.lock pyproject.toml .ci/setup
 	@.ci/setup $(VENV)
 	@touch $@
 
-demo: $(STAMP)
+help: ## List these targets
+	@awk -F ':.* ## ' '/^[a-z-]+:/ { printf "%-16s %s\n", $$1, $$2 }' Makefile
+
+demo: $(STAMP) ## Show zkprov at work on a local ensemble
 	@$(VENV)/bin/zkprov lab demo
 
 # Between two edits: the text cases, a sample of the simulation, and the unit tests of the core.
-check: $(STAMP)
+check: $(STAMP) ## Run the fastest tests, between two edits
 	@.ci/check
 
-# The quick tests, and the main kinds of change on real servers. It needs no root. For another sample: ZKPROV_SEED=7 make test.
-test: $(STAMP)
+# It needs no root. For another sample: ZKPROV_SEED=7 make test.
+test: $(STAMP) ## Run the quick tests, and the main changes on real servers
 	@.ci/test --part quick
 
 # What `make test` leaves out of the sample: the tests that start programs or test machines, and the rest of the simulation.
-test-rest: $(STAMP)
+test-rest: $(STAMP) ## Run the rest of CI's sample
 	@.ci/test --part rest
 
-# The same with the newest Python and the newest libraries, as CI runs it.
-test-newest: $(STAMP)
+test-newest: $(STAMP) ## Run that rest with the newest Python and libraries
 	@.ci/unlocked newest
 	@.venv-newest/bin/python -m tests.suites --part rest
 
 # Runs every test that has no valid pass on this machine. All of them take hours.
-test-all: $(STAMP)
+test-all: $(STAMP) ## Run every test; this takes hours
 	@.ci/test --whole
 
-# Ensembles in Docker and podman, on test machines. It needs root, and for two tests micromamba.
-test-containers: $(STAMP)
+# It needs root, and for two tests micromamba.
+test-containers: $(STAMP) ## Test ensembles in Docker and podman
 	@.ci/test --whole containers
 
-# Ensembles on a real Kubernetes. It needs root and micromamba, and installs Kubernetes from conda-forge.
-test-kubernetes: $(STAMP)
+# It needs root and micromamba, and installs Kubernetes from conda-forge.
+test-kubernetes: $(STAMP) ## Test ensembles on a real Kubernetes
 	@.ci/test --whole kubernetes
 
-# Simulates every kind of change with every kind of fault.
 # For a sample: SCENARIOS=2000 PAIRS=20 SEED=7 make explore. For every point: POINTS=all make explore.
-explore: $(STAMP)
+explore: $(STAMP) ## Simulate every kind of change with every kind of fault
 	@$(PY) -m tests.simulation.explore $(if $(POINTS),--points $(POINTS)) $(if $(SCENARIOS),--scenarios $(SCENARIOS)) \
 	  $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED))
 
-# Mutation testing: counts the defects in the safety core that the fast tests catch.
 # For a part: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.
-mutants: $(STAMP) $(VENV)/.mutants-installed
+mutants: $(STAMP) $(VENV)/.mutants-installed ## Count the planted defects that the fast tests catch
 	@$(PY) -m tests.mutants $(FILES) $(if $(SAMPLE),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(EFFORT),--effort $(EFFORT))
 
@@ -60,56 +60,55 @@ $(VENV)/.mutants-installed: requirements-mutants.lock $(STAMP)
 	@touch $@
 
 # Random changes under random faults on busy ensembles: SEED=7 MINUTES=60 ZNODES=200000 make soak.
-soak: $(STAMP)
+soak: $(STAMP) ## Make random changes under random faults
 	@$(PY) -m tests.soak --seed $(or $(SEED),1) --minutes $(or $(MINUTES),10) $(if $(ZNODES),--znodes $(ZNODES))
 
 # 50 changes in a row on one busy ensemble, without faults: CHANGES=6 ZNODES=1000000 RELEASE=3.8.6 make series.
-series: $(STAMP)
+series: $(STAMP) ## Make 50 changes in a row on a busy ensemble
 	@$(PY) -m tests.soak.series $(if $(CHANGES),--changes $(CHANGES)) $(if $(ZNODES),--znodes $(ZNODES)) \
 	  $(if $(RELEASE),--release $(RELEASE))
 
 # Creates, detects and heals each known kind of second ensemble, and writes the table in docs/reference/measurements.md.
-outcomes: $(STAMP)
+outcomes: $(STAMP) ## Create, detect and heal each known incident
 	@rm -f .outcomes
 	@ZKPROV_OUTCOMES=.outcomes CI=true $(PY) -m pytest tests/incidents/test_ways_out.py tests/incidents/test_no_other_side.py --whole -n 2 -q
 	@$(PY) -m tests.incidents.outcomes .outcomes docs/reference/measurements.md
 	@rm -f .outcomes
 
 # Copies the screens in README.md and docs/ from real runs, in a few minutes. For one page: PAGES=docs/start/quick-start.md.
-screens: $(STAMP)
+screens: $(STAMP) ## Renew the manual's screens from real runs
 	@$(PY) -m tools.docs_generator.screens $(PAGES)
 
 # The pictures in docs/pictures/, from real servers. It needs Debian's chromium and chromium-driver.
-pictures: $(STAMP)
+pictures: $(STAMP) ## Renew the manual's pictures
 	@$(PY) -m tools.docs_generator.pictures
 
 # The pages that are made from the code: commands, variables, releases, copies of examples and the manual page.
-pages: $(STAMP)
+pages: $(STAMP) ## Renew the generated pages
 	@$(PY) -m tools.docs_generator
 
-# Compiles the Java program that tries a start on the hosts. It needs a JDK.
-trial: $(STAMP)
+# It needs a JDK.
+trial: $(STAMP) ## Compile the Java program for trial starts
 	@$(PY) tools/trial_java/build.py
 
-lint: $(STAMP)
+lint: $(STAMP) ## Check style, types, imports and the manual
 	@.ci/lint
 
-docs: $(STAMP)
+docs: $(STAMP) ## Build the manual in site/
 	@NO_MKDOCS_2_WARNING=1 $(VENV)/bin/mkdocs build --strict
 
 # For machines that have no checkout: dist/zkprov-<version>-py3-none-any.whl
-wheel: $(STAMP)
+wheel: $(STAMP) ## Build the wheel in dist/
 	@$(PY) -m hatchling build -t wheel
 
-# The files of a release: the wheel and the sdist, in dist/.
-dist: $(STAMP)
+dist: $(STAMP) ## Build the wheel and the sdist in dist/
 	@$(PY) -m hatchling build -t wheel -t sdist
 
-bench: $(STAMP)
+bench: $(STAMP) ## Run all benchmarks
 	@$(PY) -m bench
 
 # Run this after a change of dependencies. Locked versions are kept where possible.
-lock: $(STAMP)
+lock: $(STAMP) ## Renew the lock files
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
 	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kubernetes --extra kafka --extra report --group dev pyproject.toml -o requirements.lock
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
@@ -117,5 +116,5 @@ lock: $(STAMP)
 	@grep -o 'gssapi>=[0-9.]*' pyproject.toml | $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes \
 	  --no-annotate --no-header --no-emit-index-url --no-emit-find-links -c requirements.lock - -o requirements-kerberos.lock
 
-clean:
+clean: ## Remove the virtual environments
 	rm -rf $(VENV) .venv-*

@@ -1,4 +1,4 @@
-# Set-up, lint and all test suites: .ci/run.
+# Set-up, lint and a sample of the tests: .ci/run. all-tests.yml runs whole suites once a week.
 name: ci
 on:
   push:

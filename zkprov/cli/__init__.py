@@ -57,6 +57,7 @@ SECTIONS = {
     "Repair an ensemble": {
         "heal": ("zkprov.cli.repair.heal:heal", "Repair a split: keep one side, fence the others."),
         "recover": ("zkprov.cli.repair.recover:recover", "Rebuild an ensemble that lost its quorum for good."),
+        "backup": ("zkprov.cli.repair.backup:backup", "Create, list, verify, fetch or restore backups."),
         "salvage": ("zkprov.cli.repair.salvage:salvage", "Find and replay writes that only the losing side has."),
     },
     "Plan and control runs": {
@@ -75,7 +76,6 @@ SECTIONS = {
         "lab": ("zkprov.cli.lab.command:lab", "Run a test ensemble on this machine."),
         "canary": ("zkprov.cli.inspect.canary:canary", "Check during maintenance that no write is lost."),
         "notify": ("zkprov.cli.notify:notify", "Test the receivers of notifications."),
-        "backup": ("zkprov.cli.repair.backup:backup", "Create, list, verify, fetch or restore backups."),
         "retired": ("zkprov.cli.change.retired:retired", "List removed servers; confirm that disks are wiped."),
         "grant": ("zkprov.cli.change.grant:grant", "Allow a user other than the super user to change members."),
         "config": ("zkprov.cli.config:config", "Check the configuration file, and show its defaults."),

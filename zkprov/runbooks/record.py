@@ -67,7 +67,8 @@ class RunbookRecord(msgspec.Struct, frozen=True):
     """One run of one runbook.
 
     `digest`: of its steps and parameters. `window`: when the last window opened that it used. `windows`: how many
-    windows it used. `outside`: the reason why it ran outside its window, if it did.
+    windows it used. `outside`: the reason why it ran outside its window, if it did. `failed_step`: the number (from 1)
+    of the step that made it fail; 0 if no step did, null if that is not recorded.
     """
 
     id: str
@@ -87,6 +88,7 @@ class RunbookRecord(msgspec.Struct, frozen=True):
     why: str = ""
     outside: str = ""
     format: int = FORMAT
+    failed_step: int | None = None
 
     @property
     def position(self) -> int:
@@ -102,10 +104,12 @@ class RunbookRecord(msgspec.Struct, frozen=True):
         return self._number_of_failure() or min(self.position + 1, len(self.steps))
 
     def _number_of_failure(self) -> int | None:
-        """The number (from 1) of the step that made the run fail. The stored record says that only in `why`."""
+        """The number (from 1) of the step that made the run fail."""
         if self.state is not State.FAILED:
             return None
-        # an approval that was asked for again fails before steps that are done
+        if self.failed_step is not None:
+            return self.failed_step
+        # Older records name the step only in `why`. An approval that was asked for again fails before steps that are done.
         for number in range(self.position, 0, -1):
             step = self.steps[number - 1]
             if step.outcome is Outcome.FAILED and self.why.startswith(f"{step.name}: "):

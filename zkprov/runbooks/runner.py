@@ -113,7 +113,7 @@ class RunbookRunner:
         self.notifications.readdress(self.book.notify, record.runbook, record.ensemble, record.inventory)
         with self.notifications.sending():
             self.record = record
-            self._save(state=State.RUNNING, why="", ended=None, exit_code=None)
+            self._save(state=State.RUNNING, why="", ended=None, exit_code=None, failed_step=None)
             try:
                 while self.record.state is State.RUNNING and self.record.position < len(self.book.steps):
                     self._advance()
@@ -146,7 +146,8 @@ class RunbookRunner:
         if result.outcome is Outcome.FAILED and not self.continues_after_failure(self.record, number):
             # the negative exit code of a killed command means nothing for the runbook
             exit_code = max(result.runbook_exit_code, ExitCode.FAILED)
-            self._finish(State.FAILED, exit_code=exit_code, why=f"{self.book.steps[number].name}: {result.message}")
+            why = f"{self.book.steps[number].name}: {result.message}"
+            self._finish(State.FAILED, exit_code=exit_code, why=why, failed_step=number + 1)
 
     def continues_after_failure(self, record: RunbookRecord, number: int) -> bool:
         """Whether to continue after a step that failed.
@@ -475,8 +476,8 @@ class RunbookRunner:
 
     # -- the record
 
-    def _finish(self, state: State, *, exit_code: int, why: str) -> None:
-        self._save(state=state, exit_code=exit_code, ended=self.clock.now(), why=why)
+    def _finish(self, state: State, *, exit_code: int, why: str, failed_step: int = 0) -> None:
+        self._save(state=state, exit_code=exit_code, ended=self.clock.now(), why=why, failed_step=failed_step)
         if self.book.notify is not None:
             self.notifications.notify(self.book.notify, self.record, Occasion.ENDED)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 
+import msgspec
 import pytest
 from click.testing import CliRunner
 
@@ -41,6 +42,8 @@ class TestStatus:
     def test_a_run_that_failed_is_shown_at_the_step_that_failed(self, stand):
         ended = stand.go(steps(PASS, FAIL, "wait: {for: 1s}"))
         assert ended is not None and "2 of 3" in self.shown(stand)[0]
+        assert msgspec.structs.replace(ended, why="other words").shown_position == 2
+        assert msgspec.structs.replace(ended, failed_step=None).shown_position == 2, "an older record"
         assert stand.go(steps(PASS)).shown_position == 1
 
     def test_the_hosts_that_a_step_rebooted_are_shown(self, stand):

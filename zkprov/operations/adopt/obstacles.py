@@ -16,7 +16,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import STOPPED, SUPER_PASSWORD, Inventory
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.findings import AdoptionGaps, member_disks
 from zkprov.operations.adopt.layout_plan import LayoutChange, member_hosts
@@ -74,9 +74,7 @@ def join_obstacles(obstacles: Sequence[Refusal]) -> Refusal:
 
 def _numbered_suggestions(obstacle: Refusal, number: int) -> list[Suggestion]:
     """The suggestions without the final `zkprov adopt`. The first one names the number of the obstacle."""
-    own = [
-        Suggestion(command, purpose.removesuffix(", then:")) for command, purpose in obstacle.next if command != COMMAND
-    ]
+    own = [Suggestion(command, purpose) for command, purpose in obstacle.next if command != COMMAND]
     if own:
         own[0] = Suggestion(own[0].command, f"for {number}: {own[0].purpose}")
     return own
@@ -214,11 +212,10 @@ def refuse_other_manager(inventory: Inventory, names: Set[str], missing: Sequenc
         "after the adoption, that would bring back an old configuration",
         *(f"missing  {line}" for line in missing),
     )
-    stopped = f"for the whole group, set zkprov_foreign_config_manager: {STOPPED} in {inventory.path}, then:"
+    stopped = f"for the whole group, set zkprov_foreign_config_manager: {STOPPED} in {inventory.path}"
     suggestions = (
         manual_step("make sure that no such program writes zoo.cfg on these hosts"),
-        manual_step(stopped),
-        Suggestion(COMMAND),
+        *step_then(stopped, COMMAND),
     )
     return Refusal(
         Rule.LIVE_CONFIG, "another configuration manager may overwrite zoo.cfg.", evidence=evidence, next=suggestions

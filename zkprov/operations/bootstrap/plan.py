@@ -20,7 +20,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.admission import folders_text, refuse_unless_empty
@@ -303,6 +303,6 @@ def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
         Rule.EMPTY_JOINER,
         f"cannot determine whether {host.name} is empty.",
         evidence=(why,),
-        next=(manual_step(f"make {folders_text(host)} on {host.name} readable, then:"), Suggestion("zkprov bootstrap")),
+        next=step_then(f"make {folders_text(host)} on {host.name} readable", "zkprov bootstrap"),
         exit_code=ExitCode.NOT_HEALTHY,
     )

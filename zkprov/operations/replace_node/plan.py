@@ -36,7 +36,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddRequest, append_new_hosts
 from zkprov.operations.draft import Draft
@@ -212,11 +212,11 @@ def _suggestions_for_old_disk(disk: Disk | None, server: Server, request: NewDis
         stop = manual_step(f"find out why it does not answer, and stop it on {request.name} before you move its files")
         return (stop, Suggestion(request.command, AGAIN))
 
-    move_aside = manual_step(f"if its files are not needed, move them aside on {request.name}, then:")
+    move_aside = step_then(f"if its files are not needed, move them aside on {request.name}", request.command)
     if why_not_start(disk, server):
-        return (move_aside, Suggestion(request.command))
+        return move_aside
     start = Suggestion(f"zkprov restart --only {request.name}", "starts it with its present data")
-    return (start, move_aside, Suggestion(request.command))
+    return (start, *move_aside)
 
 
 def _refuse_empty_vote(health: Health, host: InventoryHost, server: Server, request: NewDiskRequest) -> Refusal | None:
@@ -272,7 +272,7 @@ def _refuse_return(health: Health, live: Members, server: Server, request: NewDi
             rule=Rule.SPARE_VOTER,
             headline=f"without {request.name}, the others are not a quorum.",
             evidence=(f"{quorum_size(live)}; in sync without {request.name}: {listed(blocker.in_sync, names)}",),
-            next=(manual_step(f"bring {missing} back first, then:"), Suggestion(request.command)),
+            next=step_then(f"bring {missing} back first", request.command),
         )
 
     wait_s = newcomers_to_await(live, newcomers, server.id)[-1].left_s

@@ -29,7 +29,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.kinds import PlanKind
@@ -345,8 +345,7 @@ def _how_to_hand_over(moved: Moved, command: str) -> Suggestions:
     return (
         manual_step(f"for now, write its former address into the inventory again: {former}"),
         hand_over,
-        manual_step("write its new address into the inventory, then:"),
-        Suggestion(command),
+        *step_then("write its new address into the inventory", command),
     )
 
 

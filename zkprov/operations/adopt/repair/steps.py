@@ -38,7 +38,7 @@ from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, each_once, manual_step
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, each_once, manual_step, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.obstacles import COMMAND
@@ -265,7 +265,7 @@ class RepairSteps(QuorumlessRun):
         disks = {facts.name: facts.disk.value for facts in survey.servers if facts.disk.value is not None}
         if lost := [name for name in self.plan.hosts if name in disks and lacks_config(disks[name], config)]:
             what = f"the zoo.cfg of {', '.join(lost)} has lost config {config.version_hex} again"
-            remedy = (manual_step("stop the program that writes zoo.cfg, then:"), ABORT, Suggestion(COMMAND))
+            remedy = (*step_then("stop the program that writes zoo.cfg", ABORT.command), Suggestion(COMMAND))
             raise GateFailed(failed_gate(Gate.ZOO_CFG, what, rule=Rule.LIVE_CONFIG, remedy=remedy))
         if unread := [name for name in self.plan.hosts if name not in disks]:
             what = f"the zoo.cfg of {', '.join(unread)} cannot be read"

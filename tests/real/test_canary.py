@@ -46,7 +46,7 @@ def numbers(*hosts: InventoryHost) -> list[str]:
             return []
 
 
-def singing(zkprov: Zkprov, *hosts: InventoryHost, timeout: str = "5") -> Running:
+def start_canary(zkprov: Zkprov, *hosts: InventoryHost, timeout: str = "5") -> Running:
     """A canary that has written through three members. At the end it waits four times as long for a member."""
     running = zkprov.start("canary", "--for", "10m", "--output", "json", "--timeout", timeout)
     wait_for(lambda: len(numbers(*hosts)) > 3, what="the canary's first writes")
@@ -66,13 +66,13 @@ def left(zkprov: Zkprov) -> list[str]:
 
 def test_fifteen_seconds_without_a_quorum_lose_nothing(three: Zkprov) -> None:
     lab = three.lab
-    running = singing(three, *lab.founders)
+    running = start_canary(three, *lab.founders)
     leader = leader_of(list(lab.founders))
     dead = [leader, next(h for h in lab.founders if h != leader)]
     for host in dead:
         kill(lab, host.id or 0)
     wait_for(lambda: not any(mode(h) for h in lab.founders), what="the loss of the quorum")
-    lost = subprocess.Popen(["sleep", "15"])  # as long as the issue asks, whatever the machine
+    lost = subprocess.Popen(["sleep", "15"])
     lost.wait()
     for host in dead:
         LocalHost(host).service.start()
@@ -88,7 +88,7 @@ def test_its_writes_do_not_fill_the_leader_s_log_with_errors(three: Zkprov) -> N
         assert logs
         return sum(log.read_text().count("Missing AuthenticationProvider") for log in logs)
 
-    running = singing(three, *three.lab.founders)
+    running = start_canary(three, *three.lab.founders)
     before = errors()
     written = set(numbers(*three.lab.founders))
     wait_for(lambda: len(set(numbers(*three.lab.founders)) - written) > 3, what="more writes")
@@ -99,7 +99,7 @@ def test_its_writes_do_not_fill_the_leader_s_log_with_errors(three: Zkprov) -> N
 
 def test_a_write_that_was_deleted_by_hand_is_lost(three: Zkprov) -> None:
     lab = three.lab
-    running = singing(three, *lab.founders)
+    running = start_canary(three, *lab.founders)
     with client(*lab.founders, lab=lab) as session:
 
         def deleted() -> bool:
@@ -119,7 +119,7 @@ def test_a_write_that_was_deleted_by_hand_is_lost(three: Zkprov) -> None:
 def test_a_frozen_member_makes_the_verdict_unknown(three: Zkprov) -> None:
     lab = three.lab
     frozen = next(h for h in lab.founders if mode(h) == "follower")
-    running = singing(three, *lab.founders, timeout="3")
+    running = start_canary(three, *lab.founders, timeout="3")
     freeze(lab, frozen.id or 0)
     try:
         writes = ended(running, 4)
@@ -131,7 +131,7 @@ def test_a_frozen_member_makes_the_verdict_unknown(three: Zkprov) -> None:
 
 def test_after_a_crash_and_a_truncated_file_the_next_canary_replays(three: Zkprov) -> None:
     lab = three.lab
-    running = singing(three, *lab.founders)
+    running = start_canary(three, *lab.founders)
     freeze(lab, leader_of(list(lab.founders)).id or 0)
     (file,) = (three.folder / "canary").glob("*.letters")
     try:
@@ -201,7 +201,7 @@ def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
     """All members get older data back, as after a wrong restore."""
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
-    running = singing(zkprov, *lab.founders)
+    running = start_canary(zkprov, *lab.founders)
     folders = [Path(folder) for h in lab.founders for folder in {h.data_dir, h.data_log_dir}]
     for host in lab.founders:
         kill(lab, host.id or 0)
@@ -231,7 +231,7 @@ def test_changes_report_that_no_write_was_lost(make_lab: Any, tmp_path: Path) ->
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     leader = leader_of(list(lab.founders))
-    running = singing(zkprov, *lab.founders)
+    running = start_canary(zkprov, *lab.founders)
 
     def change(*command: str) -> None:
         done = zkprov(*command, *QUICK, "--step-timeout", "40", "--output", "json", timeout_s=240).expect(0)

@@ -132,8 +132,9 @@ class _ProgramAnswer(msgspec.Struct):
     remedy: str = ""
 
 
-# Created at import, because msgspec crashes if two threads use a type for the first time at once.
-_ANSWER = msgspec.json.Decoder(_ProgramAnswer)
+# This prepares the type at import, because msgspec crashes if two threads use a type for the first time at once.
+msgspec.json.Decoder(_ProgramAnswer)
+
 _ERRORS: dict[str, type[ZkprovError]] = {
     "busy": BusyError,
     "interrupted": InterruptedRun,

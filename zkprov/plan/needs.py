@@ -15,7 +15,10 @@ from zkprov.plan.traits import Traits
 
 
 def needs_in(whole: Plan, step: Step, traits: Traits, *, is_resumed: bool = False) -> Needs:
-    """Until the step has brought its server back. `is_resumed`: whether an earlier attempt was interrupted in it."""
+    """What the gates must show during `step`, until it has brought its server back.
+
+    `is_resumed`: whether an earlier attempt was interrupted in this step
+    """
     needs = _needs_from(whole, step, step.number, traits)
     if step.kind is StepKind.CREATE and is_resumed:
         return needs.excusing(step.server)
@@ -36,12 +39,12 @@ def needs_in(whole: Plan, step: Step, traits: Traits, *, is_resumed: bool = Fals
 
 
 def needs_after(whole: Plan, step: Step, traits: Traits) -> Needs:
-    """Once the step has brought its server back."""
+    """What the gates must show once `step` has brought its server back."""
     return _needs_from(whole, step, step.number + 1, traits)
 
 
 def _needs_from(whole: Plan, step: Step, number: int, traits: Traits) -> Needs:
-    """For the change that `step` belongs to, when its steps before `number` are done."""
+    """What the gates must show for the change that `step` belongs to, when its steps before `number` are done."""
     plan = part_at(whole, step.number)
     unneeded = traits.unneeded_gates(plan)
     if plan.only_starts:

@@ -239,12 +239,6 @@ class Plan(msgspec.Struct, frozen=True):
         return any(step.kind in RECONFIGURING or step.hands_over for step in self.steps)
 
     @property
-    def changes_only_a_role(self) -> bool:
-        """Whether its joiner or leaver is a member before and after, which only gets a vote or gives it up."""
-        acts = {step.kind for step in self.steps} - {StepKind.SETTLE}
-        return acts in ({StepKind.PROMOTE}, {StepKind.DEMOTE})
-
-    @property
     def servers(self) -> tuple[Server, ...]:
         """The lines of all servers that the plan is about: the future one of a server that joins or moves."""
         return (

@@ -33,7 +33,7 @@ LONGEST_LINE = 100_000
 
 
 class ProgramResult(msgspec.Struct, frozen=True):
-    """`output`: its standard output. `said`: the end of its standard error. `late`: it was stopped because its time was over."""
+    """`output`: its standard output. `messages`: the end of its standard error. `late`: it was stopped at its time limit."""
 
     exit_code: int
     output: str = ""

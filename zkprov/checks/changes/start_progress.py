@@ -84,7 +84,7 @@ class StartProgress:
         self._read_in_stage = 0
 
     def see_port(self, outcome: FactOutcome) -> bool:
-        """`outcome`: of `srvr`."""
+        """Updates the phase from the outcome of `srvr`. Returns whether the server has come further than before."""
         stage = _STAGE_BY_OUTCOME.get(outcome, _Stage.CLOSED)
         if stage is not self._stage:
             self._stage = stage
@@ -99,7 +99,7 @@ class StartProgress:
         return True
 
     def see_process(self, process: ProcessFacts) -> bool:
-        """For a server that does not serve."""
+        """Updates the phase of a server that does not serve yet. Returns whether its process has made progress in reading data."""
         newly_read = 0
         if process.bytes_read is not None:
             newly_read = 0 if self._read is None else max(0, process.bytes_read - self._read)
@@ -119,7 +119,7 @@ class StartProgress:
         return self._read_in_stage <= MOST_SNAPSHOTS * self.snapshot_bytes + LOG_BYTES
 
     def _phase_by(self, sockets: Sockets | None, *, has_read: bool) -> StartPhase:
-        """Bytes alone do not show a sync, because Java also reads its classes."""
+        """The phase that the client port and the sockets show. Bytes alone do not show a sync, because Java also reads its classes."""
         if self._stage is _Stage.CLOSED:
             return StartPhase.STARTING
         is_connected = sockets is not None and not self._leader_ports.isdisjoint(sockets.connected)
@@ -149,7 +149,7 @@ class Backlog:
         self._least = 0
 
     def see(self, survey: Survey) -> bool:
-        """Returns whether the backlog is clearly smaller than ever before."""
+        """Updates the backlog from a survey. Returns whether it is clearly smaller than ever before."""
         self.server, self.left = _slowest(survey)
         if self.left <= MAX_BEHIND:
             self.server = ""

@@ -31,7 +31,7 @@ from zkprov.proof.possible_configs import ObservedConfig
 class AwaitedVote(msgspec.Struct, frozen=True):
     """What would end the wait: the configuration `wanted` in the file `path` on the second voter's host.
 
-    `laid`: whether the file is there already
+    `is_written`: whether the file is there already
     """
 
     first: str

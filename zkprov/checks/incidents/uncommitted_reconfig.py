@@ -43,8 +43,8 @@ class PendingReconfig(msgspec.Struct, frozen=True):
 
     `leader`: name of the leader
     `before`, `after`: the configuration in force, and the one that waits
-    `acknowledge`: ids of voters of `before` that acknowledge it now
-    `look`: those that look for a leader by both configurations
+    `acknowledging`: ids of voters of `before` that acknowledge it now
+    `looking`: those that look for a leader by both configurations
     `missing`: those that do not run or were not seen
     `promoted`: id → name of observers that serve and are to vote
     `evidence`: one line for each server

@@ -74,7 +74,7 @@ class GateFailed(Exception):
 class _KeptSurvey(NamedTuple):
     survey: Survey
     ended_at: float
-    """By the monotonic clock."""
+    """When the survey ended, by the monotonic clock."""
 
     @property
     def usable_until(self) -> float:
@@ -123,7 +123,7 @@ class GateWaiter:
         self._last_survey: Survey | None = None
         """The last survey of all servers that was judged. A confirming survey never replaces it."""
         self._last_needs: Needs | None = None
-        """Those by which it was judged."""
+        """The needs by which `_last_survey` was judged."""
         self._survey_before_last: Survey | None = None
         """The survey that `_last_survey` was compared with."""
         self._survey_began_at = 0.0
@@ -131,7 +131,7 @@ class GateWaiter:
         self._host_wait_s = 0.0
         """How long the last survey has waited for slow hosts before its last round."""
         self._dead_hosts: frozenset[str] = frozenset()
-        """Those without whose answers the last survey has passed the gates."""
+        """The hosts that did not answer in the last survey, if its gates passed anyway. The next survey hardly waits for them."""
         self._two_leaders_since: float | None = None
         self._passed_summaries: dict[str, str] = {}
         """Gate → its last summary, for each gate that has ever passed in this run."""
@@ -146,7 +146,7 @@ class GateWaiter:
         return survey
 
     def await_dead_hosts(self) -> None:
-        """Gives them the whole time in the next survey, because one may have returned that answers slowly."""
+        """Makes the next survey wait its full time for the hosts that seemed dead. One may be back, and answer slowly."""
         self._dead_hosts = frozenset()
 
     def keep(self, survey: Survey, ended: float | None = None) -> None:
@@ -158,12 +158,12 @@ class GateWaiter:
         self._kept = _KeptSurvey(survey, ended_at)
 
     def keep_last(self) -> None:
-        """Like `keep`, for the survey that was judged last."""
+        """Uses the survey that was judged last for the next gate; see `keep`."""
         if self._last_survey is not None:
             self.keep(self._last_survey, ended=self._survey_began_at + self._last_survey.took)
 
     def drop_kept(self) -> None:
-        """Call this after an act of the operator, such as a hook."""
+        """Makes the next gate take a new survey. Call this after an act of the operator, such as a hook."""
         self._kept = None
 
     @property

@@ -120,7 +120,7 @@ class WantedFiles(msgspec.Struct, frozen=True):
 
     `unit`: None if zkprov does not write it
     `release`: empty if the inventory names none
-    `stands_in`: files that may be missing, because zkprov replaces them when it starts the server
+    `optional`: files that may be missing, because zkprov replaces them when it starts the server
     """
 
     files: dict[str, str]

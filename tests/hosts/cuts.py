@@ -191,6 +191,13 @@ class Scene:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
 
+    def kill_cleanup(self) -> None:
+        """Kills the processes that would end the plays of a killed zkprov."""
+        for pid in self.processes():
+            with contextlib.suppress(OSError):
+                if b"zkprov-cleanup" in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0"):
+                    os.kill(pid, signal.SIGKILL)
+
     def processes(self) -> list[int]:
         """Of this scene, by their environment: commands, and what they have started."""
         word = f"XDG_STATE_HOME={self.folder}/".encode()

@@ -72,7 +72,7 @@ def test_a_run_is_killed_with_its_children_and_then_cut_off_for_a_while(scene: S
 def test_a_run_is_killed_in_a_hook_and_then_the_leader_loses_its_power(scene: Scene) -> None:
     leader = scene.leader()
     scene.kill(add(scene, "before start"))
-    assert scene.orphans(), "nothing is left"
+    scene.await_end(scene.orphans())
     scene.release()
 
     end_after_a_power_cut(scene, scene.resume_until(BEFORE_PROMOTION), leader)
@@ -80,7 +80,9 @@ def test_a_run_is_killed_in_a_hook_and_then_the_leader_loses_its_power(scene: Sc
 
 def test_orphans_of_a_killed_zkprov_do_no_harm(scene: Scene) -> None:
     """Its play continues only after another zkprov has ended the run."""
-    scene.kill(add(scene, "in configure"))
+    running = add(scene, "in configure")
+    scene.kill_cleanup()
+    scene.kill(running)
     orphans = scene.orphans()
     assert orphans, "nothing is left"
     found = scene.carried_on(None, NEW)

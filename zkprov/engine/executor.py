@@ -26,6 +26,7 @@ import msgspec
 
 from zkprov.checks.changes.ok_to import OF_READINESS
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.abort import Abort, with_missing_members
@@ -62,6 +63,8 @@ ACCEPT_IN_NEW_PLAN = manual_step(
 SHOW_IN_NEW_PLAN = manual_step(
     "--accept covers only what the plan has shown; to accept this too, abort, and repeat the change"
 )
+ABOUT_ABSENT_MEMBERS = (Gate.ONE_LEADER, Gate.MEMBERS_ANSWER, Gate.SPARE)
+"""The gates whose advice names the members that do not serve."""
 NO_LEADER_S = 0.5
 """Time limit for a write to the ledger while the ensemble is known to have no leader."""
 
@@ -74,11 +77,13 @@ class _Failure(NamedTuple):
     outcome: RunOutcome
     undone: str | None = None
     """What `Handler.undo` has returned; None while the effect of the step remains."""
+    present_advice: Suggestions = ()
+    """Replaces the suggestions of the error if the undo has made them obsolete."""
 
     @property
     def advice(self) -> Suggestions:
         """The first suggestions of the result."""
-        return suggestions_for(self.error) or (STATUS,)
+        return self.present_advice or suggestions_for(self.error) or (STATUS,)
 
     @property
     def exit_code(self) -> ExitCode:
@@ -331,11 +336,26 @@ class Executor(ActiveRun):
         except (ZkprovError, GateFailed) as error:
             return self._stop_after_failed_undo(failure, error)
 
+        failure = failure._replace(present_advice=self._advice_after_undo(failure.error))
         if failure.undone is None or has_restarted_others(self.plan, step):
             return self._stop_halfway(failure)
         return End(
             State.UNDONE, lambda _: self._undone(failure), instead=partial(self._stop_after_failed_undo, failure)
         )
+
+    def _advice_after_undo(self, error: RunError) -> Suggestions:
+        """The undo may have started a member that a gate advises to start. Empty if the advice of the error still holds."""
+        if not isinstance(error, GateFailed) or isinstance(error, Outage):
+            return ()
+        if error.gate.unsafe or error.gate.gate not in ABOUT_ABSENT_MEMBERS:
+            return ()
+        if not self.plan.begun_step(self.current_step.number):
+            return ()
+        with contextlib.suppress(ZkprovError):
+            health = check_health(self.gates.take_survey())
+            if any(facts.serving and facts.name == self.current_step.host for facts in health.topology.members):
+                return health.gate(Gate.MEMBERS_ANSWER).next or (STATUS,)
+        return ()
 
     def _undo_failed_step(self, step: Step) -> str | None:
         try:

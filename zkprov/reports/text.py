@@ -269,12 +269,14 @@ def show_result(ended: Result, *, details: bool = True, said: Collection[str] = 
     """
     out = console(err=ended.exit_code != 0)
     headline = ended.headline
-    pause = milliseconds(ended.longest_pause_s) if ended.exit_code == 0 and ended.longest_pause_s else ""
+    pause = milliseconds(ended.longest_pause_s) if ended.longest_pause_s else ""
     writes = f"zkprov's own: {account_text(ended.writes)}" if ended.writes else ""
     if not details and ended.writes and ended.writes.verdict is Verdict.PASS:
         writes = "none of zkprov's test writes was lost"
         if pause:
-            writes = f"paused for {pause} at most; {writes}"
+            writes = f"paused for {pause}{'' if ended.exit_code else ' at most'}; {writes}"
+    elif pause and ended.exit_code:
+        writes = "; ".join(filter(None, (f"paused for {pause}", writes)))
     elif pause:
         headline = f"{headline.rstrip('.')}. Longest write pause: {pause}."
     paragraph(out, headline, "", "  ", style="bold" if ended.exit_code else "green")

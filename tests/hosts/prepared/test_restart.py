@@ -111,11 +111,14 @@ def test_a_leader_that_is_stopped_during_its_sync_starts_again(prepared: Operato
         wait_for(lambda: len(load.acknowledged) > 20)
         command = ("restart", "--only", leader.name, *ROLL)
         if is_killed:
+            machine.shell(f"cp -p {data}/currentEpoch /root/")
             hook = Waiting(prepared.folder / "hooks", "after-stop")
             running = zkprov.start(*command, *hook.options)
             with hook.held(running):
                 running.signal(signal.SIGKILL)
                 running.wait()
+            # as if it had been killed between the stop and the repair, where no hook runs
+            machine.shell(f"test ! -e {data}/currentEpoch && cp -p /root/currentEpoch {data}/")
             command = ("resume", "--yes", "--lock-timeout", "2m", *hook.options)
         zkprov(*command, "--events", str(events), timeout_s=300).expect(0)
 

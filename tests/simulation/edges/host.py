@@ -16,7 +16,7 @@ from zkprov.hosts.acts.backup import CopyBackup
 from zkprov.hosts.acts.server import Reboot
 from zkprov.hosts.host import Host, HostReleases, NewServer
 from zkprov.hosts.parts.files import MemberFiles
-from zkprov.hosts.parts.service import FailedBeforeStart, Service
+from zkprov.hosts.parts.service import HOOKS_WHILE_STOPPED, FailedBeforeStart, Service
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.transport import Act, FenceHolder, Result, Transport
 from zkprov.model.errors import BadInput, UnreachableError, ZkprovError
@@ -76,6 +76,8 @@ class SimulatedService(_SimulatedPart, Service):
 
     _has_run_stop_hook = False
     _has_run_start_hook = False
+    _held_hooks: tuple[str, ...] = ()
+    _owes_hook_after_stop = False
 
     def is_active(self) -> bool:
         return self._read(lambda machine: machine.server is not None)
@@ -88,13 +90,15 @@ class SimulatedService(_SimulatedPart, Service):
             self.run_hook_before_start()
         self._has_run_start_hook = False
         self._act("start", host_state.start, self._world, self._transport.holder)
+        self._held_hooks = ()
+        self._owes_hook_after_stop = False
 
     def run_hook_before_start(self) -> bool:
-        self._has_run_start_hook = self._run_hook("before-start")
+        self._has_run_start_hook = not self._held_hooks and self._run_hook("before-start")
         return self._has_run_start_hook
 
     def involves_operator(self) -> bool:
-        return "before-stop" in self._world.hooks or "before-start" in self._world.hooks
+        return not self._world.hooks.isdisjoint(("before-stop", *HOOKS_WHILE_STOPPED))
 
     def run_hook_before_stop(self) -> bool:
         if self._has_run_stop_hook or "before-stop" not in self._world.hooks or not self.is_active():
@@ -106,6 +110,21 @@ class SimulatedService(_SimulatedPart, Service):
         self.run_hook_before_stop()
         self._has_run_stop_hook = False
         self._act("stop", host_state.stop, self._world, self._transport.holder)
+        self._owes_hook_after_stop = True
+        if not self._held_hooks:
+            self.release_hooks()
+
+    def hold_hooks(self) -> tuple[str, ...]:
+        self._held_hooks = tuple(hook for hook in HOOKS_WHILE_STOPPED if hook in self._world.hooks)
+        return self._held_hooks
+
+    def release_hooks(self) -> bool:
+        were_held = bool(self._held_hooks)
+        self._held_hooks = ()
+        if self._owes_hook_after_stop:
+            self._owes_hook_after_stop = False
+            self._run_hook("after-stop")
+        return were_held
 
     def restart(self, timeout_s: float) -> None:
         self._act("restart", host_state.restart, self._world, self._transport.holder)

@@ -193,6 +193,11 @@ class TestRun:
         failed = " ".join(" ".join(lines[6:]).split())
         assert failed.endswith(" …") and f"1 start zk4 FAILED {LONG}".startswith(failed.removesuffix(" …"))
 
+    @pytest.mark.parametrize("details", [True, False])
+    def test_a_failed_run_reports_its_write_pause(self, screen: Screen, details: bool) -> None:
+        failed = Result("r", State.UNDONE, 4, "Stopped.", longest_pause_s=65.0)
+        assert "writes  paused for 65.0 s" in screen(lambda: text.show_result(failed, details=details))
+
     def test_result_fits_the_screen(self, screen: Screen) -> None:
         done = Result("r", State.DONE, 0, "Done: {1,2,3}.", stands="members {1,2,3}", longest_pause_s=0.378)
         assert screen(lambda: text.show_result(done)) == "Done: {1,2,3}. Longest write pause: 378 ms.\n"

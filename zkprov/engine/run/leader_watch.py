@@ -23,7 +23,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import prepare_start, start_with_members
+from zkprov.engine.run.member_start import prepare_start, start_at_once
 from zkprov.ensemble.surveys.readiness import judge_starts
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, ZkprovError
@@ -277,6 +277,7 @@ class LeaderWatch:
                 host.fence.take(run.holder)
                 if number in rescue.stop:
                     host.service.run_hook_before_stop()
+                host.service.hold_hooks()
                 hosts[number] = host
         # a stop may bring no leader if another host is left out, and the hooks have taken time
         if hosts.keys() != names.keys() or self._other_serves(watched):
@@ -288,7 +289,7 @@ class LeaderWatch:
         live = topology.live or run.whole_plan.base
         for server in (server for server in live.servers if server.id in rescue.start):
             with _noting_errors(names[server.id], watched.notes):
-                start_with_members(run.ensemble, hosts[server.id], server, live)
+                start_at_once(run.ensemble, hosts[server.id], server, live)
 
     def _lasted(self, watched: _Watched) -> str:
         return short_duration(round(self._run.clock.monotonic() - watched.served_at))

@@ -9,6 +9,7 @@ from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts.host import Host
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
 
 
@@ -28,6 +29,16 @@ def start_with_members(ensemble: Ensemble, host: Host, server: Server, planned: 
     if blocker := _blocker_in_files(ensemble, host, server, planned):
         raise GateFailed(blocker.as_gate(host.name))
     host.service.start()
+
+
+def start_at_once(ensemble: Ensemble, host: Host, server: Server, planned: Members) -> None:
+    """`start_with_members` in an outage. Hooks that are held run only if the server does not start without them."""
+    try:
+        start_with_members(ensemble, host, server, planned)
+    except NotHealthyError:
+        if not host.service.release_hooks():
+            raise
+        start_with_members(ensemble, host, server, planned)
 
 
 def _blocker_in_files(ensemble: Ensemble, host: Host, server: Server, planned: Members) -> StartBlocker | None:

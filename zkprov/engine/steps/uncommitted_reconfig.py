@@ -16,7 +16,7 @@ from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, PlanRun
-from zkprov.engine.run.member_start import prepare_start, start_with_members
+from zkprov.engine.run.member_start import prepare_start, start_at_once
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
@@ -126,8 +126,9 @@ def _restart_joiner(run: PlanRun, step: Step, survey: Survey, pending: PendingRe
     run.events.step = step.number
     what = f"{pending}: restart {step.host}, so that the members elect a leader again and commit it"
     run.events.emit(Fixing(what=what))
+    host.service.hold_hooks()
     host.service.stop(STOP_S)
-    start_with_members(run.ensemble, host, run.plan.server(step.server), step.before)
+    start_at_once(run.ensemble, host, run.plan.server(step.server), step.before)
     return True
 
 

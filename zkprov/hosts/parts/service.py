@@ -19,6 +19,7 @@ halts all threads and waits 0.3 s for those in system calls, while clients wait 
 ends after 0.32 s, of which the hook takes 2 ms.
 """
 
+HOOKS_WHILE_STOPPED = ("after-stop", "before-start")
 
 NO_INSTANCE = "none"
 """In place of an instance, while no container exists or the last one is ending."""
@@ -93,6 +94,14 @@ class Service(Protocol):
 
         The hook may take long, so survey the ensemble again before `stop`. `stop` runs it if it has not run yet.
         """
+        return False
+
+    def hold_hooks(self) -> tuple[str, ...]:
+        """Leave out the `HOOKS_WHILE_STOPPED`, until `release_hooks` or a start. Returns those that the operator has."""
+        return ()
+
+    def release_hooks(self) -> bool:
+        """Undo `hold_hooks`, and run the hook that a stop has left out. Returns whether any hook was held."""
         return False
 
     def stop(self, timeout_s: float) -> None:

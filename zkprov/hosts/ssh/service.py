@@ -11,7 +11,7 @@ from threading import Event
 
 from zkprov.hosts.acts import server as acts
 from zkprov.hosts.host import NewServer
-from zkprov.hosts.parts.service import FailedBeforeStart, Service
+from zkprov.hosts.parts.service import HOOKS_WHILE_STOPPED, FailedBeforeStart, Service
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.ssh.transport import SshTransport
 from zkprov.hosts.transport import Act, FenceHolder
@@ -32,6 +32,8 @@ class SshService(Service):
         self._host = transport.host
         self._has_run_stop_hook = False
         self._has_run_start_hook = False
+        self._held_hooks: tuple[str, ...] = ()
+        self._owes_hook_after_stop = False
 
     def is_active(self) -> bool:
         return self._transport.perform(acts.IsActive())
@@ -54,10 +56,12 @@ class SshService(Service):
             self.run_hook_before_start()
         self._has_run_start_hook = False
         self._start_server(recreates)
+        self._held_hooks = ()
+        self._owes_hook_after_stop = False
         self._plays.run_hooks("after", "start")
 
     def run_hook_before_start(self) -> bool:
-        self._has_run_start_hook = self._plays.run_hooks("before", "start")
+        self._has_run_start_hook = not self._held_hooks and self._plays.run_hooks("before", "start")
         return self._has_run_start_hook
 
     def involves_operator(self) -> bool:
@@ -65,7 +69,7 @@ class SshService(Service):
 
     def check_can_return(self, *, reboots: bool) -> None:
         # Ansible logs in and calls sudo in a way of its own
-        has_hook = any(map(self._plays.has_hook_playbook, ("after-stop", "before-start")))
+        has_hook = any(map(self._plays.has_hook_playbook, HOOKS_WHILE_STOPPED))
         needs_ansible = reboots or has_hook or self._needs_playbook("start")
         if needs_ansible and not self._needs_playbook("stop"):
             self._plays.run("reach")
@@ -89,7 +93,21 @@ class SshService(Service):
         self.run_hook_before_stop()
         self._has_run_stop_hook = False
         self._stop_server(timeout_s)
-        self._plays.run_hooks("after", "stop")
+        self._owes_hook_after_stop = True
+        if not self._held_hooks:
+            self.release_hooks()
+
+    def hold_hooks(self) -> tuple[str, ...]:
+        self._held_hooks = tuple(filter(self._plays.has_hook, HOOKS_WHILE_STOPPED))
+        return self._held_hooks
+
+    def release_hooks(self) -> bool:
+        were_held = bool(self._held_hooks)
+        self._held_hooks = ()
+        if self._owes_hook_after_stop:
+            self._owes_hook_after_stop = False
+            self._plays.run_hooks("after", "stop")
+        return were_held
 
     def stop_observer(self, watch: acts.ObserverWatch, timeout_s: float, ready: Event) -> bool:
         if self._has_own("stop"):

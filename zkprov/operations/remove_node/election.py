@@ -28,6 +28,7 @@ from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import prepare_start
+from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.readiness import ReadinessGate, measure_for_steps
@@ -152,13 +153,16 @@ class Election:
             self._run.events.emit(HookDone(hook="before-stop", host=self._step.host))
         return has_run
 
-    def stop_leader(self) -> None:
+    def stop_leader(self, topology: Topology) -> None:
         """Raises `GateFailed` unless it has stopped."""
         name = self._step.host
         self._run.events.emit(Acting(what=f"{name}: stop"))
         self._run.server_state = f"{name} was stopped"
+        downtime = Downtime(self._run, self._host, self._step, topology)
+        downtime.hold_hooks()
         self._host.service.stop(STOP_S)
         prove_on(self._run, name, why_not_stopped)
+        downtime.release_hooks()
 
 
 def start_observer(run: ActiveRun, step: Step, health: Health) -> None:

@@ -134,7 +134,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
             raise GateFailed(failed_gate(Gate.RECONFIG, summary, remedy=STATUS))
         run.leader_watch.begin(run.plan.step_numbered(step.number), health.topology)
         if elects:
-            election.stop_leader()
+            election.stop_leader(health.topology)
         elif becomes_observer:
             send_reconfig(run, step, observer, live)
         else:

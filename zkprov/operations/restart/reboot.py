@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 
+from zkprov.checks.changes.start_again import StartBlocker
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -26,7 +27,7 @@ from zkprov.model.host.boot import Boot
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, step_then
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.restart.reboot_rules import Boots, refuse_reboot
+from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots, refuse_reboot
 from zkprov.plan.step import Step
 from zkprov.system.tasks import at_once
 from zkprov.system.waiting import Deadline
@@ -109,6 +110,8 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
     """
     limit_s = run.plan.options.reboot_timeout_s
     former_boot = _await_boot(run, host, step).boot
+    if others_are_quorum and run.ensemble.hosts.has_hook(PATCH_HOOK):
+        await_others(run, step)
     _run_hook(run, "before", step)
     # a hook may take long, and may reboot the host itself
     seen = _await_boot(run, host, step)
@@ -128,7 +131,15 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
         took_s = round(run.clock.monotonic() - ordered_at, 1)
         run.events.emit(HostRebooted(host=step.host, was=former_boot, boot=seen.boot, took_s=took_s))
     run.server_state = f"{step.host} was stopped, and its host was rebooted"
+    if others_are_quorum and run.ensemble.hosts.has_hook("after-reboot") and not _any_member_serves(run):
+        # if the server needs the hook, it is started after that
+        with contextlib.suppress(NotHealthyError):
+            _try_start(run, host, step)
     await_server(run, host, step)
+
+
+def _any_member_serves(run: ActiveRun) -> bool:
+    return any(facts.serving for facts in topology_of(run.gates.take_survey()).members)
 
 
 def await_others(run: ActiveRun, step: Step) -> Health:
@@ -182,14 +193,22 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
         return f"it is {seen.state}" if seen.under_way and not host.service.is_active() else ""
 
     _await_boot(run, host, step, why_wait)
-    if not host.service.is_active():
-        # a configuration manager often runs at the boot
-        survey = run.ensemble.survey(clients=False)
-        if blocker := prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey):
-            summary = f"{step.host} is not started: {blocker.what}"
-            raise GateFailed(failed_gate(Gate.REBOOT, summary, rule=blocker.rule, remedy=blocker.next or STATUS))
-        run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))
-        start_server(run, step, host.service.start)
+    if blocker := _try_start(run, host, step):
+        summary = f"{step.host} is not started: {blocker.what}"
+        raise GateFailed(failed_gate(Gate.REBOOT, summary, rule=blocker.rule, remedy=blocker.next or STATUS))
+
+
+def _try_start(run: ActiveRun, host: Host, step: Step) -> StartBlocker | None:
+    """Starts a server that did not start with its host. Returns why it must stay down."""
+    if host.service.is_active():
+        return None
+    # a configuration manager often runs at the boot
+    survey = run.ensemble.survey(clients=False)
+    if blocker := prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey):
+        return blocker
+    run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))
+    start_server(run, step, host.service.start)
+    return None
 
 
 def _run_hook(run: ActiveRun, when: str, step: Step) -> None:

@@ -26,6 +26,7 @@ from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
@@ -112,13 +113,13 @@ class _Restart:
             outage = self._stop_and_start()
 
         try:
-            downtime = self._await_serving(outage)
+            time_down = self._await_serving(outage)
             health = self._confirm(outage)
         except GateFailed as error:
             if not step.definition:
                 raise
             raise recreation_steps.with_rollback(error, step, run.judged_survey) from None
-        return result_text(run, step, health, downtime, handed_over=outage.handed_over)
+        return result_text(run, step, health, time_down, handed_over=outage.handed_over)
 
     def _continue_after_reboot(self) -> _Outage:
         """An earlier attempt has stopped the server and rebooted its host."""
@@ -147,6 +148,10 @@ class _Restart:
             outage = _Outage(began_at=run.clock.monotonic())
             run.events.emit(Acting(what=f"{step.host}: replace its container"))
             run.server_state = f"{step.host} was told to stop"
+            downtime = Downtime(run, host, step, health.topology)
+            if downtime.hold_hooks():
+                host.service.stop(STOP_S)
+                downtime.release_hooks()
             try:
                 start_server(run, step, partial(host.service.recreate, self._instance, STOP_S))
             except StopPostponed as postponed:
@@ -180,6 +185,8 @@ class _Restart:
         if step.begun:
             repair_interrupted_sync(run, host, health.topology.survey)
 
+        downtime = Downtime(run, host, step, health.topology)
+        downtime.hold_hooks()
         if hands_over:
             hand_over_and_stop(run, host, step, health)
         elif not changes_host and not host.service.involves_operator():
@@ -191,6 +198,7 @@ class _Restart:
             run.events.emit(Acting(what=f"{step.host}: stop"))
             run.server_state = f"{step.host} was stopped"
             host.service.stop(STOP_S)
+        downtime.release_hooks()
 
         # until the server runs again, nothing is asked of the ensemble, which may be waiting for this server
         has_started = bool(self._changes) and self._start_with_changes(is_stopped=hands_over)

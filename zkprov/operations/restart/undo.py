@@ -14,6 +14,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.member_start import prepare_start
 from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.former_files import blocker_of_former_files
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
@@ -193,8 +194,13 @@ def _why_not_restored(run: ActiveRun, step: Step, changes: _HostChanges, survey:
 def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey: Survey) -> list[str]:
     """Returns what the server has again, in words."""
     host = changes.host
+    downtime = Downtime(run, host, step, topology_of(survey))
+    if changes.server_runs:
+        downtime.hold_hooks()
     host.service.stop(STOP_S)
     run.server_state = f"{step.host} was stopped for the rollback"
+    if not downtime.try_release_hooks():
+        run.events.emit(Undoing(what=f"{step.host} starts without hooks, because the others do not serve"))
     restored = []
     if changes.switched:
         # this comes first, because it may return zoo.cfg to its place

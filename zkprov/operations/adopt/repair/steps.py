@@ -24,6 +24,7 @@ from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
+from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
@@ -153,7 +154,11 @@ class RepairSteps(QuorumlessRun):
         self._check_repaired(survey)
         stopped_at = self.clock.monotonic()
         if host.service.involves_operator():
+            downtime = Downtime(self, host, step, topology_of(survey, self.plan.base))
+            downtime.hold_hooks()
             self._on_hosts([step.host], "stop", lambda host: host.service.stop(STOP_S))
+            if not downtime.try_release_hooks():
+                self.events.emit(Acting(what=f"{step.host} starts without hooks, because the others do not serve"))
             self._start([step.host], self.ensemble.survey(clients=False))
         else:
             self._on_hosts([step.host], "stop and start", lambda host: host.service.restart(STOP_S))

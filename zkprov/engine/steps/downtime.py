@@ -1,0 +1,96 @@
+"""Keeps hooks and reboots from prolonging an outage: after the stop of a member, they begin only once the others serve."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from zkprov.checks.changes.missing_leader import change_of_leader_s
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.time_limits import patience_s
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import Evidence, failed_gate
+from zkprov.engine.journal.event_kinds import Acting
+from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import start_at_once
+from zkprov.hosts.host import Host
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, manual_step
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.text.durations import short_duration
+from zkprov.plan.step import Step
+
+POLL_S = 0.2
+CHECK_ELECTIONS = manual_step(
+    "if they run, read their logs; if a firewall drops idle connections, "
+    "set tcpKeepAlive=true, and restart the followers first"
+)
+
+
+class Downtime:
+    """The time in which the server of a step is stopped. `topology`: from before the stop."""
+
+    def __init__(self, run: PlanRun, host: Host, step: Step, topology: Topology) -> None:
+        self._run = run
+        self._host = host
+        self._step = step
+        self._topology = topology
+        self._live = topology.live or step.before
+        serving = {facts.name: topology.member_id(facts) for facts in topology.members if facts.serving}
+        self._others = {name: server_id for name, server_id in serving.items() if server_id != step.server}
+        self._waiting: list[str] = []
+        """What waits for the others, in words."""
+
+    def hold_hooks(self) -> bool:
+        """Call it before the stop. Returns whether anything will wait. Nothing does if the others are no quorum."""
+        plan = self._run.plan
+        # during a change of static members, the others may use a configuration in which they are none
+        accepts_outage = plan.other_members is not None and Rule.SPARE_VOTER in plan.options.overrides
+        if self._live.quorums.contains_quorum(set(self._others.values())) and not accepts_outage:
+            self._waiting = [f"the hook {hook}" for hook in self._host.service.hold_hooks()]
+            if self._step.reboots:
+                self._waiting.append("the patching and the reboot")
+        return bool(self._waiting)
+
+    def try_release_hooks(self) -> bool:
+        """Call it after the stop. Returns False, and keeps holding the hooks, unless the others serve in time."""
+        run = self._run
+        # the start of this server is the mildest rescue, so it comes first
+        with run.leader_watch.suspended():
+            if self._waiting and not run.wait_until(self._others_serve, timeout_s=self._limit_s, every_s=POLL_S):
+                return False
+        self._host.service.release_hooks()
+        return True
+
+    def release_hooks(self) -> None:
+        """Like `try_release_hooks`. Without the others, it starts the server again, and raises `GateFailed`."""
+        if self.try_release_hooks():
+            return
+        run = self._run
+        name = self._step.host
+        run.events.try_emit(Acting(what=f"{name}: start, because the others do not serve"))
+        start_at_once(run.ensemble, self._host, run.plan.server(self._step.server), self._live)
+        limit = short_duration(round(self._limit_s))
+        summary = f"{', '.join(self._others)} did not serve within {limit} after the stop of {name}"
+        skipped = Evidence(name, f"started again at once, without {', '.join(self._waiting)}")
+        raise GateFailed(failed_gate(Gate.QUORUM, summary, evidence=[skipped], remedy=(STATUS, CHECK_ELECTIONS)))
+
+    def _others_serve(self) -> bool:
+        """Only a survey finds a member outside the inventory, or a leader that accepts no clients."""
+        ensemble = self._run.ensemble
+        listed = [name for name in self._others if ensemble.inventory.host(name)]
+        if listed and self._are_quorum_with_leader(ensemble.probes.ask_all(listed)):
+            return True
+        return self._are_quorum_with_leader(topology_of(ensemble.surveys.take_once(clients=False)).members)
+
+    def _are_quorum_with_leader(self, servers: Iterable[ServerFacts]) -> bool:
+        """Followers still serve until they notice that their leader has stopped."""
+        serving = [facts for facts in servers if facts.serving and facts.name in self._others]
+        ids = {self._others[facts.name] for facts in serving}
+        return any(map(leads, serving)) and self._live.quorums.contains_quorum(ids)
+
+    @property
+    def _limit_s(self) -> float:
+        size = self._run.ensemble.surveys.data_size() or self._run.whole_plan.data
+        return patience_s(self._topology.survey, change_of_leader_s(self._topology, size))

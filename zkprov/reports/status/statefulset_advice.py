@@ -23,6 +23,7 @@ from zkprov.model.kubernetes.statefulset import StatefulSet, UpdateStrategy
 from zkprov.model.suggestion import Suggestion, manual_step, parse_suggestions, remedy_text, suggestion_lines, without
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.heal.removals import find_removals
 from zkprov.reports.status.advice import status_advice
 from zkprov.reports.status.document import StatusDocument
 from zkprov.reports.status.run_advice import RunsHere, about_unfinished_run
@@ -122,7 +123,8 @@ def _repair_of_split(sides: Sequence[SplitSide], health: Health, workload: Workl
         yield from _save_data(side.leader or side.servers[0], health, workload)
 
     kept = _side_with_oldest_data(sides)
-    if kept is None or kept.members is None:
+    removed = {removal.side for removal in find_removals(sides, health.topology.survey)}
+    if kept is None or kept.members is None or kept.name in removed:
         yield manual_step("choose the side that has your data, and apply a manifest with only its members")
         yield manual_step("then delete the claims and the pods of the other side")
         return

@@ -90,6 +90,7 @@ nav:
       - dev/design.md
       - dev/extending.md
       - dev/testing.md
+not_in_nav: upgrading-from-0.1.md
 validation:
   omitted_files: warn
   absolute_links: warn

@@ -320,7 +320,7 @@ SECTIONS = (
                 "The host keeps its backups in this folder, preferably on another disk. It must be outside the "
                 "folders of configuration and data."
             ),
-            "zkprov_backup_keep": "zkprov keeps this many backups, and deletes older ones.",
+            "zkprov_backup_keep": "zkprov keeps this many backups, and also the newest one with intact data. It deletes the others.",
         },
     ),
     Section(

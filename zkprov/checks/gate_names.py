@@ -162,7 +162,7 @@ class Gate(StrEnum):
     and numbers of threads, but servers may differ in them.
     """
     QUORUM = "quorum"
-    """In an adoption, the others are a quorum without the server that stops (R4)."""
+    """The other members are a quorum without the server that stops, and serve before its hooks begin."""
     REBOOT = "reboot"
     """The host may reboot, comes back, and may start its server."""
     RECONFIG = "reconfig"

@@ -134,6 +134,8 @@ def isolated_environment(tmp_path_factory: pytest.TempPathFactory) -> Iterator[N
     """Hides the developer's labs, journals, defaults and CI variables from the tests. The download cache is shared."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        # many tests run the programs for hosts on this machine, in temporary folders
+        patch.setattr("zkprov.model.inventory.hosts.LASTING", f"{tmp_path_factory.mktemp('lasting')}/")
         kept = ("ZKPROV_SEED", "ZKPROV_WHOLE", "ZKPROV_TEST_RUN", "ZKPROV_OUTCOMES", VARIABLE)
         for name in list(os.environ):
             if name.startswith(("ZKPROV_", "GITHUB_", "GITLAB_")) and name not in kept:

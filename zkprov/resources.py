@@ -38,6 +38,7 @@ PROGRAMS = {
     "server_setup": "read.server_setup",
     "standalone": "server.standalone",
     "stop_server": "server.stop_server",
+    "volatile_places": "read.volatile_places",
 }
 """Name of a program for hosts → its module in `zkprov.remote`."""
 

@@ -39,12 +39,12 @@ class BackupCopy:
 
     @classmethod
     def made_on(cls, host: Host, name: str) -> BackupCopy:
-        return cls(name, f"{host.host.backups}/{name}", host)
+        return cls(name, f"{host.transport.backup_folder(name)}/{name}", host)
 
     @classmethod
     def received_by(cls, host: Host, name: str) -> BackupCopy:
         """The copy that `send` has written."""
-        return cls(name, f"{host.host.backups}/{RECEIVED}", host)
+        return cls(name, f"{host.transport.backup_folder()}/{RECEIVED}", host)
 
     def _perform(self, act: Act[Result]) -> Result:
         if self.host is not None:

@@ -94,6 +94,10 @@ class Transport(ABC):
     def perform(self, act: Act[Result]) -> Result:
         """Raises the problem that the host reports, as one of zkprov's errors."""
 
+    def backup_folder(self, name: str = "") -> str:
+        """The folder that has the backup `name`; otherwise the one that gets the next backup."""
+        return self.host.backups
+
     def arguments(self, act: Act[Any]) -> dict[str, Any]:
         """What the program of `act` gets: the places of the server, and the act's own fields."""
         host = self.host
@@ -103,6 +107,7 @@ class Transport(ABC):
             "zoo_cfg": host.zoo_cfg,
             "config_dir": host.config_dir,
             "own_config_dir": host.own_config_dir,
+            "lasting_config_dir": host.lasting_config_dir,
             "list_folders": host.dynamic_file_dirs,
             "data_dir": host.data_dir,
             "data_log_dir": host.data_log_dir,
@@ -110,6 +115,7 @@ class Transport(ABC):
             "log_dir": host.log_dir,
             "install_dir": host.install_dir,
             "dir": host.backups,
+            "lasting_dir": host.lasting_backups,
             "keep": host.backup_keep,
             "unit": host.unit,
             "user": host.user,

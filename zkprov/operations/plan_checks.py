@@ -23,8 +23,10 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.brokers import check_brokers
 from zkprov.ensemble.surveys.dependents import systems_to_watch
 from zkprov.ensemble.surveys.host_files import read_jvms
+from zkprov.ensemble.surveys.host_folders import read_new_folders, with_backup_folders
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.ensemble.surveys.readiness import why_not_during_run
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import allows_few_connections
@@ -47,13 +49,14 @@ from zkprov.plan.release_notes import with_even_voters_warning, with_release_not
 from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.backup import refuse_backup
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
+from zkprov.plan.rules.new_folders import may_be_repair, with_new_folders
 from zkprov.plan.rules.readiness import refuse_silence, risks_of_plan, with_readiness
 from zkprov.plan.rules.server_settings import with_server_settings
 from zkprov.plan.rules.start_checks import PlannedStart, with_start_checks
-from zkprov.plan.step_kinds import RECONFIGURING, StepKind
+from zkprov.plan.step_kinds import INSTALLING, RECONFIGURING, StepKind
 from zkprov.plan.summary.complete import with_summary
 from zkprov.plan.summary.duration import Experience
-from zkprov.plan.summary.host_changes import with_host_changes
+from zkprov.plan.summary.host_changes import makes_backup, with_host_changes
 from zkprov.plan.summary.implied_differences import Present
 from zkprov.plan.summary.watching import stops_servers, unchecked_gates, with_watching
 
@@ -73,6 +76,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation),
         partial(_check_measured, ensemble, observation),
+        partial(_check_new_folders, ensemble),
     )
 
 
@@ -132,6 +136,16 @@ def _check_backup(topology: Topology, plan: Plan) -> Plan | Refusal:
     return refuse_backup(plan, topology, traits_of(plan).command(plan)) or plan
 
 
+def _check_new_folders(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    try:
+        places = read_new_folders(ensemble, dict.fromkeys(step.host for step in plan.steps if step.kind in INSTALLING))
+    except NotHealthyError as error:
+        if not may_be_repair(plan):
+            raise
+        return plan.with_notes(f"cannot determine whether the folders of a new server last: {error}")
+    return with_new_folders(plan, places, traits_of(plan).command(plan)) if places else plan
+
+
 def _measure_readiness(ensemble: Ensemble, topology: Topology, plan: Plan) -> Readiness | None:
     """A plan that begins without a quorum is a repair, which no latent fault may prevent."""
     if _begins_without_quorum(plan):
@@ -173,7 +187,8 @@ def annotate_plan(
     `measured`: see `Journal.usual_steps`
     """
     without_unit = _joiners_without_unit(ensemble, observation.survey, plan)
-    plan = with_host_changes(plan, ensemble.inventory, observation.survey, without_unit)
+    inventory = with_backup_folders(ensemble, observation.survey) if makes_backup(plan) else ensemble.inventory
+    plan = with_host_changes(plan, inventory, observation.survey, without_unit)
     plan = with_even_voters_warning(plan)
     plan = with_release_notes(plan)
     of_joiners = _differences_of_joiners(ensemble, observation, plan)

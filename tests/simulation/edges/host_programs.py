@@ -123,6 +123,9 @@ class ProgramCall:
             "note": lambda: self._change("note-reboot", host_state.note_reboot, self._holder, self._given["server"]),
         }
 
+    def volatile_places(self) -> Acts:
+        return {"list": lambda: self._read(lambda machine: msgspec.to_builtins(machine.volatile))}
+
     def backup(self) -> Acts:
         """A simulated backup is always in the folder that has its name."""
         change, read, given = self._change, self._read, self._given
@@ -134,6 +137,7 @@ class ProgramCall:
             "drop": lambda: change("backup-drop", host_backups.drop, name),
             "restore": lambda: change("backup-restore", host_backups.restore, name, given["epoch"]),
             "drop_received": lambda: change("backup-drop_received", host_backups.drop_received),
+            "folder": lambda: given["dir"],
             "data_size": lambda: read(host_backups.data_size),
             "list": lambda: read(host_backups.list_backups),
             "whole": lambda: read(host_backups.whole, name),

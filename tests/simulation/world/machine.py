@@ -12,6 +12,7 @@ from tests.simulation.world.history import NOTHING, Transaction
 from tests.simulation.world.tree import Stamp, Tree
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, ServerAddress
+from zkprov.model.host.volatile import VolatilePlace
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import ClientSession
 
@@ -87,6 +88,7 @@ class Machine:
     powered: bool = True
     boots_at: float | None = None
     boots: int = 1
+    volatile: tuple[VolatilePlace, ...] = ()
     starts: int = 0
     fence: tuple[str, int] | None = None
     disabled: bool = False

@@ -8,6 +8,7 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.topology import Topology, release_of
+from zkprov.checks.cluster.volatile_places import suggest_moving, volatile_evidence
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
     NO_CONFIG,
@@ -74,9 +75,14 @@ def next_start(
 
     least_needed_first = sorted(topology.members, key=lambda member: (member.serving, leads(member)))
     suggestions += first_data_repair(data_repairs.get(member.name, ()) for member in least_needed_first)
-    result = _result(members, failed, unknown, are_hosts_read=starts is not None).with_warnings(warnings)
+    result = _result(members, failed, unknown, are_hosts_read=starts is not None)
     if warnings and not failed:
         result = msgspec.structs.replace(result, summary=f"{names_in(warnings)} would not start again as before")
+
+    volatile = {name: start.volatile for name, start in (starts or {}).items()}
+    result = result.with_warnings([*warnings, *volatile_evidence(volatile)])
+    if all(facts is not None and facts.serving for _, facts in members) and not any(data_repairs.values()):
+        suggestions += suggest_moving(volatile)  # a move stops a member
     return result.with_next(tuple(dict.fromkeys(suggestions))) if suggestions else result
 
 

@@ -21,6 +21,7 @@ from zkprov.model.config.starting import integer
 from zkprov.model.host.capacity import heap_by, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import JavaLimits, Obstacle, StartFacts, StartPart
+from zkprov.model.host.volatile import Emptied, VolatilePlace
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
@@ -89,6 +90,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     expected: frozenset[Release] = frozenset()
     for_history: Suggestions = ()
     warnings: tuple[str, ...] = ()
+    volatile: tuple[VolatilePlace, ...] = ()
 
     def without(self, *parts: StartPart) -> StartVerdict:
         others = tuple(obstacle for obstacle in self.obstacles if obstacle.part not in parts)
@@ -173,6 +175,9 @@ def judge_start(
     obstacles += [Obstacle(StartPart.SETTINGS, text) for text in settings_obstacles(topology, facts, on_host)]
     if why := why_learner_is_refused(on_host.learner, topology.live):
         obstacles.append(Obstacle(StartPart.LOGINS, f"it {why}"))
+    if facts is not None and facts.serving:
+        lost = [place for place in on_host.volatile if place.when is Emptied.AT_STOP]
+        obstacles += [Obstacle(StartPart.SETTINGS, str(place)) for place in lost]
     unknown = list(on_host.unknown)
     if on_host.jars and not starting:
         unknown.append(f"the name of {on_host.jars[0].path} has no release")
@@ -197,6 +202,7 @@ def judge_start(
         obstacles=(*obstacles, *data.obstacles, *of_settings.obstacles),
         unknown=(*unknown, *data.unknown, *of_settings.unknown),
         warnings=of_settings.warnings,
+        volatile=on_host.volatile,
         for_history=data.next,
         outdated_drop_in=on_host.outdated_drop_in,
         starting=frozenset(starting),

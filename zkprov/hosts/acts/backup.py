@@ -76,6 +76,10 @@ class DropBackup(BackupAct[None], tag="drop", frozen=True):
 class ListBackups(BackupAct[tuple[Backup, ...]], tag="list", frozen=True): ...
 
 
+class FindBackupFolder(BackupAct[str], tag="folder", frozen=True):
+    name: str
+
+
 class MeasureData(BackupAct[int], tag="data_size", frozen=True): ...
 
 

@@ -11,6 +11,7 @@ from zkprov.hosts.transport import NO_HOLDER, Act, FenceHolder, Result
 from zkprov.model.host.boot import Boot
 from zkprov.model.host.layout import Layout
 from zkprov.model.host.traces import Traces
+from zkprov.model.host.volatile import VolatilePlace
 
 # -- the service
 
@@ -204,6 +205,11 @@ class EraseRecords(LeaveAct[None], tag="erase", frozen=True):
 
 class ReadBoot(Act[Boot], tag="boot", frozen=True):
     program = "boot"
+
+
+class ListVolatilePlaces(Act[tuple[VolatilePlace, ...]], tag="list", frozen=True):
+    program = "volatile_places"
+    places: dict[str, object]
 
 
 class NoteReboot(Act[bool], tag="note", frozen=True):

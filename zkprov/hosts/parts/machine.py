@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from zkprov.hosts.acts.server import NoteReboot, ReadBoot, Reboot
+from zkprov.hosts.acts.server import ListVolatilePlaces, NoteReboot, ReadBoot, Reboot
 from zkprov.hosts.transport import FenceHolder, Transport
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host.boot import Boot
+from zkprov.model.host.volatile import VolatilePlace, places_to_check
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import parse_suggestions
 
@@ -19,6 +20,11 @@ class HostMachine:
     def boot(self) -> Boot:
         """The current boot, and the other servers on this machine. Raises `NotHealthyError` if unknown."""
         return self._transport.perform(ReadBoot())
+
+    def volatile_places(self, *, is_new: bool = False) -> tuple[VolatilePlace, ...]:
+        """The folders of its server, or of a new one, that do not last. Raises `NotHealthyError` if unknown."""
+        places = places_to_check(self._transport.host, is_new=is_new)
+        return self._transport.perform(ListVolatilePlaces(places)) if places else ()
 
     def note_reboot(self, server: int, holder: FenceHolder) -> bool:
         """Record that the run is about to reboot the host for `server`. Returns False if it has rebooted since the first record."""

@@ -6,7 +6,7 @@ from threading import Event
 from typing import TYPE_CHECKING, Any
 
 from zkprov import resources
-from zkprov.hosts.acts.backup import SLOW_S, CopyBackup, DropBackup
+from zkprov.hosts.acts.backup import SLOW_S, CopyBackup, DropBackup, FindBackupFolder
 from zkprov.hosts.acts.server import Reboot
 from zkprov.hosts.ssh.host_plays import HostPlays
 from zkprov.hosts.ssh.playbooks import Plays
@@ -24,7 +24,7 @@ class SshTransport(Transport):
 
     def __init__(self, host: InventoryHost, connections: Connections, plays: Plays) -> None:
         super().__init__(host, control=f"{CONTROL}/{host.name}")
-        self.own_folders = (host.own_config_dir,)
+        self.own_folders = (host.own_config_dir, host.lasting_config_dir)
         self.plays = HostPlays(self, plays, HostPython(host, connections))
         self._connections = connections
 
@@ -47,6 +47,9 @@ class SshTransport(Transport):
             act = DropBackup(act.name, late=True)
         return super().arguments(act)
 
+    def backup_folder(self, name: str = "") -> str:
+        return self.perform(FindBackupFolder(name)) if self.host.lasting_backups else self.host.backups
+
     def _program_of(self, act: Act[Any]) -> str:
         return act.program
 
@@ -58,7 +61,7 @@ class SshTransport(Transport):
     def _copy_data(self, act: CopyBackup) -> dict[str, object]:
         arguments = self.arguments(act)
         variables = {
-            "zkprov_backup_dir": self.host.backups,
+            "zkprov_backup_dir": self.backup_folder(act.name),
             "zkprov_backup_keep": self.host.backup_keep,
             "zkprov_backup_name": act.name,
             "zkprov_backup_data": True,

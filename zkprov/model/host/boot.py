@@ -6,6 +6,8 @@ from collections.abc import Mapping
 
 import msgspec
 
+from zkprov.model.host.volatile import VolatilePlace
+
 
 class Boot(msgspec.Struct, frozen=True):
     """The boot that a host is in, as the host reports it.
@@ -16,12 +18,14 @@ class Boot(msgspec.Struct, frozen=True):
     `state`: systemd's state of the whole machine (`running`, `starting`, …); empty without systemd
     `others`: zoo.cfg of each server on the host that is not ours
     `ordered`: the last reboot that a run requested: run, id of its server, and `boot` at that time
+    `volatile`: the folders of its server that do not last; only `read_boots` asks for them
     """
 
     boot: str
     state: str = ""
     others: tuple[str, ...] = ()
     ordered: tuple[str, int, str] | None = None
+    volatile: tuple[VolatilePlace, ...] = ()
 
     @property
     def under_way(self) -> bool:

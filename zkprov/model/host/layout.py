@@ -15,7 +15,7 @@ class Layout(msgspec.Struct, frozen=True):
     `whole`: whether that change is complete; a killed run may have left a part of it
     `former`: the release that the unit starts without the drop-in; empty if unknown
     `releases`: the releases that are installed in the folder of `current`
-    `folder`: where zoo.cfg must move, because the server cannot write next to it; empty if it can
+    `folder`: where zoo.cfg must move, because the server cannot write next to it or its folder does not last; otherwise empty
     `java`: major version of the Java that runs the server; 0 if unknown
     `ports`: at which the running server listens
     `problem`: why zkprov cannot change how it is started, and what to do; empty if it can

@@ -9,6 +9,7 @@ import msgspec
 
 from zkprov.model.host.data_settings import DataSettings
 from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.host.volatile import VolatilePlace
 
 
 class StartPart(StrEnum):
@@ -152,6 +153,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     learner: str = ""
     ports: Mapping[str, str] | None = None
     passed: PassedTrial | None = None
+    volatile: tuple[VolatilePlace, ...] = ()
 
 
 class StartChange(msgspec.Struct, frozen=True):

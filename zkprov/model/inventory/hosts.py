@@ -32,6 +32,9 @@ PASSWORDS = (SUPER_PASSWORD, QUORUM_SASL_PASSWORD, SASL_PASSWORD, BECOME_PASSWOR
 CONFIG_FILE = "-F"
 """Stands for ssh's option `-F` among the options of `Access`, because `ssh_config` has no keyword for it."""
 
+LASTING = "/var/lib/zkprov-"
+"""The beginning of the folders that zkprov uses if a boot or a cleaner empties those beside the data."""
+
 PYTHON = "python3"
 """The interpreter on a host if the inventory names none."""
 
@@ -266,9 +269,14 @@ class InventoryHost(msgspec.Struct, frozen=True):
         return f"{self.data_dir}.config"
 
     @property
+    def lasting_config_dir(self) -> str:
+        """Takes the place of `own_config_dir` if the host empties that."""
+        return f"{LASTING}{self.name}.config"
+
+    @property
     def dynamic_file_dirs(self) -> tuple[str, ...]:
         """The folders in which its dynamic configuration may be."""
-        return self.config_dir, self.zoo_cfg_dir, self.own_config_dir
+        return self.config_dir, self.zoo_cfg_dir, self.own_config_dir, self.lasting_config_dir
 
     def source_of(self, release: str | None) -> ReleaseSource | None:
         """Where `release` comes from: `zkprov_releases`, or the host's own variables for `zkprov_release`.
@@ -338,6 +346,11 @@ class InventoryHost(msgspec.Struct, frozen=True):
         By default it is beside the data, which is moved aside when a server is removed.
         """
         return self.backup_dir or f"{self.data_dir}.backups"
+
+    @property
+    def lasting_backups(self) -> str:
+        """Takes the place of `backups` if the host empties that. Empty if the operator has chosen the folder."""
+        return "" if self.backup_dir or self.is_local or self.is_pod else f"{LASTING}{self.name}.backups"
 
     @property
     def client(self) -> HostPort:

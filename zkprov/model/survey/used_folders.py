@@ -21,7 +21,7 @@ def is_used(folder: str, on: InventoryHost | None, hosts: Iterable[InventoryHost
 
 def _uses(host: InventoryHost, folder: str) -> bool:
     of_server = (host.config_dir, host.zoo_cfg, host.data_dir, host.data_log_dir)
-    all_paths = (*of_server, host.log_dir, host.install_dir, host.backups)
+    all_paths = (*of_server, host.log_dir, host.install_dir, host.backups, host.lasting_backups)
     if any(_is_within(path, folder) for path in all_paths):
         return True
     return any(_is_within(folder, path) and f"/{ASIDE}" not in folder[len(path) :] for path in of_server)

@@ -9,6 +9,7 @@ from typing import Any
 from zkprov.limited_read import read_bytes
 from zkprov.model.disclosure import public_value
 from zkprov.model.host.start_facts import StartChange
+from zkprov.model.host.volatile import places_to_check
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import STATE_FILE
 from zkprov.observe.host.passed_trials import passed_inputs, trusts_running
@@ -35,6 +36,7 @@ def start_arguments(
         "user": host.user,
         "data_folders": [host.data_dir, host.data_log_dir],
         "install_dir": host.install_dir,
+        "places": places_to_check(host),
         "unit": host.unit if host.has_unit else "",
         "start_command": host.start_command,
         "java_command": [software.java, *flags, "-cp", software.classpath, SERVER_CLASS] if software else [],

@@ -44,7 +44,9 @@ def _missing_on(host: InventoryHost, layout: Layout) -> Iterator[str]:
         yield f"a unit that starts {host.install_dir}/current (a drop-in for {unit} does that)"
     if layout.hidden:
         yield f"other jars ({unit} sees the jars of zkprov in the place of {' and '.join(layout.hidden)})"
-    if layout.folder:
+    if layout.folder == host.lasting_config_dir:
+        yield f"a folder for zoo.cfg that lasts, and in which ZooKeeper can write (it moves to {layout.folder}, with a link)"
+    elif layout.folder:
         yield f"a folder where ZooKeeper can write zoo.cfg (it moves to {layout.folder}, with a link)"
 
 

@@ -10,6 +10,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable, next_container
 from zkprov.ensemble.server_files import with_super_user
 from zkprov.ensemble.surveys.host_files import read_stores
+from zkprov.ensemble.surveys.host_folders import read_new_folders
 from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.inventory.super_user import SETTING, credential_of
 from zkprov.model.errors import BadInput
@@ -22,6 +23,7 @@ from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_unfit_container
+from zkprov.plan.rules.new_folders import refuse_volatile_folders
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.system.clock import sleep
@@ -59,6 +61,9 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> Decision[B
         names = (planned.host, *planned.others)
         check_configurable(ensemble, names)
         planned = _refuse_unfit_containers(ensemble, names) or _refuse_unfit_certificates(ensemble, survey) or planned
+    if isinstance(planned, BootstrapPlan) and planned.stage is Stage.BARE:
+        places = read_new_folders(ensemble, (planned.host, *planned.others))
+        planned = refuse_volatile_folders(places, "zkprov bootstrap") or planned
     has_super_user = _has_super_user(ensemble.inventory, founder)
     if isinstance(planned, BootstrapPlan) and not has_super_user:
         problem = "no super user: without one, the members of the new ensemble could not be changed"

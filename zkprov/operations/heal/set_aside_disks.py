@@ -397,7 +397,8 @@ def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal)
     # `salvage` tells the sides apart by id, so no server may be on both
     lost_ids = {disk.id for disk in side.disks} - {None}
     copies = [copy for copy in kept_copies(run.plan, ensemble) if copy.id not in lost_ids]
-    whole = tuple(copy for copy in copies if _is_whole(copy, ensemble))
+    found = [_find_whole(copy, ensemble) for copy in copies]
+    whole = tuple(filter(None, found))
 
     notes = []
     expected = fenced_disks(run.plan, ensemble, journal, run.head)
@@ -408,19 +409,22 @@ def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal)
         notes += [
             f"{disk.host}: its data is no longer at {disk.data}; writes that only it had are lost" for disk in gone
         ]
-    for copy in copies:
-        if copy not in whole:
+    for copy, on_host in zip(copies, found, strict=True):
+        if on_host is None:
             notes.append(f"{copy.host}: its backup {copy.data} is gone; writes that it lost in the split are not found")
     return MovedData(side, whole, tuple(notes))
 
 
-def _is_whole(copy: SetAsideDisk, ensemble: Ensemble) -> bool:
-    """Whether the copy is still there and complete. New backups replace the oldest ones."""
+def _find_whole(copy: SetAsideDisk, ensemble: Ensemble) -> SetAsideDisk | None:
+    """The copy at its present place, if it is still there and complete. New backups replace the oldest ones."""
+    name = Path(copy.data).name
     try:
-        on_host = backups.list_backups(ensemble.host(copy.host))
+        host = ensemble.host(copy.host)
+        if not any(backup.has_manifest and backup.name == name for backup in backups.list_backups(host)):
+            return None
+        return msgspec.structs.replace(copy, data=f"{host.transport.backup_folder(name)}/{name}")
     except ZkprovError:
-        return False
-    return any(backup.has_manifest and backup.name == Path(copy.data).name for backup in on_host)
+        return None
 
 
 def _choose_side(sides: Sequence[LostSide], side: str) -> LostSide:

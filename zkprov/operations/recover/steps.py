@@ -274,7 +274,8 @@ class RecoverRun(FirstServerRun):
         if not damaged:
             return
         if first.data.has_content():
-            remedy = f"move {first.host.backups}/{backup} away on {first.name}: then it is backed up again"
+            folder = first.transport.backup_folder(backup)
+            remedy = f"move {folder}/{backup} away on {first.name}: then it is backed up again"
         else:
             remedy = f"its data is at {where_moved(first, self.begun.label)}"
         raise NotHealthyError(f"its backup {backup} is damaged: {damaged[0]}", place=first.name, remedy=remedy)

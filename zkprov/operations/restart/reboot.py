@@ -9,6 +9,8 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 
+import msgspec
+
 from zkprov.checks.changes.start_again import StartBlocker
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
@@ -25,9 +27,10 @@ from zkprov.hosts.parts.machine import this_machine
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.boot import Boot
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, step_then
+from zkprov.model.suggestion import STATUS, Suggestion, step_then
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots, refuse_reboot
+from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots, refuse_lost_files, refuse_reboot
+from zkprov.plan.plan import Refusal
 from zkprov.plan.step import Step
 from zkprov.system.tasks import at_once
 from zkprov.system.waiting import Deadline
@@ -53,7 +56,8 @@ def read_boots(ensemble: Ensemble, names: Sequence[str]) -> dict[str, Boot | str
 
     def read_boot(name: str) -> Boot | str:
         try:
-            return ensemble.host(name).machine.boot()
+            machine = ensemble.host(name).machine
+            return msgspec.structs.replace(machine.boot(), volatile=machine.volatile_places())
         except NotHealthyError as problem:
             return problem.problem
 
@@ -81,11 +85,18 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     check_not_this_machine(run.ensemble, boots, [step.host])
     boot = boots[step.host]
     overridden = Rule.SPARE_VOTER in run.plan.options.overrides
-    if refusal := refuse_reboot([step.host], boots, overridden=overridden):
-        what = "; ".join((refusal.headline, *refusal.evidence))
-        raise GateFailed(failed_gate(Gate.REBOOT, what, rule=refusal.rule, remedy=STATUS))
+    if isinstance(boot, Boot) and boot.was_rebooted(run.plan.id, step.server):
+        boots[step.host] = msgspec.structs.replace(boot, volatile=())  # only its start remains
+    _obey(refuse_reboot([step.host], boots, overridden=overridden))
     assert isinstance(boot, Boot)  # noqa: S101 — otherwise it was refused
     return boot
+
+
+def _obey(refusal: Refusal | None) -> None:
+    if refusal is not None:
+        what = "; ".join((refusal.headline.rstrip("."), *refusal.evidence))
+        remedy = STATUS if refusal.rule else Suggestion("zkprov check", "says how to move these files")
+        raise GateFailed(failed_gate(Gate.REBOOT, what, rule=refusal.rule, remedy=remedy))
 
 
 def await_host(run: ActiveRun, step: Step) -> None:
@@ -115,6 +126,8 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
     _run_hook(run, "before", step)
     # a hook may take long, and may reboot the host itself
     seen = _await_boot(run, host, step)
+    if seen.boot == former_boot:
+        _obey(refuse_lost_files({step.host: host.machine.volatile_places()}))  # a patch may bring a new cleaner
     if seen.boot == former_boot and others_are_quorum:
         await_others(run, step)
         run.record_intent(step)

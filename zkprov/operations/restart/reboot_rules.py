@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from zkprov.checks.cluster.volatile_places import PlacesByHost, suggest_moving, volatile_evidence
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot, one_machine
+from zkprov.model.host.volatile import Emptied
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.durations import short_duration
@@ -21,7 +23,7 @@ Boots = Mapping[str, Boot | str]
 def refuse_reboot(
     hosts: Sequence[str], boots: Boots, *, overridden: bool, command: str = "", without_reboot: str = ""
 ) -> Refusal | None:
-    """Refuse reboots that would stop other servers too.
+    """Refuse reboots that would stop other servers too, or delete files of a server.
 
     `overridden`: whether servers of other ensembles may be stopped. Two members of this ensemble are never stopped together.
     `command`, `without_reboot`: the refused command with and without `--reboot`, for the suggestions
@@ -31,7 +33,24 @@ def refuse_reboot(
     known = {name: boot for name, boot in boots.items() if isinstance(boot, Boot)}
     if refusal := _refuse_shared_machine(hosts, known, without_reboot):
         return refusal
+    if refusal := refuse_lost_files({name: known[name].volatile for name in hosts}):
+        return refusal
     return None if overridden else _refuse_other_ensembles(hosts, known, command)
+
+
+def refuse_lost_files(volatile: PlacesByHost) -> Refusal | None:
+    """A cleaner that goes by age does no more harm after a reboot than without one."""
+    lost = {name: [place for place in places if place.when is not Emptied.BY_AGE] for name, places in volatile.items()}
+    names = [name for name, places in lost.items() if places]
+    if not names:
+        return None
+    return Refusal(
+        Rule.NONE,
+        f"a reboot would delete files of ZooKeeper on {', '.join(names)}.",
+        evidence=tuple(map(str, volatile_evidence(lost))),
+        next=suggest_moving(lost),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_unread(hosts: Sequence[str], boots: Boots, command: str) -> Refusal | None:

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.volatile_places import volatile_evidence
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
 from zkprov.checks.gates.start_data import CHECK_AGAIN
 from zkprov.checks.gates.start_obstacles import (
@@ -209,6 +210,9 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
     if failed:
         return _refuse_starts(plan, failed)
     warnings = dict.fromkeys(f"{start.host} {line}" for start, verdict in verdicts.items() for line in verdict.warnings)
+    if plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT):
+        volatile = {start.host: verdict.volatile for start, verdict in verdicts.items()}
+        plan = plan.with_warnings(*map(str, volatile_evidence(volatile)))
     return plan.with_notes(*_obstacle_lines(verdicts), *warnings, *_unknown_notes(verdicts))
 
 

@@ -45,6 +45,10 @@ def with_host_changes(
     return msgspec.structs.replace(plan, on_hosts=changes)
 
 
+def makes_backup(plan: Plan) -> bool:
+    return any(step.kind in _OF_ALL_MEMBERS for step in plan.steps)
+
+
 def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, *, without_unit: bool) -> Iterator[_Change]:
     for step in plan.steps:
         if step.kind in _OF_ALL_MEMBERS:

@@ -55,7 +55,9 @@ from .folder import (
     checked_path,
     drop_received,
     folder_of_backup,
+    for_each_folder,
     give_up,
+    in_right_folder,
     is_of_another_server,
     locked,
     make_target,
@@ -241,7 +243,8 @@ def seal(request: Dict[str, Any]) -> Dict[str, Any]:
             saved = manifest(target, UNSEALED)
             if saved is None or not all(has_file(target, entry) for entry in saved["files"]):
                 raise Problem("unhealthy", f"{target} is missing or incomplete", "zkprov backup create")
-            number = 1 + max((earlier for earlier, _ in numbered_backups(request)), default=0)
+            earlier = [number for place in for_each_folder(request) for number, _ in numbered_backups(place)]
+            number = 1 + max(earlier, default=0)
             content = {**request["about"], **saved, "name": request["name"], "format": 1, "number": number}
             write_file(os.path.join(target, MANIFEST), json.dumps(content, indent=1, sort_keys=True).encode() + b"\n")
             remove_file(os.path.join(target, UNSEALED))
@@ -384,6 +387,10 @@ def without_files(content: Dict[str, Any]) -> Dict[str, Any]:
 
 def list_backups(request: Dict[str, Any]) -> List[Dict[str, Any]]:
     """The manifests without their files, newest first. An incomplete backup has only name, size and state."""
+    return [backup for place in for_each_folder(request) for backup in backups_in_folder(place)]
+
+
+def backups_in_folder(request: Dict[str, Any]) -> List[Dict[str, Any]]:
     backups = []
     for name in backup_names(request["dir"]):
         folder = os.path.join(request["dir"], name)
@@ -477,6 +484,7 @@ ACTS = {
     "seal": seal,
     "drop": drop,
     "list": list_backups,
+    "folder": lambda request: request["dir"],
     "whole": complete_manifest,
     "damaged": describe_damage,
     "read": read_piece,
@@ -507,7 +515,7 @@ def backup_problem(error: OSError, request: Dict[str, Any]) -> Problem:
 def answer(request: Dict[str, Any]) -> Dict[str, Any]:
     def act() -> Any:
         try:
-            return ACTS[request["act"]](request)
+            return ACTS[request["act"]](in_right_folder(request))
         except ValueError as error:
             raise Problem("unhealthy", f"invalid path in the backup: {error}", "zkprov backup list") from None
 

@@ -24,6 +24,7 @@ from ..files.file_changes import (
 )
 from ..files.locks import try_lock
 from ..files.safe_files import Refused, entries, is_same_place, is_there, open_file, status_of
+from ..files.volatile import lasting_folder
 from ..problem import Problem
 from ..waiting import wait_until
 
@@ -59,6 +60,25 @@ def check_private(folder: str) -> None:
     if not stat.S_ISDIR(status.st_mode) or status.st_uid not in (0, os.geteuid()) or status.st_mode & 0o022:
         remedy = f"chmod go-w {shlex.quote(folder)}, or set zkprov_backup_dir to another folder"
         raise Problem("unhealthy", f"other users can write to {folder}", remedy)
+
+
+def in_right_folder(request: Dict[str, Any]) -> Dict[str, Any]:
+    """The request with the `dir` that has the backup `name`, or else gets new backups. `dirs` may all have backups.
+
+    Once `lasting_dir` exists it stays in use, so that its backups are still pruned after the data has moved.
+    """
+    lasting = request.get("lasting_dir", "")
+    if not lasting:
+        return request
+    if not os.path.isdir(lasting) and lasting_folder(request["dir"], lasting) != lasting:
+        return request
+    name = request.get("name", "")
+    is_earlier = name and os.path.isdir(os.path.join(request["dir"], name))
+    return {**request, "dir": request["dir"] if is_earlier else lasting, "dirs": [lasting, request["dir"]]}
+
+
+def for_each_folder(request: Dict[str, Any]) -> List[Dict[str, Any]]:
+    return [{**request, "dir": folder} for folder in request.get("dirs", [request["dir"]])]
 
 
 def folder_of_backup(request: Dict[str, Any]) -> str:

@@ -37,7 +37,7 @@ from ..software.releases import starts_current
 from ..waiting import wait_until
 from .actions import check_space, complete_manifest, data_entries, describe_damage, ttl_properties
 from .files import copy_without_repeated
-from .folder import folder_of_backup, locked
+from .folder import folder_of_backup, in_right_folder, locked
 from .replay import read_progress
 
 STANDALONE_CLASS = "org.apache.zookeeper.server.ZooKeeperServerMain"
@@ -421,7 +421,7 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
     def disk_problem(error: OSError) -> Problem:
         return Problem("unhealthy", f"{error.filename or request['dir']}: {error.strerror or error}")
 
-    return result_of(lambda: load(request), disk_problem)
+    return result_of(lambda: load(in_right_folder(request)), disk_problem)
 
 
 if "ARGUMENTS" in globals():

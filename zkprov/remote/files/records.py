@@ -51,7 +51,8 @@ def own_zoo_cfg(control: str, zoo_cfg: str) -> str:
     """The file itself, if zkprov has moved it to a folder of its own and left a link; otherwise `zoo_cfg`."""
     if not os.path.islink(zoo_cfg):
         return zoo_cfg
-    records = [layout_record(control), *map(plain_record, entries(PLAIN_FOLDERS))]
+    layout = layout_record(control)
+    records = [layout, layout.get("previous", {}), *map(plain_record, entries(PLAIN_FOLDERS))]
     moved = [record["folder"] + "/zoo.cfg" for record in records if record.get("folder")]
     target = os.readlink(zoo_cfg)
     return target if target in moved else zoo_cfg

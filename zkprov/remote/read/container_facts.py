@@ -30,6 +30,7 @@ from ..process.tcp_peers import connected, established, sockets_of
 from .answer_budget import AnswerBudget
 from .host_commands import read_unit, start_unit_query
 from .host_facts import MOST_FENCE_BYTES, FileSurvey, record
+from .volatile_places import volatile_places
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -189,6 +190,7 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
     for path in asked["files"]:
         mounted.add(path)
     answer["unit"] = read_unit(unit_query)
+    answer["volatile"] = volatile_places(wanted.get("places"))
     answer["container"] = {
         "present": inspected and {key: inspected.get(key) for key in CONTAINER_FIELDS},
         "is_running": is_running(inspected),

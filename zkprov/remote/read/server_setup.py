@@ -172,7 +172,7 @@ def describe_server(pid: int, words: "list[bytes]", argument: bytes) -> "dict[st
     classpath = classpath_entries(written_classpath(words, variables), path_of_process(pid, "."))
     own_unit = unit["name"][: -len(".service")] if unit["own"] else ""
     install_dir = install_dir_of_unit(own_unit) if own_unit else ""
-    if own_unit and zoo_cfg == data + ".config/zoo.cfg":
+    if own_unit and zoo_cfg.endswith(".config/zoo.cfg"):
         zoo_cfg = former_place(zoo_cfg, classpath, text_of_unit(own_unit))
     answer = {
         "pid": pid,

@@ -23,6 +23,7 @@ from ..files.file_changes import make_folders, remove_file, replace_link
 from ..files.records import layout_record, own_zoo_cfg, plain_record, record_in, text_in, write
 from ..files.safe_files import is_folder, is_there, status_of
 from ..files.start_paths import drop_in_path, parked_drop_in_path, plain_drop_in_path, start_folder
+from ..files.volatile import lasting_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..links.ports import listeners_beside, open_by
 from ..problem import Problem, disk_problem, result_of
@@ -53,6 +54,7 @@ def look_at_layout(arguments: Dict[str, Any]) -> Dict[str, Any]:
     linked = is_linked(arguments)
     places = former_places(arguments["unit"], 0, {}) if has_drop_in else {}
     plain = plain_start(arguments["unit"])
+    folder = folder_for_zoo_cfg(arguments, pid)
     layout: Dict[str, Any] = {
         "switches": starts_current(arguments["install_dir"], arguments["unit"]),
         "moved": has_drop_in or (linked and not plain.get("folder")),
@@ -60,7 +62,7 @@ def look_at_layout(arguments: Dict[str, Any]) -> Dict[str, Any]:
         "whole": has_drop_in and (linked or not record.get("folder")),
         "former": plain.get("release") or places.get("release") or record.get("release", ""),
         "releases": releases(arguments["install_dir"]),
-        "folder": "" if linked else folder_for_zoo_cfg(arguments, pid),
+        "folder": "" if linked and folder == linked_folder(arguments) else folder,
         "java": java_major_of(pid) if pid else 0,
         "ports": ports_of(pid) if pid else [],
         "shared": why_not_stopped(arguments["unit"], pid),
@@ -116,19 +118,26 @@ def is_linked(arguments: Dict[str, Any]) -> bool:
     return bool(own_zoo_cfg(arguments["control"], arguments["zoo_cfg"]) != arguments["zoo_cfg"])
 
 
+def linked_folder(arguments: Dict[str, Any]) -> str:
+    return os.path.dirname(os.readlink(str(arguments["zoo_cfg"])))
+
+
 def folder_for_zoo_cfg(arguments: Dict[str, Any], pid: int) -> str:
     """The folder in which zoo.cfg must be, because the server cannot write at its usual place; empty if it can."""
     before = ""
     if is_adopted(arguments):
         before = str(layout_record(arguments["control"]).get("folder", ""))
     if is_linked(arguments):
-        return os.path.dirname(os.readlink(str(arguments["zoo_cfg"])))
+        present = linked_folder(arguments)
+        # the drop-in that `zkprov leave` has written names the present folder
+        must_stay = not before or plain_start(arguments["unit"]).get("folder")
+        return present if must_stay else lasting_folder(present, arguments["lasting_config_dir"])
     if not pid:
         return before
     usual_folder = os.path.dirname(os.path.realpath(arguments["zoo_cfg"]))
     # None means unknown
     if may_write(pid, usual_folder) is False:
-        return before or str(arguments["own_config_dir"])
+        return before or lasting_folder(arguments["own_config_dir"], arguments["lasting_config_dir"])
     return ""
 
 
@@ -305,6 +314,8 @@ def take_previous_layout(arguments: Dict[str, Any]) -> None:
         return
     if record["moved_again"]:
         undo_second_move(arguments["control"], arguments["zoo_cfg"], record)
+    elif record["previous"].get("folder") and is_linked(arguments):
+        move_zoo_cfg(arguments["control"], arguments["zoo_cfg"], record["previous"]["folder"], record["owner"])
     if has_release(arguments["install_dir"], arguments["release"]):
         point_current_to(arguments["install_dir"], arguments["release"])
     write_start(arguments, record["previous"])

@@ -114,7 +114,9 @@ def look(arguments: Dict[str, Any]) -> Dict[str, Any]:
         "records": disk_marks(arguments) + ([control] if is_there(control) else []),
         "has_drop_in": bool(unit) and is_there(drop_in_path(unit)),
         "disabled": is_disabled(control),
-        "backups": arguments["dir"] if entries(arguments["dir"]) else "",
+        "backups": " and ".join(
+            folder for folder in (arguments["dir"], arguments["lasting_dir"]) if folder and entries(folder)
+        ),
         "aside": moved_aside(arguments),
         "has_releases": bool(releases(arguments["install_dir"])),
         "moved_zoo_cfg": zoo_cfg if zoo_cfg != arguments["zoo_cfg"] else "",

@@ -6,17 +6,19 @@ The former folder keeps its permissions, because root may run programs from it.
 import os
 import re
 
-from ..files.file_changes import make_folders, own_folder, replace_link, write_file
-from ..files.records import write
+from ..files.file_changes import make_folders, own_folder, remove_file, replace_link, write_file
+from ..files.records import own_zoo_cfg, write
 from ..files.safe_files import is_same_place, is_there
 from .server_files import POINTER, read_file
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List
+    from typing import Any, Dict, List, Tuple
 
 
 DYNAMIC_NAME = re.compile(r"zoo\.cfg\.dynamic\.[0-9a-f]{1,16}")
+PROPOSED = "/zoo.cfg.dynamic.next"
+POINTER_VALUE = re.compile(rb"(?m)^[ \t]*dynamicConfigFile[ \t]*[=:](.*)$")
 STATIC_LINE = re.compile(rb"(?m)^[ \t]*((server|group|weight)\.\d+|reconfigEnabled)[ \t]*[=:].*\n?")
 
 
@@ -24,6 +26,10 @@ def move_zoo_cfg(control: str, zoo_cfg: str, folder: str, owner: "List[int]") ->
     """Moves the file to `folder`, where the server can write, and makes a link to it."""
     target = folder + "/zoo.cfg"
     if os.path.islink(zoo_cfg):
+        present = own_zoo_cfg(control, zoo_cfg)
+        if present not in (zoo_cfg, target):
+            copy_configuration(os.path.dirname(present), folder, owner)
+            replace_link(zoo_cfg, target)
         return
     content = read_file(zoo_cfg)
     write(os.path.join(control, "zoo.cfg"), content)
@@ -36,6 +42,30 @@ def move_zoo_cfg(control: str, zoo_cfg: str, folder: str, owner: "List[int]") ->
     own_folder(folder, 0o750, (uid, gid))
     write_file(target, content, 0o640, (uid, gid))
     replace_link(zoo_cfg, target)
+
+
+def copy_configuration(source: str, folder: str, owner: "List[int]") -> None:
+    """Copies zoo.cfg, its dynamic configuration and a proposed one from the folder `source`."""
+    uid, gid = owner
+    make_folders(folder, 0o750, (uid, gid))
+    own_folder(folder, 0o750, (uid, gid))
+    if is_there(source + PROPOSED):
+        write_file(folder + PROPOSED, read_file(source + PROPOSED), 0o640, (uid, gid))
+    elif is_there(folder + PROPOSED):
+        remove_file(folder + PROPOSED)
+    copy_with_dynamic_file(source, folder + "/zoo.cfg", (uid, gid))
+
+
+def copy_with_dynamic_file(folder: str, target: str, owner: "Tuple[int, int]") -> None:
+    """Copies zoo.cfg of `folder` to `target`, and next to it the dynamic file that it names."""
+    content = read_file(folder + "/zoo.cfg")
+    pointer = POINTER_VALUE.search(content)
+    named = os.fsdecode(pointer.group(1).strip(b" \t")) if pointer else ""
+    if is_dynamic_file_in(folder, named):
+        place = os.path.join(os.path.dirname(target), os.path.basename(named))
+        write_file(place, read_file(named), 0o640, owner)
+        content = POINTER.sub(lambda _: b"dynamicConfigFile=" + os.fsencode(place), content)
+    write_file(target, content, 0o640, owner)
 
 
 def return_zoo_cfg(control: str, zoo_cfg: str, record: "Dict[str, Any]", live: str = "", version: str = "") -> None:
@@ -52,15 +82,9 @@ def return_zoo_cfg(control: str, zoo_cfg: str, record: "Dict[str, Any]", live: s
     _server_uid, server_gid = record["owner"]
     owner = (former_uid, server_gid)
     content = read_file(folder + "/zoo.cfg")
-    pointer = re.search(rb"(?m)^[ \t]*dynamicConfigFile[ \t]*[=:](.*)$", content)
 
-    if pointer:
-        named = os.fsdecode(pointer.group(1).strip(b" \t"))
-        if is_dynamic_file_in(folder, named):
-            place = os.path.join(os.path.dirname(zoo_cfg), os.path.basename(named))
-            write_file(place, read_file(named), 0o640, owner)
-            content = POINTER.sub(lambda _: b"dynamicConfigFile=" + os.fsencode(place), content)
-        write_file(zoo_cfg, content, 0o640, owner)
+    if POINTER_VALUE.search(content):
+        copy_with_dynamic_file(folder, zoo_cfg, owner)
     elif live:
         # it was down when the others got this configuration, and could not join them with the former file
         place = os.path.join(os.path.dirname(zoo_cfg), "zoo.cfg.dynamic." + version)

@@ -14,6 +14,7 @@ from ..links.ports import listeners_beside
 from ..logins.names import LOGIN_CONFIG, jaas_path, login_properties, properties_in, setting_of
 from ..problem import Problem
 from ..process.java import memory_kb
+from ..read.volatile_places import volatile_places
 from ..secrets.disclosure import public_value
 from ..shell.trace import SERVER_CLASS
 from ..shell.words import UNKNOWN, file_test
@@ -86,7 +87,7 @@ class StartSurvey(StartCommand):
         if self.wanted["is_tried"]:
             parts.append(self.try_start)
         if not self.wanted["is_new"]:
-            parts += [self.read_ports, self.read_history, self.read_settings]
+            parts += [self.read_ports, self.read_history, self.read_settings, self.read_places]
         if self.server:
             parts += [self.read_unit, self.read_limits, self.read_lost_flags]
         for read_part in parts:
@@ -344,6 +345,10 @@ class StartSurvey(StartCommand):
 
     def read_settings(self) -> None:
         self.facts["settings"] = read_data_settings(self)
+
+    def read_places(self) -> None:
+        jars = [jar["path"] for jar in self.facts.get("jars", ())]
+        self.facts["volatile"] = volatile_places(self.wanted["places"], self.settings, jars)
 
     def read_account(self) -> None:
         try:

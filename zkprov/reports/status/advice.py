@@ -112,7 +112,9 @@ def _without_repetitions(remedies: list[Suggestions]) -> list[Suggestions]:
 
 
 def _about_warnings(health: Health) -> list[Suggestion]:
-    warnings = [manual_step(str(warning)) for gate in health.gates for warning in gate.warnings[:MOST_OF_A_KIND]]
+    """Each warning about the next start is shown, because it may name another folder that must move."""
+    shown = [gate.warnings if gate.gate == Gate.NEXT_START else gate.warnings[:MOST_OF_A_KIND] for gate in health.gates]
+    warnings = [manual_step(str(warning)) for of_gate in shown for warning in of_gate]
     remedies = [step for gate in health.gates if gate.gate == Gate.NEXT_START and gate.warnings for step in gate.next]
     return warnings + remedies
 

@@ -148,6 +148,7 @@ def start_facts_of(host: InventoryHost, reading: Reading) -> StartFacts:
         listeners=reading.answer.listeners,
         has_own_network=has_own_network,
         recreation=recreation,
+        volatile=reading.of_host.volatile,
     )
 
 

@@ -14,6 +14,7 @@ from zkprov.model.container.definition import UnknownDefinition
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.start_facts import StartChange, StartFacts
+from zkprov.model.host.volatile import places_to_check
 from zkprov.model.inventory.container import HostContainer
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.container.answer import AnswerOrProblem, ContainerQuestions, HostWithContainer, Written
@@ -122,6 +123,7 @@ class ContainerReader(HostReader):
             "container": self._container.arguments,
             "asked": msgspec.to_builtins(questions),
             "zoo_cfg": host.zoo_cfg,
+            "places": places_to_check(host),
             "host_folders": _host_folders(host),
         }
         result = self.ask(Call("container_facts", arguments, WITHIN_S), AnswerOrProblem)

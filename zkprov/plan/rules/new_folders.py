@@ -1,0 +1,40 @@
+"""A new server gets no folder that a boot or a cleaner empties, unless it repairs the ensemble."""
+
+from __future__ import annotations
+
+from zkprov.checks.cluster.volatile_places import PlacesByHost, suggest_other_folders, volatile_evidence
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.rules.refusals import AGAIN
+from zkprov.plan.step_kinds import StepKind
+
+FEWEST_TOLERANT_VOTERS = 3
+
+
+def with_new_folders(plan: Plan, places: PlacesByHost, command: str) -> Plan | Refusal:
+    """`places`: the volatile folders of the plan's new servers."""
+    if may_be_repair(plan):
+        return plan.with_warnings(*map(str, volatile_evidence(places)))
+    return refuse_volatile_folders(places, command) or plan
+
+
+def may_be_repair(plan: Plan) -> bool:
+    """Whether it replaces a member that may be broken, or adds the voters that a rebuilt ensemble lacks."""
+    joiners = {joiner.host for joiner in plan.joiners}
+    replaces_broken = any(not leaver.up or leaver.host in joiners for leaver in plan.leavers)
+    brings_back = plan.split is not None or any(step.kind is StepKind.RETURN for step in plan.steps)
+    return replaces_broken or brings_back or 0 < len(plan.base.voters) < FEWEST_TOLERANT_VOTERS
+
+
+def refuse_volatile_folders(places: PlacesByHost, command: str) -> Refusal | None:
+    if not places:
+        return None
+    return Refusal(
+        Rule.NONE,
+        f"{', '.join(places)} would be set up in a folder that does not last.",
+        evidence=tuple(map(str, volatile_evidence(places))),
+        next=(suggest_other_folders(places), Suggestion(command, AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )

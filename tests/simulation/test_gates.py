@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -17,7 +18,7 @@ from zkprov.engine.journal.events import Events
 from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, GateFailed, GateWaiter, leader_fields
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.facts import Fact, FactOutcome, Survey
 from zkprov.plan.plan import Options
 
 
@@ -90,6 +91,18 @@ def test_a_watcher_that_judges_a_survey_again_does_not_compare_it_with_itself():
     first = watcher.once()
     assert first.gate("synced").verdict is Verdict.PASS
     assert watcher.judge(first.topology.survey).gate("synced").verdict is Verdict.PASS
+
+
+def test_a_watcher_names_a_leader_that_cannot_commit_after_two_surveys():
+    parts = Parts()
+    healthy = parts.ensemble.survey()
+    lost = Fact("session", FactOutcome.TIMEOUT)
+    servers = [msgspec.structs.replace(facts, config=lost, identity=lost, ledger=lost) for facts in healthy.servers]
+    parts.servers.script = [msgspec.structs.replace(healthy, servers=tuple(servers), took=5.0) for _ in range(6)]
+    parts.servers.taken.clear()
+    health = Watcher(parts.ensemble).watch_until_clear()
+    assert [incident.shape for incident in health.incidents] == ["cannot-commit"]
+    assert len(parts.servers.taken) == 2
 
 
 def test_the_gates_know_how_long_they_have_failed():

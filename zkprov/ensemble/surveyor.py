@@ -50,10 +50,19 @@ class Surveys:
         self._ask = ask
         self._own_session_ids = own_session_ids
 
-    def take(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Survey:
-        """Survey the hosts in `names`, or all. A full survey is repeated while it ends before late answers have come."""
+    def take(
+        self,
+        names: Sequence[str] | None = None,
+        *,
+        clients: bool = True,
+        is_enough: Callable[[Survey], bool] = lambda _: False,
+    ) -> Survey:
+        """Survey the hosts in `names`, or all. A full survey is repeated while it ends before late answers have come.
+
+        `is_enough`: whether the caller wants such a survey as it is
+        """
         taken = [self.take_once(names, clients=clients)]
-        while names is None and should_ask_again(taken):
+        while names is None and should_ask_again(taken) and not is_enough(taken[-1]):
             taken.append(self.take_once(clients=clients))
         return taken[-1]
 

@@ -73,8 +73,17 @@ def _quorum_answers(topology: Topology) -> bool:
     return live.quorums.contains_quorum(live.ids - silent)
 
 
+def has_leader_without_sessions(survey: Survey) -> bool:
+    """Whether a server leads, but the session of each server that answers `srvr` has timed out."""
+    answering = [facts for facts in survey.servers if facts.srvr.value is not None]
+    return any(map(leads, answering)) and all(map(_has_timed_out, answering))
+
+
+def _has_timed_out(facts: ServerFacts) -> bool:
+    return {facts.config.outcome, facts.identity.outcome} == {FactOutcome.TIMEOUT}
+
+
 def _opens_no_session(survey: Survey, leader: Leader) -> bool:
     """Whether no server of this leader that answers `srvr` has opened a session, each because of a timeout."""
     answering = [facts for facts in survey.servers if facts.name in leader.names and facts.srvr.value is not None]
-    all_timed_out = all({facts.config.outcome, facts.identity.outcome} == {FactOutcome.TIMEOUT} for facts in answering)
-    return all_timed_out and any(facts.name == leader.name for facts in answering)
+    return all(map(_has_timed_out, answering)) and any(facts.name == leader.name for facts in answering)

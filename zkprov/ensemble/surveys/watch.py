@@ -12,7 +12,7 @@ from zkprov.checks.gates.leaders import Leader, deposed_limit_s
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.lost_history import LastHealthy
-from zkprov.checks.incidents.stuck_leader import SHUT_S
+from zkprov.checks.incidents.stuck_leader import SHUT_S, has_leader_without_sessions
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.dependents import watch_brokers
@@ -76,7 +76,8 @@ class Watcher:
 
     def once(self) -> Health:
         """Survey and judge. If a server has begun or ceased to serve meanwhile, a second survey shows which."""
-        survey = self._ensemble.survey(clients=self._clients)
+        # missing sessions are the sign of a leader that cannot commit, which only judged surveys can prove
+        survey = self._ensemble.surveys.take(clients=self._clients, is_enough=has_leader_without_sessions)
         has_new_brokers = self._clients and watch_brokers(self._ensemble, survey)
         if has_new_brokers or any(facts.contradiction for facts in survey.servers):
             survey = self._ensemble.survey(clients=self._clients)

@@ -139,7 +139,7 @@ class FakeWorld:
         self.asked = 0
         self.clock = SteppedClock()
         self.credentials = SimpleNamespace(are_configured=True)
-        self.surveys = SimpleNamespace(targets=SimpleNamespace())
+        self.surveys = SimpleNamespace(targets=SimpleNamespace(), take=self.survey)
         self.probes = SimpleNamespace(opens_session=self.opens_session)
 
     def survey(self, **_: object) -> Survey:

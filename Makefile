@@ -71,7 +71,7 @@ series: $(STAMP) ## Make 50 changes in a row on a busy ensemble
 # Creates, detects and heals each known kind of second ensemble, and writes the table in docs/reference/measurements.md.
 outcomes: $(STAMP) ## Create, detect and heal each known incident
 	@rm -f .outcomes
-	@ZKPROV_OUTCOMES=.outcomes CI=true $(PY) -m pytest tests/incidents/test_ways_out.py tests/incidents/test_no_other_side.py --whole -n 2 -q
+	@ZKPROV_OUTCOMES=.outcomes CI=true $(PY) -m pytest tests/incidents/test_ways_out.py tests/incidents/test_no_other_side.py --whole -q
 	@$(PY) -m tests.incidents.outcomes .outcomes docs/reference/measurements.md
 	@rm -f .outcomes
 

@@ -84,6 +84,11 @@ class Health(msgspec.Struct, frozen=True):
         return Overall(self.condition, quorum_state(self.topology), unfinished=run is not None and not run.running)
 
     @property
+    def known_newcomers(self) -> tuple[Newcomer, ...]:
+        """The newcomers to show and to record. A decision needs `newcomers`, which also has voters with unread disks."""
+        return tuple(newcomer for newcomer in self.newcomers if not newcomer.is_assumed)
+
+    @property
     def unstartable(self) -> frozenset[str]:
         """The hosts on which zkprov would refuse a start, as far as that was measured."""
         starts = self.readiness.starts if self.readiness else {}

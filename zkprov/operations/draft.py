@@ -61,6 +61,8 @@ class Draft:
         """None once the leader has restarted or left. The run finds out which member leads then."""
         self.newcomers = {newcomer.id: newcomer.left_s for newcomer in self.newcomers_before}
         """Id → the seconds that remain of its newcomer period."""
+        self.never_ageing = {newcomer.id for newcomer in self.newcomers_before if not newcomer.is_ageing}
+        """The ids of the newcomers that no wait ends."""
         ledger = ledger_in(health.topology)
         self.is_founding = ledger is not None and ledger.founding
         """Whether the ensemble is still being created. Then new voters are no newcomers."""
@@ -122,13 +124,15 @@ class Draft:
         if step.kind is StepKind.PROMOTE and not self.is_founding:
             self.newcomers[step.server] = self.options.season_s
         elif step.kind is StepKind.SEASON:
-            periods = self.newcomers.items()
-            self.newcomers = {server: left_s - step.wait_s for server, left_s in periods if left_s > step.wait_s}
+            for server in self.newcomers.keys() - self.never_ageing:
+                self.newcomers[server] -= step.wait_s
+            self.newcomers = {server: left_s for server, left_s in self.newcomers.items() if left_s > 0}
 
     def as_plan(self, kind: PlanKind) -> Plan:
         """If the options ask for a backup, a plan with a removal or another release begins with that."""
         # `--season` does not shorten the newcomer periods for a removal
-        newcomers = self.newcomers_before if self.joiners else self.health.newcomers
+        counted = self.newcomers_before if self.joiners else self.health.newcomers
+        newcomers = [newcomer for newcomer in counted if not newcomer.is_assumed]
         changes_members = bool(self.joiners or self.leavers)
         plan = msgspec.structs.replace(
             plan_of(self.health, self.live, self.inventory, self.request, kind=kind, steps=self.steps),

@@ -74,8 +74,21 @@ class ServerUnderProof(msgspec.Struct, frozen=True):
     oracle: bool = False
     why_unknown: str = ""
 
+    @property
+    def is_reverted(self) -> bool:
+        """Whether it has an older configuration than was confirmed on its disk, as after a restore or an overwrite."""
+        own = [config for config in self.lists if not config.ignores_reconfig]
+        return any(config.members.version < self.confirmed for config in own)
+
     def to_fetch(self) -> str:
         return self.fetch or f"{self.name}: zoo.cfg, the dynamic file that it names, and its .next"
+
+
+def without_disproved_confirmations(servers: Sequence[ServerUnderProof]) -> tuple[ServerUnderProof, ...]:
+    """The servers without `confirmed` if one is reverted, because the same may have happened to a disk that was not read."""
+    if not any(server.is_reverted for server in servers):
+        return tuple(servers)
+    return tuple(msgspec.structs.replace(server, confirmed=0) for server in servers)
 
 
 class How(StrEnum):

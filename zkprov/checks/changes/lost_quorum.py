@@ -119,6 +119,8 @@ def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Suggestion
     if away := ids_with(member_states(topology), MemberState.UNREAD, MemberState.UNFIT) & topology.live_voters:
         suggestions.append(manual_step(f"or bring {topology.names_of(away)} back, with the disks that they had"))
     accepting = f"{start_command(topology, wanted)} --accept {OLDER_DATA}"
+    if any(facts.is_disk_unanswered for facts in topology.members):
+        accepting += f" --accept {NEXT_START}"
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
 
 

@@ -105,6 +105,11 @@ class _Voters:
         ports = quorum_ports(self.topology)
         return frozenset(number for number, sockets in self.sockets.items() if ports.intersection(sockets.connecting))
 
+    def doubtful(self) -> frozenset[int]:
+        """The voters that may have lost their data. They must not help to elect a server that has missed writes (R5)."""
+        empty = ids_with(member_states(self.topology), MemberState.EMPTY) & self._live.voters
+        return empty.union(doubts_about_data(self.topology))
+
     def startable(self) -> frozenset[int]:
         down = ids_with(member_states(self.topology), MemberState.STARTABLE) - doubts_about_data(self.topology).keys()
         stopped = [number for number in down & self.ids if not self.disks[number].active]
@@ -167,7 +172,7 @@ def _complete_quorum(voters: _Voters, startable: frozenset[int]) -> Rescue:
     topology = voters.topology
     missing = voters.needed - voters.waiting
     silent = [facts for facts in topology.members if topology.member_id(facts) in missing]
-    helps = voters.are_quorum(voters.waiting | startable)
+    helps = voters.are_quorum((voters.waiting - voters.doubtful()) | startable)
     stopped = {number for number in missing if number in voters.disks and voters.disks[number].active is False}
     return Rescue(
         cause=f"without {topology.names_of(missing)}, the voters are not a quorum",

@@ -5,11 +5,13 @@ The ensemble may be waiting for this server. So only what the start itself could
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence, Set
 from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import (
+    OLDER_DATA,
     MemberState,
     damaged_winners,
     ids_with,
@@ -18,18 +20,21 @@ from zkprov.checks.changes.lost_quorum import (
     reach_of,
 )
 from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_file, was_dynamic
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import SettingChange
 from zkprov.checks.gates.own_disk import why_not_its_disk, why_not_start, would_lead_alone
+from zkprov.checks.incidents.lost_history import hosts_that_may_hide_loss
 from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.data_settings import DataSettings
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, manual_step, step_then
 from zkprov.model.survey.facts import Survey
-from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
+from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof, without_disproved_confirmations
 from zkprov.proof.prove import prove
 
 CORRECT_FILES = (
@@ -82,6 +87,18 @@ def other_members_blocker(survey: Survey, name: str, server: Server, planned: Me
     return None
 
 
+def hidden_loss(topology: Topology, name: str, accepted: Collection[str] = ()) -> StartBlocker | None:
+    """R5 for a member that no run has stopped. At its start it drops what the leader lacks, which may be all its data."""
+    facts = topology.survey.by_name(name)
+    unread = hosts_that_may_hide_loss(topology, facts) if facts else []
+    if not unread or OLDER_DATA in accepted:
+        return None
+    names = ", ".join(unread)
+    what = f"it may have the only copy of acknowledged writes, if the unread data on {names} was wiped"
+    accepting = Suggestion(f"zkprov restart --only {name} --accept {OLDER_DATA}", "instead, if no data was wiped there")
+    return StartBlocker(Rule.EMPTY_JOINER, what, (*suggest_reaching(unread), accepting))
+
+
 def missing_setting(name: str, settings: DataSettings) -> StartBlocker | None:
     """A setting without which the server would delete znodes. A start that only fails does no harm."""
     for loss in SettingChange(settings, running=None, starting=None).losses(server_ids=()):
@@ -112,11 +129,44 @@ def second_quorum_by_start(topology: Topology, name: str) -> StartBlocker | None
 
     proof = prove(servers)
     if proof.safe:
-        return None
+        return _static_file_with_other_voters(topology, live, name) or _reverted_with_others(servers, name)
     what = "its start could complete a second quorum"
     if proof.reason:
         what = f"cannot prove that its start completes no second quorum: {proof.reason}"
     return StartBlocker(Rule.ONE_QUORUM, what, CORRECT_FILES)
+
+
+def _static_file_with_other_voters(topology: Topology, live: Members, name: str) -> StartBlocker | None:
+    """R10. Such a server cannot join its leader, but it can elect another one with any host that got the same file."""
+    disk = topology.survey.disk(name)
+    if disk is None or disk.start_config is None or not has_static_file(disk):
+        return None
+    in_file = disk.start_config.members
+    # the server's own role does not count, because a former leader may be an observer
+    has_same_voters = in_file.voters - {disk.my_id} == live.voters - {disk.my_id}
+    if has_same_voters or not (live.version or was_dynamic(topology)):
+        return None
+    what = f"its zoo.cfg has the static members {in_file}, but the ensemble has {live}"
+    if not disk.fence:
+        return StartBlocker(Rule.LIVE_CONFIG, what, (REPAIR_ZOO_CFG,))
+    # `adopt` is refused while a run has the host
+    restore = f"restore the zoo.cfg of {name}, with dynamicConfigFile and reconfigEnabled, and without server lines"
+    return StartBlocker(Rule.LIVE_CONFIG, what, (manual_step("stop the program that wrote it"), manual_step(restore)))
+
+
+def _reverted_with_others(servers: Sequence[ServerUnderProof], name: str) -> StartBlocker | None:
+    """R1 for a server that has a former configuration again. The hosts that were not read may have it too."""
+    is_reverted = any(server.is_reverted for server in servers if server.name == name)
+    if not is_reverted or prove(without_disproved_confirmations(servers)).safe:
+        return None
+
+    names = [server.name for server in servers if not server.seen]
+    what = f"it has a former configuration again, and could elect a second leader with {', '.join(names)}"
+    as_new_disk = step_then(
+        f"if that is impossible, move the data and the configuration of {name} aside",
+        f"zkprov replace-node {name} --same-host",
+    )
+    return StartBlocker(Rule.ONE_QUORUM, what, (*suggest_reaching(names), *as_new_disk))
 
 
 def _has_same_members(config: Members, live: Members) -> bool:
@@ -157,11 +207,10 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
     disks = {topology.member_id(facts): facts.disk.value for facts in topology.members if facts.disk.value}
     wiped = {number for number, disk in disks.items() if disk.wiped}
     wiped |= ids_with(member_states(topology), MemberState.EMPTY)
-    if server_id in wiped:
-        return StartBlocker(Rule.EMPTY_JOINER, "its data was wiped, or is not mounted", DO_WITHOUT)
     doubts = {number: disk.history.doubt for number, disk in disks.items() if disk.history.doubt}
-    if server_id in doubts:
-        return StartBlocker(Rule.EMPTY_JOINER, doubts[server_id], DO_WITHOUT)
+    own_fault = "its data was wiped, or is not mounted" if server_id in wiped else doubts.get(server_id)
+    if own_fault:
+        return StartBlocker(Rule.EMPTY_JOINER, own_fault, DO_WITHOUT)
 
     running = {topology.member_id(facts) for facts in topology.members if facts.up}
     running |= {number for number, disk in disks.items() if disk.active}
@@ -171,6 +220,11 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
         names = topology.names_of(running & wiped)
         stop = manual_step(f"stop the server on {names}")
         return StartBlocker(Rule.EMPTY_JOINER, f"the quorum would need {names}, whose data was wiped", (stop,))
+
+    unread = (running & topology.live.voters) - disks.keys()
+    may_lack_writes = is_quorum(topology.live.voters - {server_id})
+    if may_lack_writes and is_quorum(running) and not is_quorum(running - wiped - unread):
+        return _quorum_with_unread(topology, server_id, unread)
 
     intact = running - wiped - doubts.keys()
     # each acknowledged write is on one disk of any intact quorum, also if some of its servers are down
@@ -182,3 +236,13 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
     name = topology.name_of(min(risky))
     stop = manual_step(f"stop the server on {name}")
     return StartBlocker(Rule.EMPTY_JOINER, f"{name} would take part in the election, but {doubts[min(risky)]}", (stop,))
+
+
+def _quorum_with_unread(topology: Topology, server_id: int, unread: Set[int]) -> StartBlocker:
+    names = topology.names_of(unread)
+    steps = (
+        manual_step(f"make {names} reachable for zkprov, or start the other voters"),
+        manual_step(f"if you know that no data was wiped on {names}, start {topology.name_of(server_id)} manually"),
+    )
+    what = f"the quorum would need {names}, whose disk was not read and may be empty"
+    return StartBlocker(Rule.EMPTY_JOINER, what, steps)

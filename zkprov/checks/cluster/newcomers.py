@@ -4,22 +4,38 @@ Together they must not be a quorum of any configuration that a plan passes throu
 newcomer until it has voted on this disk for the newcomer period. A restart does not make it a
 newcomer again; a wipe does.
 
+A voter whose host gives no answer may have been wiped. It counts as a newcomer, unless its server
+reports that it has served for the whole period.
+
 The first servers of an ensemble are no newcomers while it has no data. `/zkprov/ensemble` records
 that `bootstrap` continues, and any znode of another client at the root ends this state. So R2
 applies again even if the run never ends.
+
+The callers differ in two ways:
+
+    caller                  uses `--season`           also uses the run's own clock
+    a promotion             yes                       yes
+    a new disk              yes                       no
+    a removal, a handover   no                        no
+    the wait                if a promotion follows    yes
+
+`--season` lets an operator add votes sooner, but never give up an old disk sooner. The run's own
+clock guards a series of promotions against a jump of the leader's clock.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Iterable, Iterator, Mapping, Set
 
 import msgspec
 
+from zkprov.checks.cluster.server_reports import uptime_s
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids
 from zkprov.model.host.disk_facts import History
-from zkprov.model.suggestion import Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.model.text.durations import short_duration
@@ -35,11 +51,15 @@ class Newcomer(msgspec.Struct, frozen=True):
     """A newcomer.
 
     `age_s`: for how long it has voted; `left_s`: seconds until it is no newcomer any more.
+    `is_assumed`: whether it counts as one only because its disk was not read
+    `is_ageing`: False if waiting does not help, because its server reports no uptime either
     """
 
     id: int
     age_s: float
     left_s: float
+    is_assumed: bool = False
+    is_ageing: bool = True
 
 
 def newcomers(
@@ -159,13 +179,39 @@ def disks_of(topology: Topology) -> dict[int, str]:
 
 
 def newcomers_in(topology: Topology, season_s: float | None = None, now_ms: int = 0) -> tuple[Newcomer, ...]:
-    """The newcomers among the voters of the live configuration.
+    """The voters of the live configuration that R2 counts as newcomers.
 
     `now_ms`: the present time, if known better than by the survey.
     """
+    by_id = {newcomer.id: newcomer for newcomer in _known_newcomers(topology, season_s, now_ms)}
+    for assumed in _assumed_newcomers(topology, SEASON_S if season_s is None else season_s):
+        known = by_id.get(assumed.id, assumed)
+        left_s = max(known.left_s, assumed.left_s)
+        by_id[assumed.id] = msgspec.structs.replace(known, left_s=left_s, is_ageing=assumed.is_ageing)
+    return tuple(by_id[voter] for voter in sorted(by_id))
+
+
+def _assumed_newcomers(topology: Topology, period_s: float) -> Iterator[Newcomer]:
+    """The running voters that may have come back on a new disk within the period."""
+    ledger = ledger_in(topology)
+    if ledger is not None and ledger.founding:
+        return
+    for facts in topology.members:
+        voter = topology.member_id(facts)
+        if voter not in topology.live_voters or not facts.up or not facts.disk.is_unanswered:
+            continue
+        served_s = uptime_s(facts) if facts.serving else None
+        if served_s is None:
+            yield Newcomer(voter, age_s=0.0, left_s=period_s, is_assumed=True, is_ageing=False)
+        elif served_s < period_s:
+            yield Newcomer(voter, age_s=served_s, left_s=period_s - served_s, is_assumed=True)
+
+
+def _known_newcomers(topology: Topology, season_s: float | None, now_ms: int) -> list[Newcomer]:
+    """The newcomers that the ledger and the disks show."""
     ledger = ledger_in(topology)
     if topology.live is None:
-        return ()
+        return []
     ages_s = _ages_of_unrecorded(topology, ledger)
     period_s = SEASON_S if season_s is None else season_s
     found = [Newcomer(voter, age_s, period_s - age_s) for voter, age_s in ages_s.items() if age_s < period_s]
@@ -177,7 +223,7 @@ def newcomers_in(topology: Topology, season_s: float | None = None, now_ms: int 
         ledger = msgspec.structs.replace(ledger, now_ms=now_ms or ledger.now_ms)
         old = old_voters(topology, ledger) | ages_s.keys()
         found += newcomers(topology.live, ledger, season_s, disks=disks_of(topology), old=old)
-    return tuple(sorted(found, key=lambda newcomer: newcomer.id))
+    return found
 
 
 def _ages_of_unrecorded(topology: Topology, ledger: LedgerEntries | None) -> dict[int, float]:
@@ -263,12 +309,34 @@ def newcomers_to_await(after: Members, present: Iterable[Newcomer], joiner: int)
     others = [newcomer for newcomer in present if newcomer.id != joiner]
     still_new = {joiner, *(newcomer.id for newcomer in others)}
     awaited = []
-    for newcomer in sorted(others, key=lambda newcomer: newcomer.left_s):
+    for newcomer in sorted(others, key=lambda newcomer: (not newcomer.is_ageing, newcomer.left_s)):
         if newcomers_rule(after, still_new) is None:
             break
         awaited.append(newcomer)
         still_new.discard(newcomer.id)
     return tuple(awaited)
+
+
+def lasting_newcomers(after: Members, present: Iterable[Newcomer], joiner: int) -> frozenset[int]:
+    """The voters with unread disks for which R2 forbids `after` even after all waits; empty if waiting helps."""
+    lasting = frozenset(newcomer.id for newcomer in present if not newcomer.is_ageing) & after.voters
+    return lasting if newcomers_rule(after, lasting | {joiner}) else frozenset()
+
+
+def suggest_without_unread(topology: Topology, lasting: Set[int]) -> Suggestions:
+    """What to do about `lasting_newcomers`."""
+    names = [topology.name_of(voter) for voter in sorted(lasting)]
+    remove = f"zkprov remove-node {' '.join(names)} --override R4 --reason …"
+    return *suggest_reaching(names), Suggestion(remove, "if that is impossible; then add new servers")
+
+
+def assumption_lines(topology: Topology, present: Iterable[Newcomer], majority: NewMajority) -> list[str]:
+    """The evidence for each voter of `majority` that `status` does not show as a newcomer."""
+    return [
+        f"{topology.name_of(newcomer.id)} counts as one, because its disk was not read and may be new"
+        for newcomer in present
+        if newcomer.is_assumed and newcomer.id in majority.unseasoned
+    ]
 
 
 def wait_for_newcomers(topology: Topology, present: Iterable[Newcomer], server_id: int) -> Suggestions:

@@ -247,3 +247,9 @@ def number_in(mntr: dict[str, str], key: str) -> int | None:
         return int(float(mntr[key]))
     except (KeyError, ValueError, OverflowError):
         return None
+
+
+def uptime_s(facts: ServerFacts) -> float | None:
+    """Seconds since the server's last start, election or change of role, including its sync; None if unknown."""
+    uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
+    return None if uptime_ms is None else uptime_ms / 1000

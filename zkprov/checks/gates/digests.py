@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from itertools import combinations
 
 from zkprov.checks.cluster.digest_comparison import Agreement, Comparison, compare_digests, logged_digests
-from zkprov.checks.cluster.server_reports import leads, number_in, reported_release
+from zkprov.checks.cluster.server_reports import leads, number_in, reported_release, uptime_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
@@ -249,9 +249,3 @@ def _mismatches_of(facts: ServerFacts) -> int | None:
         return None
     count = number_in(mntr, MISMATCHES)
     return 1 if count is None else count
-
-
-def uptime_s(facts: ServerFacts) -> float | None:
-    """Seconds since the server's last start, election or change of role, including its sync; None if unknown."""
-    uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
-    return None if uptime_ms is None else uptime_ms / 1000

@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Set
 
+import msgspec
+
 from zkprov.checks.cluster.absent_members import suggest_asking_all, suggest_bringing_back
 from zkprov.checks.cluster.broken_members import has_all_hosts, releases_for_repair
+from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
 from zkprov.checks.cluster.server_reports import (
     client_of,
@@ -19,6 +22,7 @@ from zkprov.checks.cluster.server_reports import (
 from zkprov.checks.cluster.shared_addresses import doubts_behind, other_ensembles_behind
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.cluster.unread_hosts import silent_outsiders
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
     NO_CONFIG,
@@ -377,7 +381,7 @@ def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
     if unrelated := [facts.name for facts in topology.with_standing(ServerStanding.STRANGER)]:
         passed += f"; unrelated servers: {', '.join(unrelated)}"
     compare = Suggestion("zkprov heal --plan", f"compare the sides; keep clients away from {names_in(rogues)}")
-    return gate_result(
+    result = gate_result(
         Gate.NO_ROGUE,
         failed=rogues or mixed,
         unknown=[*hidden, *(unclear if topology.live else [NO_CONFIG])],
@@ -387,3 +391,14 @@ def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
         if_failed=compare if rogues else manual_step(f"let {names_in(mixed)} lead only to members of one ensemble"),
         if_unknown=manual_step(AVOID_BALANCER) if hidden else REPEAT,
     )
+    return msgspec.structs.replace(result, warnings=_unchecked_hosts(topology))
+
+
+def _unchecked_hosts(topology: Topology) -> tuple[Evidence, ...]:
+    """A warning about the silent hosts that the proof does not cover. It covers members and removed servers."""
+    ledger = ledger_in(topology)
+    removed = {retired.host for retired in ledger.retired} if ledger else set()
+    names = [name for name in silent_outsiders(topology) if name not in removed]
+    if not names or not any(facts.serving for facts in topology.members):
+        return ()
+    return (Evidence(", ".join(names), "no answer, so zkprov would not see a second ensemble there"),)

@@ -14,7 +14,7 @@ from zkprov.checks.incidents.lost_history import (
 )
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, RESTART, broker_evidence
 from zkprov.checks.incidents.sides import SplitSide
-from zkprov.checks.verdict import Evidence, GateResult
+from zkprov.checks.verdict import Evidence, GateResult, Unanswered
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.znode_stats import Compared
@@ -87,6 +87,8 @@ class IncidentFindings(msgspec.Struct, frozen=True):
 
     incidents: tuple[Incident, ...] = ()
     suspected: tuple[Evidence, ...] = ()
+    unanswered: tuple[Unanswered, ...] = ()
+    """The missing answers that may hide an incident."""
 
 
 class Observations(msgspec.Struct, frozen=True):

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from zkprov.checks.cluster.server_reports import two_histories
+from zkprov.checks.cluster.server_reports import leads, two_histories, uptime_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Evidence, Signs
@@ -140,6 +140,27 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
             what = f"is down, with data up to zxid {_end_of(stopped):#x}; {loss}"
             return Evidence(stopped.name, what), *_ages_of_data(emptied, disk.history.newest_s, stopped.name)
     return ()
+
+
+def hosts_that_may_hide_loss(topology: Topology, stopped: ServerFacts) -> list[str]:
+    """The serving voters whose unread disks `history_started_over` needs to clear the member `stopped`."""
+    files = _files_of(stopped)
+    if stopped.serving or files.newest_s is None:
+        return []
+    side = [facts for facts in topology.members if facts.serving and topology.member_id(facts) in topology.live_voters]
+    if any(_continues(_files_of(facts), files) for facts in side):
+        return []
+
+    # a server that has served since that last write was not emptied after it
+    since_write_s = topology.survey.began - files.newest_s
+    unread = [facts for facts in side if facts.is_disk_unanswered and (uptime_s(facts) or 0.0) <= since_write_s]
+    emptied = [facts for facts in side if _began_empty_after(facts, files)]
+    suspects = [*unread, *emptied]
+    # an emptied follower got its first snapshot at the point from which the leader continued
+    sources = [*filter(leads, side), *emptied]
+    lacks_writes = any(_continued_before_end(topology, source, suspects, stopped) for source in sources)
+    may_all_be_emptied = len(suspects) == len(side)
+    return [facts.name for facts in unread] if lacks_writes or may_all_be_emptied else []
 
 
 def _continues(leaders: History, stopped: History) -> bool:

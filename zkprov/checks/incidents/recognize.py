@@ -16,10 +16,11 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader, our_leaders
 from zkprov.checks.incidents.full_disks import full_disk_incidents, suspected_full_disks
 from zkprov.checks.incidents.incident import Incident, IncidentFindings, Observations, Shape
+from zkprov.checks.incidents.lost_history import hosts_that_may_hide_loss
 from zkprov.checks.incidents.one_leader import UnderOneLeader, different_data
 from zkprov.checks.incidents.second_ensembles import second_ensembles, unrelated_ensembles
 from zkprov.checks.incidents.sides import sides_of
-from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, Verdict
+from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, Unanswered, Verdict, gate_result
 
 SOURCES = ("all gates", "disks: epochs, marks, zxids", "the previous survey")
 
@@ -66,7 +67,14 @@ def find_incidents(
     return IncidentFindings(
         incidents=(*incidents, *unrelated_ensembles(topology, sides)),
         suspected=() if _has_danger(incidents) else tuple(suspected),
+        unanswered=_unread_disks(topology),
     )
+
+
+def _unread_disks(topology: Topology) -> tuple[Unanswered, ...]:
+    """The disks that could show that the ensemble has lost data which a stopped member still has."""
+    names = {name for facts in topology.members for name in hosts_that_may_hide_loss(topology, facts)}
+    return tuple(Unanswered(facts.name, str(facts.disk)) for facts in topology.members if facts.name in names)
 
 
 def _has_danger(incidents: Iterable[Incident]) -> bool:
@@ -108,5 +116,7 @@ def incidents_gate(findings: IncidentFindings, purpose: Purpose) -> GateResult:
             next=(REPEAT,),
         )
     else:
-        result = GateResult(Gate.NO_INCIDENT, Verdict.PASS, "no known incident", sources=SOURCES)
+        # of all changes, only the start of that member can lose its data, and `hidden_loss` guards it
+        unknown = findings.unanswered if purpose is Purpose.LOOK else ()
+        result = gate_result(Gate.NO_INCIDENT, failed=[], unknown=unknown, passed="no known incident", sources=SOURCES)
     return result.with_warnings(warnings)

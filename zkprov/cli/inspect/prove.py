@@ -132,11 +132,12 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     from zkprov.checks.gates.one_quorum import unanswered_disks
     from zkprov.checks.verdict import Verdict
     from zkprov.proof import prove
+    from zkprov.proof.possible_configs import without_disproved_confirmations
 
     topology = topology_of(survey)
     starts = next_start(topology)
     notes = tuple(map(str, starts.evidence)) if starts.verdict is Verdict.FAIL else ()
-    search = _search(servers_of(topology), search_s)
+    search = _search(without_disproved_confirmations(servers_of(topology)), search_s)
     unheard = [reason for reason in unheard_servers(topology) if survey.disk(reason.server) is None]
     unanswered = tuple(map(str, (*unanswered_disks(topology), *unheard)))
     if search.proof.safe and unanswered:

@@ -17,7 +17,7 @@ from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
-    from zkprov.ensemble.surveys.observation import Decision
+    from zkprov.ensemble.surveys.observation import Decision, Observation
     from zkprov.model.survey.facts import Survey
     from zkprov.plan.plan import Options, Plan, Refusal
 
@@ -73,7 +73,7 @@ def make_checked_plan(
     with working("planning"):
         outcome, observation = planner(change)
         if isinstance(outcome, Plan):
-            outcome = check_plan(ensemble, observation, outcome)
+            outcome = _refuse_by_journal(observation, outcome) or check_plan(ensemble, observation, outcome)
 
     survey = observation.survey
     if isinstance(outcome, Refusal):
@@ -87,6 +87,21 @@ def make_checked_plan(
     add_to_ci_reports(plan)
     check_pythons(ensemble, survey, hosts_of(plan))
     return plan, survey
+
+
+def _refuse_by_journal(observation: Observation, plan: Plan) -> Refusal | None:
+    """Refuses a start without a quorum if its members are in doubt. Its planner cannot read the journal."""
+    from zkprov.plan.kinds import PlanKind
+
+    if plan.kind != PlanKind.START:
+        return None
+
+    from zkprov.cli.running.runs_here import runs_here
+    from zkprov.operations.restart.start_plan import gate_against_files
+    from zkprov.plan.rules.refusals import refuse_by_gate
+
+    gate = gate_against_files(observation.topology, plan, runs_here(observation.status()).members)
+    return refuse_by_gate(gate, f"zkprov restart --only {','.join(plan.hosts)}") if gate else None
 
 
 def _measured_steps(ensemble: Ensemble) -> dict[str, float]:

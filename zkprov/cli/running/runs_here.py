@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
+from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.overall import Condition
 from zkprov.cli.running.journal import open_journal
@@ -36,9 +37,11 @@ def runs_here(health: Health) -> RunsHere:
     may_hide_fence = any(facts.disk.outcome is FactOutcome.TIMEOUT for facts in survey.servers)
     if shows_run or may_hide_fence or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal() as journal:
+            members = journal.last_members(survey.ensemble) if lacks_quorum(health.topology) else None
             # `_read` imports the engine and all operations
             if shows_run or journal.unfinished(survey.ensemble) or journal.documents(UNFINISHED, survey.ensemble):
-                return _read(journal, survey)
+                return _read(journal, survey)._replace(members=members)
+            return RunsHere(members=members)
     return RunsHere()
 
 

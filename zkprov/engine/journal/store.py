@@ -19,6 +19,7 @@ from zkprov.engine.journal.event_kinds import RunBegun, RunEnded, StepBegun, Ste
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.process_lock import AttemptLocks, ProcessLock
 from zkprov.engine.journal.progress import ProgressSampler
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, InterruptedRun, ZkprovError
 from zkprov.model.suggestion import HISTORY
 from zkprov.plan.plan import Plan
@@ -366,6 +367,20 @@ class Journal:
     def unfinished(self, ensemble: str) -> tuple[Run, ...]:
         """The runs that `resume` can continue, as far as this machine knows; newest first."""
         return tuple(run for run in self.runs(ensemble, OPEN_STATES) if run.plan.steps)
+
+    def last_members(self, ensemble: str) -> Members | None:
+        """The members after the newest run that is done, with the version from before it.
+
+        None if there is no such run, or if its record cannot be read.
+        """
+        try:
+            done = list(self.iter_runs(ensemble, (State.DONE,), limit=1))
+        except BadInput:
+            return None
+        if not done:
+            return None
+        plan = done[0].plan
+        return plan.final.at_version(plan.base.version)
 
     def current_step(self, ensemble: str) -> tuple[Run, Step] | None:
         """The newest unfinished run, and the step that it was at."""

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
 
-from zkprov.checks.cluster.newcomers import newcomers_in, newcomers_rule
-from zkprov.checks.verdict import GateResult
+from zkprov.checks.cluster.newcomers import Newcomer, lasting_newcomers, newcomers_in, newcomers_rule
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import GateResult, unknown_gate
 from zkprov.engine.journal.event_kinds import Seasoning, Settling
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
@@ -15,6 +19,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.member_records import promoted_recently
 from zkprov.engine.steps.server_start import ExitWatch
 from zkprov.ensemble.ledger.members import ensure_ledger, has_unrecorded_voter
+from zkprov.model.rules import Rule
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step
@@ -96,12 +101,24 @@ def season(run: ActiveRun, step: Step) -> str:
         if _is_season_over(run.plan, step, newcomer_ids):
             names = ", ".join(member_name(topology, newcomer.id) for newcomer in newcomers) or "none"
             return f"newcomers now: {names}"
+        _check_wait_can_end(run.plan, step, topology, newcomers)
 
         left_s = min((newcomer.left_s for newcomer in newcomers), default=1.0)
         ids = [str(newcomer.id) for newcomer in newcomers]
         run.events.emit(Seasoning(left_s=round(left_s, 1), of_s=step.wait_s, newcomers=ids))
         run.raise_if_interrupted()
         run.pause(min(max(left_s, SHORTEST_SEASON_PAUSE_S), LONGEST_SEASON_PAUSE_S))
+
+
+def _check_wait_can_end(plan: Plan, step: Step, topology: Topology, newcomers: Sequence[Newcomer]) -> None:
+    """Raises `GateFailed` if the step waits for a voter that stays a newcomer until its host answers."""
+    if promotions := _next_promotions(plan, step):
+        lasting = lasting_newcomers(promotions[0].after, newcomers, promotions[0].server)
+    else:
+        lasting = frozenset(newcomer.id for newcomer in newcomers if not newcomer.is_ageing) & {step.server}
+    if names := [topology.name_of(voter) for voter in sorted(lasting)]:
+        summary = f"{', '.join(names)}: counts as a newcomer, because its disk was not read and may be new"
+        raise GateFailed(unknown_gate(Gate.NEWCOMERS, summary, rule=Rule.NEWCOMERS, remedy=suggest_reaching(names)))
 
 
 def _next_promotions(plan: Plan, step: Step) -> list[Step]:

@@ -42,7 +42,7 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     seeds = {step.server for step in plan.steps if step.kind is StepKind.SEED}
     # so is a server that the operator has just added to a static configuration
     if ledger_of(topology.survey) is None:
-        seeds |= {newcomer.id for newcomer in health.newcomers}
+        seeds |= {newcomer.id for newcomer in health.known_newcomers}
     voting = serving_voters(topology) - seeds
     first = FirstEntries(
         live=live,

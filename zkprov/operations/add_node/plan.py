@@ -19,8 +19,11 @@ import msgspec
 from zkprov.checks.cluster.newcomers import (
     SEASON_S,
     NewMajority,
+    assumption_lines,
+    lasting_newcomers,
     newcomers_in,
     newcomers_to_await,
+    suggest_without_unread,
     why_season_too_short,
 )
 from zkprov.checks.cluster.quorum_state import refusing_members
@@ -297,9 +300,10 @@ def _wait_until_vote_is_safe(draft: Draft, joiner: Joiner) -> Refusal | None:
 
     may_wait = draft.options.wait or any(step.kind is StepKind.PROMOTE for step in draft.steps)
     while majority := newcomers_form_quorum(_promotion_of(draft, joiner)):
-        if not may_wait:
+        if not may_wait or lasting_newcomers(majority.members, draft.newcomers_before, joiner.server.id):
             return _refuse_newcomers(draft, joiner, majority)
-        oldest = min(draft.newcomers, key=lambda server_id: draft.newcomers[server_id])
+        ageing = [server_id for server_id in draft.newcomers if server_id not in draft.never_ageing]
+        oldest = min(ageing, key=lambda server_id: draft.newcomers[server_id])
         draft.wait_for_newcomer(oldest, joiner.host, draft.newcomers[oldest])
     return refuse_early_vote(_promotion_of(draft, joiner), draft.options, draft.names, draft.command)
 
@@ -311,15 +315,19 @@ def _refuse_newcomers(draft: Draft, joiner: Joiner, majority: NewMajority) -> Re
     names = f"{listed(voting_newcomers, draft.names)} and {name}"
     period = short_duration(draft.options.season_s)
 
-    suggestions = [_suggest_waiting(draft, joiner, after)]
-    if shorter := _suggest_shorter_period(draft, joiner, after):
-        suggestions.append(shorter)
+    if lasting := lasting_newcomers(after, draft.newcomers_before, joiner.server.id):
+        suggestions = list(suggest_without_unread(draft.health.topology, lasting))
+    else:
+        suggestions = [_suggest_waiting(draft, joiner, after)]
+        if shorter := _suggest_shorter_period(draft, joiner, after):
+            suggestions.append(shorter)
     return Refusal(
         rule=Rule.NEWCOMERS,
         headline="the newest voters could elect a leader on their own.",
         evidence=(
             f"with {name} {quorum_size(after)}",
             f"{len(majority.unseasoned)} are newcomers (voters for less than {period}): {names}",
+            *assumption_lines(draft.health.topology, draft.newcomers_before, majority),
             "cut off from the others, they would become a second ensemble",
         ),
         next=tuple(suggestions),

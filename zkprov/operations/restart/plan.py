@@ -20,7 +20,7 @@ from zkprov.checks.changes.leader_handover import (
     why_no_transfer,
 )
 from zkprov.checks.changes.lost_quorum import not_serving
-from zkprov.checks.changes.start_again import start_blocker
+from zkprov.checks.changes.start_again import hidden_loss, start_blocker
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_named
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import expected_elsewhere
@@ -238,8 +238,10 @@ def _refuse_start(roll: RollingRestart) -> Refusal | None:
     draft = roll.draft
     if refusal := draft.refuse_for_state(UNNEEDED_FOR_START):
         return refusal
+    topology = draft.health.topology
     for member in roll.members:
-        if blocker := start_blocker(draft.health.topology.survey, member.host, member.server, draft.members):
+        blocker = start_blocker(topology.survey, member.host, member.server, draft.members)
+        if blocker := blocker or hidden_loss(topology, member.host, draft.options.accepted):
             return refuse_by_gate(blocker.as_gate(member.host), draft.command)
     return None
 

@@ -38,7 +38,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.operations.restart.start_plan import gate_against_start
+from zkprov.operations.restart.start_plan import gate_against_files, gate_against_start
 from zkprov.operations.restart.start_request import extents_in, observe_for_restart, request_start
 from zkprov.operations.restart.start_rule import MembersStart, refuse_data_loss_in_step
 from zkprov.plan.plan import Plan
@@ -126,6 +126,8 @@ class StartRun(QuorumlessRun):
         health = check_health(with_checked_data(self.ensemble, self.ensemble.survey(clients=False)))
         if gate := gate_against_start(health, self.plan.options.accepted):
             raise GateFailed(gate)
+        if gate := gate_against_files(health.topology, self.plan, self.journal.last_members(self.plan.ensemble)):
+            raise GateFailed(gate)
         if why := why_not_start(health.topology.survey.disk(step.host), self.plan.server(step.server)):
             raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=STATUS))
         if lacks_quorum(health.topology):
@@ -167,7 +169,7 @@ class StartRun(QuorumlessRun):
             return RunStop(failure)
 
         step = self.current_step
-        is_about_others = isinstance(error, GateFailed) and error.gate.gate == Gate.DATA
+        is_about_others = isinstance(error, GateFailed) and error.gate.gate in (Gate.DATA, Gate.ONE_QUORUM)
         others = self.plan.hosts[step.number :]
         if others and not is_about_others:
             start_others = Suggestion(f"zkprov restart --only {','.join(others)}", f"if {step.host} cannot be started")

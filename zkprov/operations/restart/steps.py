@@ -11,7 +11,7 @@ import msgspec
 
 from zkprov.checks.changes.effects import can_prove_restart, why_not_restarted, why_not_written
 from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_may_stall, why_no_transfer
-from zkprov.checks.changes.start_again import start_blocker
+from zkprov.checks.changes.start_again import hidden_loss, start_blocker
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
@@ -243,6 +243,8 @@ class _Restart:
             if not run.plan.only_starts or process_of(health.topology.survey, step.host) != STOPPED:
                 check_may_stop(run, health, step)
             _check_will_start(health, step, run.plan.server(step.server))
+            if run.plan.only_starts and (loss := hidden_loss(health.topology, step.host, run.plan.options.accepted)):
+                raise GateFailed(loss.as_gate(step.host))
             check_start(run, health.topology, start, start_facts)
             self._prepare_host(health)
             self._changes = self._changes_for_one_call(health, hands_over=hands_over)

@@ -93,7 +93,7 @@ def _wait_until_votes_may_go(draft: SyncDraft, losing: Sequence[NamedServer]) ->
     """
     members = draft.members
     votes = {server.id for server in losing if server.id in members.voters}
-    periods = periods_for_removal(draft)
+    periods = {voter: left_s for voter, left_s in periods_for_removal(draft).items() if voter not in draft.never_ageing}
     newcomers = periods.keys() - votes
     if not votes or not newcomers:
         return

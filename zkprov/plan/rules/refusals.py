@@ -7,6 +7,7 @@ from collections.abc import Mapping, Set
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
+from zkprov.checks.changes.start_again import hidden_loss, second_quorum_by_start
 from zkprov.checks.changes.stop_or_remove import Reason, configuration_unknown, current_blockers
 from zkprov.checks.cluster.newcomers import wait_for_newcomers
 from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_client_port
@@ -236,12 +237,20 @@ def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> 
     if has_empty_disk:
         renew = Suggestion(f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk")
         return (*wait_for_newcomers(health.topology, health.newcomers, server.id), renew)
+    return _correction_before_start(health.topology, facts, server)
 
+
+def _correction_before_start(topology: Topology, facts: ServerFacts, server: Server) -> Suggestions:
+    """Like `_repair_before_start`, for a disk that is not empty."""
     disk = facts.disk.value
+    if disk is None:
+        return ()
     if correct_id := suggest_correcting_id(facts.name, disk, server):
         return (correct_id,)
-    if disk is not None and (why := why_not_start(disk, server)):
+    if why := why_not_start(disk, server):
         return (manual_step(f"{facts.name} cannot be started: {why}"),)
+    if blocker := second_quorum_by_start(topology, facts.name) or hidden_loss(topology, facts.name):
+        return manual_step(f"{facts.name} cannot be started: {blocker.what}"), *blocker.next
     return ()
 
 

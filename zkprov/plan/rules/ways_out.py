@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import msgspec
+
 from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, ok_to_stop
 from zkprov.checks.cluster.broken_members import is_out_of_reach
+from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.cluster.server_reports import leads
@@ -123,9 +126,14 @@ def _replace(health: Health, names: Sequence[str]) -> Suggestions:
 
 
 def _must_await_newcomers(health: Health, name: str) -> bool:
-    """Whether the newcomers would be a quorum together with the successor of a voter that is down."""
+    """Whether the newcomers would be a quorum together with the successor of this member."""
     old = member_named(health.topology, name)
+    line = health.topology.live_server(old.id)
     live = health.topology.live
-    if live is None or old.id is None or old.up or not health.newcomers:
+    if live is None or line is None or not health.newcomers:
         return False
-    return live.quorums.contains_quorum({old.id, *(newcomer.id for newcomer in health.newcomers)})
+
+    # a member that serves keeps its vote until its successor has one
+    successor = msgspec.structs.replace(line, id=max(live.ids) + 1) if old.up else line
+    after = live.with_server(successor, live.seat(line.id))
+    return newcomers_rule(after, {successor.id, *(newcomer.id for newcomer in health.newcomers)}) is not None

@@ -200,7 +200,7 @@ def _ensemble_row(health: Health) -> EnsembleRow:
         members=sorted(live.ids) if live else [],
         voters=sorted(live.voters) if live else [],
         observers=sorted(live.observers) if live else [],
-        newcomers={str(n.id): round(n.left_s, 1) for n in health.newcomers},
+        newcomers={str(n.id): round(n.left_s, 1) for n in health.known_newcomers},
         rogues=[topology.id_and_name(facts) for facts in rogues],
         strangers=[topology.id_and_name(facts) for facts in strangers if facts not in rogues],
         histories=_histories(health),

@@ -11,6 +11,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
+from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
@@ -30,7 +31,8 @@ class RunsHere(NamedTuple):
     `fences`: host → what to do about the fence that another run has there
     `needs_all_hosts`: whether a fence is that of a run without a plan, such as a bootstrap
     `is_aborted`: whether the run was aborted here, while the ledger could not be written
-    `repair`: an unfinished run that began without a quorum; then the other values are not set
+    `repair`: an unfinished run that began without a quorum; then the values above are not set
+    `members`: those after the last run that is done; read only while there is no quorum
     """
 
     unfinished: OpenRun | None = None
@@ -41,6 +43,7 @@ class RunsHere(NamedTuple):
     has_bootstrap_fence: bool = False
     is_aborted: bool = False
     repair: UnfinishedRepair | None = None
+    members: Members | None = None
 
 
 def fence_holders(survey: Survey) -> dict[str, str]:

@@ -141,7 +141,7 @@ def _role(facts: ServerFacts, health: Health, member_id: int) -> str:
     match health.topology.standing[facts.name]:
         case ServerStanding.MEMBER:
             server = health.topology.live.get(member_id) if health.topology.live else None
-            if any(n.id == member_id for n in health.newcomers):
+            if any(n.id == member_id for n in health.known_newcomers):
                 return "newcomer"
             return "observer" if server and not server.votes else "voter"
         case ServerStanding.ROGUE:
@@ -179,7 +179,7 @@ def _note_of_member(facts: ServerFacts, health: Health, member_id: int) -> str:
         return SERVED_IN_PART
     if _mode(facts) is None:
         return "serves; its mode is unknown"
-    if newcomer := next((n for n in health.newcomers if n.id == member_id), None):
+    if newcomer := next((n for n in health.known_newcomers if n.id == member_id), None):
         return f"newcomer for another {short_duration(newcomer.left_s)}"
     master = observer_master(facts, health.topology.survey)
     return "" if master is None else f"served by {health.topology.name_of(master)}"

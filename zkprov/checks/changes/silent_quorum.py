@@ -1,0 +1,71 @@
+"""Decides whether the hosts that give no answer may be the real ensemble, although no member seems to serve.
+
+Without a quorum, zkprov takes the members from the files that it can read. If those were overwritten or restored, a start
+elects a second leader. The proof cannot see that, because it knows only the configurations that were read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from zkprov.checks.changes.lost_quorum import OLDER_DATA, lacks_quorum, start_command
+from zkprov.checks.cluster.server_reports import member_at
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import GateResult, unknown_gate
+from zkprov.model.cluster.members import Members
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
+
+
+def silent_quorum(topology: Topology, recorded: Members | None, wanted: Iterable[int]) -> GateResult | None:
+    """The gate that forbids starting the members `wanted` without `--accept`; None if the files are not in doubt.
+
+    `recorded`: the members after the last finished run on this machine, if there was one
+    """
+    live = topology.live
+    if live is None or not lacks_quorum(topology):
+        return None
+
+    if recorded is not None and _share_a_server(recorded, live):
+        names = _silent_quorum_of(recorded, topology, live)
+        why = f"the last run on this machine left {recorded}"
+    else:
+        names = _silent_majority(topology)
+        why = "most hosts of the inventory give no answer"
+    if not names:
+        return None
+
+    summary = f"{', '.join(names)} may still have a leader: the files that were read have {live}, but {why}"
+    accepting = Suggestion(
+        f"{start_command(topology, wanted)} --accept {OLDER_DATA}",
+        "only if those servers are off, and the files have the right members",
+    )
+    return unknown_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy=(*suggest_reaching(names), accepting))
+
+
+def _share_a_server(one: Members, other: Members) -> bool:
+    """False for a record of another ensemble with the same name."""
+    return any(server.same_place(line) for server in one.servers for line in other.servers)
+
+
+def _silent_quorum_of(recorded: Members, topology: Topology, live: Members) -> list[str]:
+    """The names of the recorded voters that give no answer, if they are a quorum and the files contradict the record."""
+    if live.voters == recorded.voters or live.version > recorded.version:
+        return []
+    silent = {
+        line.id: facts.name
+        for facts in topology.survey.servers
+        if facts.shows_no_life and (line := member_at(recorded, facts))
+    }
+    return list(silent.values()) if recorded.quorums.contains_quorum(silent.keys()) else []
+
+
+def _silent_majority(topology: Topology) -> list[str]:
+    """The names of the hosts that give no answer, if the files lack some of them and they outnumber the other voters."""
+    outsiders = silent_outsiders(topology)
+    voters = [facts for facts in topology.members if topology.member_id(facts) in topology.live_voters]
+    silent = [facts.name for facts in voters if facts.shows_no_life] + outsiders
+    answering = [facts for facts in voters if not facts.shows_no_life]
+    return silent if outsiders and len(silent) > len(answering) else []

@@ -174,7 +174,7 @@ def test_a_frozen_member_prevents_the_change(calm: Zkprov) -> None:
         refused = calm("add-node", "zk4", *QUICK, "--timeout", "1").expect(
             3, f"Refused (R4): zk{follower} is missing, so adding zk4", "there are 4 voters, and 3 are a quorum"
         )
-        assert f"bring zk{follower} back, then: zkprov add-node zk4" in refused.said
+        assert f"bring zk{follower} back zkprov add-node zk4" in refused.said
         calm("check", "--timeout", "1").expect(4, "DEGRADED")
         calm("status", "--timeout", "1").expect(0, "DEGRADED", "tolerates no failure")
     finally:

@@ -27,7 +27,6 @@ from zkprov.model.suggestion import (
     STATUS,
     Suggestion,
     each_once,
-    manual_step,
     parse_suggestion,
     suggestion_lines,
     without_commands,
@@ -90,7 +89,7 @@ class BootstrapRun(FirstServerRun):
         if planned is None:
             raise NotHealthyError("every host is a member already", place=self.plan.ensemble, remedy=CHECK_AGAIN)
         if isinstance(planned, Refusal):
-            manual_steps = [_without_lead_in(step.purpose) for step in without_commands(planned.next)]
+            manual_steps = without_commands(planned.next)
             raise NotHealthyError(refusal_text(planned), place=self.plan.ensemble, remedy=(*manual_steps, CHECK_AGAIN))
         return planned
 
@@ -166,16 +165,9 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
 def first_advice(refused: Refusal) -> Suggestion:
     """What to do before the bootstrap continues. The bootstrap itself repeats the refused `add-node`."""
     for command, purpose in refused.next:
-        if not command:
-            return _without_lead_in(purpose)
         if not command.startswith(ADD_NODE):
             return Suggestion(command, purpose)
     return STATUS
-
-
-def _without_lead_in(what_to_do: str) -> Suggestion:
-    """A manual step of a refusal, without the words that lead to the refusal's next command."""
-    return manual_step(what_to_do.removesuffix(", then:"))
 
 
 def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result | None:

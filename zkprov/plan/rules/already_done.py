@@ -38,7 +38,7 @@ class FinalState(msgspec.Struct, frozen=True):
     `danger`: the gate that says that the ensemble is unsafe
     `weak`: what does not serve, or is unknown
     `lacks`: what the ledger does not have, so that no run of zkprov made this change
-    `said`: what is in place
+    `results`: what is in place
     """
 
     danger: GateResult | None = None

@@ -23,7 +23,7 @@ from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.plan.names import listed, quorum_size
 from zkprov.plan.plan import Joiner, Options, Refusal
 from zkprov.plan.rules.promotion import Promotion, too_few_in_sync
@@ -93,7 +93,7 @@ def _refuse_group_without_groups(candidate: SeatCandidate, command: str) -> Refu
         rule=Rule.NONE,
         headline=f"{name} cannot vote in a group, because the ensemble has none.",
         evidence=(f"{name} has " + ", ".join(variables), "the ensemble has no groups, and zkprov does not create them"),
-        next=(manual_step(f"remove {GROUP} and {WEIGHT} of {name} from the inventory, then:"), Suggestion(command)),
+        next=step_then(f"remove {GROUP} and {WEIGHT} of {name} from the inventory", command),
         exit_code=ExitCode.WRONG_USAGE,
     )
 
@@ -106,7 +106,7 @@ def _refuse_missing_group(name: str, live: Members, command: str) -> Refusal:
             f"the ensemble has {live.seats}",
             f"every voter needs one of these or a new one; {name} has no {GROUP}",
         ),
-        next=(manual_step(f"set {GROUP} for {name} (and {WEIGHT}, if it is not 1), then:"), Suggestion(command)),
+        next=step_then(f"set {GROUP} for {name} (and {WEIGHT}, if it is not 1)", command),
         exit_code=ExitCode.WRONG_USAGE,
     )
 

@@ -28,7 +28,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.names import listed
@@ -258,7 +258,7 @@ def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> Sug
     """What to do if too few voters are in sync. `missing`: those that are not."""
     if not missing:
         return (ADD_VOTER_FIRST,)
-    return (manual_step(f"bring {listed(missing, names)} back, then:"), Suggestion(command))
+    return step_then(f"bring {listed(missing, names)} back", command)
 
 
 def remove_and_add(name: str, role: Role | None, purpose: str) -> Suggestions:

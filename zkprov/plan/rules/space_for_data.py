@@ -12,7 +12,7 @@ import msgspec
 
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.text.sizes import MIB, short_size
 from zkprov.plan.commands import with_override
 from zkprov.plan.plan import Plan, Refusal
@@ -62,12 +62,12 @@ class Space:
         if not small:
             return None
         memories = [f"{start.host} has {_mib(start.memory)} of memory" for start in small]
-        enlarge = manual_step(f"give {_names(small)} more than {_mib(self._ample_heap)} of memory, then:")
+        enlarge = f"give {_names(small)} more than {_mib(self._ample_heap)} of memory"
         return Refusal(
             rule=RULE,
             headline=f"the memory of {_names(small)} cannot hold the data.",
             evidence=(self._describe_need(), *memories),
-            next=(enlarge, Suggestion(command)),
+            next=step_then(enlarge, command),
         )
 
     def _refuse_small_heap(self, starts: Sequence[NextStart], command: str) -> Refusal | None:
@@ -93,12 +93,12 @@ class Space:
             return None
         need = f"the data ({self._size}) makes a snapshot of {short_size(self._size.snapshot_bytes)}"
         free = [f"{start.host} has {short_size(start.free or 0)} free for its dataDir" for start in small]
-        enlarge = manual_step(f"make {short_size(self._ample_disk)} free at zkprov_data_dir of {_names(small)}, then:")
+        enlarge = f"make {short_size(self._ample_disk)} free at zkprov_data_dir of {_names(small)}"
         return Refusal(
             rule=RULE,
             headline=f"the disk of {_names(small)} cannot hold the data.",
             evidence=(need, *free),
-            next=(enlarge, Suggestion(command)),
+            next=step_then(enlarge, command),
         )
 
     def warnings(self, start: NextStart) -> Iterator[str]:

@@ -49,7 +49,7 @@ def founded(founding: bool) -> FakeSurvey:
 @pytest.mark.parametrize(
     "ways, said",
     [
-        ((("", "bring zk2 back, then:"), ("zkprov add-node zk3", "")), "bring zk2 back"),
+        ((("", "bring zk2 back"), ("zkprov add-node zk3", "after that")), "bring zk2 back"),
         ((("", "free port 2181"), ("zkprov check", "shows all gates")), "free port 2181"),
         ((("zkprov upgrade --to 3.9.5", ""), ("zkprov add-node zk3", "again")), "zkprov upgrade --to 3.9.5"),
         ((("zkprov add-node zk3 --wait", "waits"),), "zkprov status"),

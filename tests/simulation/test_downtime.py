@@ -100,3 +100,23 @@ def test_the_result_does_not_advise_to_start_the_server_that_the_undo_has_starte
     scene = scene_with("before-reboot")
     result = scene.play("restart zk1 --reboot", "at after hook before-reboot zk1: crash zk2").result
     assert result.next[0] == "bring zk2 back"
+
+
+def test_a_rescue_runs_the_hook_before_the_start_if_the_one_after_the_stop_has_run():
+    scene = Scene("healthy 3", "long log zk1")
+    scene.world.hooks = {"after-stop", "before-start"}
+    scene.play("remove zk3 --no-backup --override R4 --reason x", "at after hook after-stop zk3: power off zk1")
+    points = scene.stage.points
+    assert points.index("before hook before-start zk3") < points.index("before start zk3")
+
+
+def test_a_rollback_runs_the_held_hooks_if_the_server_does_not_start_without_them():
+    def masked() -> None:
+        raise NotHealthyError("the unit is masked")
+
+    upgrade = ("zkprov upgrade --to 3.9.5 --soak 1s", "at after start zk1: kill", "wait 20s")
+    scene = Scene("healthy 3", "release 3.8.6", *upgrade, checked=False)
+    scene.world.hooks = {"after-stop", "before-start"}
+    scene.play("abort", "at after stop zk1: power off zk2", at={"before start zk1": masked})
+    assert hooks_run(scene) == ["after-stop", "before-start"]
+    assert scene["zk1"].server.serves

@@ -277,7 +277,9 @@ class LeaderWatch:
                 host.fence.take(run.holder)
                 if number in rescue.stop:
                     host.service.run_hook_before_stop()
-                host.service.hold_hooks()
+                # the step's own stop may have run `after-stop`, whose effect only `before-start` ends
+                if number in rescue.stop or number != watched.step.server:
+                    host.service.hold_hooks()
                 hosts[number] = host
         # a stop may bring no leader if another host is left out, and the hooks have taken time
         if hosts.keys() != names.keys() or self._other_serves(watched):

@@ -233,6 +233,9 @@ def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abo
         report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
         start_server(run, step, host.service.start_as_before)
     except NotHealthyError as error:
+        if host.service.release_hooks():
+            # the server may need the hooks that were left out
+            return _try_start(run, host, step, run.ensemble.survey(clients=False), on_abort=on_abort)
         if not on_abort:
             raise
         _report_not_undone(run, step, error.problem)

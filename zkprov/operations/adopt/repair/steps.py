@@ -159,7 +159,13 @@ class RepairSteps(QuorumlessRun):
             self._on_hosts([step.host], "stop", lambda host: host.service.stop(STOP_S))
             if not downtime.try_release_hooks():
                 self.events.emit(Acting(what=f"{step.host} starts without hooks, because the others do not serve"))
-            self._start([step.host], self.ensemble.survey(clients=False))
+            try:
+                self._start([step.host], self.ensemble.survey(clients=False))
+            except NotHealthyError:
+                # the server may need the hooks that were left out
+                if not host.service.release_hooks():
+                    raise
+                self._start([step.host], self.ensemble.survey(clients=False))
         else:
             self._on_hosts([step.host], "stop and start", lambda host: host.service.restart(STOP_S))
             self._await_serving([step.host])

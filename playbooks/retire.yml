@@ -34,3 +34,4 @@
           - "{{ zkprov_data_log_dir }}"
           # where an adoption has moved zoo.cfg, if ZooKeeper could not write next to it
           - "{{ zkprov_data_dir }}.config"
+          - "/var/lib/zkprov-{{ inventory_hostname }}.config"

@@ -83,6 +83,8 @@ TWO_RESTORED = f"{RESTORED}|restore zk1, zk2|crash zk1, zk2"
     ("lines", "where", "stopped"),
     [
         (f"{NEW_SERVERS}|crash zk4, zk5, zk6, zk7|cut off zk1, zk2, zk3", "", "zk4,zk5,zk6,zk7"),
+        (f"{NEW_SERVERS}|crash zk4, zk5, zk6, zk7|cut off zk1, zk2, zk3", "elsewhere ", "zk4,zk5,zk6,zk7"),
+        (f"{TWO_RESTORED.replace('|add', '|elsewhere add')}|cut off zk3, zk4, zk5", "", "zk1,zk2"),
         (f"{TWO_OF_FIVE}|cut off zk3, zk4, zk5", "", "zk1,zk2"),
         (f"{TWO_OF_FIVE}|cut off zk3, zk4, zk5", "elsewhere ", "zk1,zk2"),
         (f"{TWO_RESTORED}|cut off zk3, zk4, zk5", "", "zk1,zk2"),
@@ -92,25 +94,26 @@ TWO_RESTORED = f"{RESTORED}|restore zk1, zk2|crash zk1, zk2"
 def test_no_quorum_is_started_beside_silent_hosts_that_may_have_one(lines, where, stopped):
     scene = scene_of(f"{lines}|wait 20s")
     start = f"restart --only {stopped}"
-    assert scene.play(f"{where}status").commands == (f"{start} --accept older-data",)
+    assert scene.play(f"{where}status").commands == (f"{start} --accept silent-hosts",)
     assert scene.play(where + start).refusal
+    assert scene.play(f"{where}{start} --accept older-data --accept next-start").refusal
 
 
 def test_a_plan_from_another_machine_is_compared_with_this_journal():
-    scene = scene_of(f"{NEW_SERVERS}|crash zk4, zk5, zk6, zk7|cut off zk1, zk2, zk3|wait 20s")
-    assert scene.play("elsewhere zkprov plan restart --only zk4,zk5,zk6,zk7 --out plan.json").exit_code == 0
+    scene = scene_of(f"{TWO_OF_FIVE}|cut off zk3, zk4, zk5|absent zk5|wait 20s")
+    assert scene.play("elsewhere zkprov plan restart --only zk1,zk2 --out plan.json").exit_code == 0
     assert scene.play("zkprov apply plan.json").exit_code == 4
     assert len(scene.world.servers) == 3
 
 
 def test_the_operator_can_confirm_that_the_silent_hosts_are_off():
     scene = scene_of(f"{TWO_OF_FIVE}|power off zk3, zk4, zk5|wait 20s|status")
-    assert paste(scene, "older-data").exit_code == 0
+    assert paste(scene, "silent-hosts").exit_code == 0
 
 
 @pytest.mark.parametrize("layout", [*LAYOUTS, "static"])
-def test_spare_hosts_that_are_off_do_not_block_the_start_of_recorded_members(layout):
-    scene = scene_of(f"{layout} 3|spare zk4, zk5|restart zk1|power off zk3, zk4, zk5|crash zk1, zk2|wait 20s")
+def test_a_dead_minority_and_a_spare_that_is_off_do_not_block_a_start(layout):
+    scene = scene_of(f"{layout} 5|spare zk6|restart zk1|power off zk4, zk5, zk6|crash zk1, zk2|wait 20s")
     assert scene.play("restart --only zk1,zk2").exit_code == 0
 
 

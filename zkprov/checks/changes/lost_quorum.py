@@ -112,15 +112,21 @@ def start_command(topology: Topology, ids: Iterable[int]) -> str:
     return f"zkprov restart --only {names}"
 
 
+def accepting_start(topology: Topology, ids: Iterable[int], risks: Iterable[str]) -> str:
+    """`start_command` with these words for `--accept`, and with the one that an unread disk needs."""
+    words = set(risks)
+    if any(facts.is_disk_unanswered for facts in topology.members):
+        words.add(NEXT_START)
+    return " --accept ".join([start_command(topology, ids), *sorted(words)])
+
+
 def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Suggestions:
     """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
     doubtful = topology.names_of(doubts_about_data(topology))
     suggestions = [manual_step(f"make all data of {doubtful} readable; mount a disk that is missing")]
     if away := ids_with(member_states(topology), MemberState.UNREAD, MemberState.UNFIT) & topology.live_voters:
         suggestions.append(manual_step(f"or bring {topology.names_of(away)} back, with the disks that they had"))
-    accepting = f"{start_command(topology, wanted)} --accept {OLDER_DATA}"
-    if any(facts.is_disk_unanswered for facts in topology.members):
-        accepting += f" --accept {NEXT_START}"
+    accepting = accepting_start(topology, wanted, [OLDER_DATA])
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
 
 

@@ -6,9 +6,9 @@ elects a second leader. The proof cannot see that, because it knows only the con
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
-from zkprov.checks.changes.lost_quorum import OLDER_DATA, lacks_quorum, start_command
+from zkprov.checks.changes.lost_quorum import accepting_start, lacks_quorum
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
@@ -18,28 +18,34 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 
+SILENT_HOSTS = "silent-hosts"
+"""The word for `--accept` with which a quorum is started although silent hosts may have one."""
 
-def silent_quorum(topology: Topology, recorded: Members | None, wanted: Iterable[int]) -> GateResult | None:
-    """The gate that forbids starting the members `wanted` without `--accept`; None if the files are not in doubt.
 
-    `recorded`: the members after the last finished run on this machine, if there was one
+def silent_quorum(
+    topology: Topology, recorded: Members | None, wanted: Iterable[int], accepted: Collection[str] = ()
+) -> GateResult | None:
+    """The gate that forbids starting the members `wanted`; None if their files are not in doubt.
+
+    `recorded`: the members after the last finished run on this machine. They may be outdated, so they never end a doubt
+    `accepted`: the words of `--accept`
     """
     live = topology.live
-    if live is None or not lacks_quorum(topology):
+    if live is None or not lacks_quorum(topology) or SILENT_HOSTS in accepted:
         return None
 
-    if recorded is not None and _share_a_server(recorded, live):
-        names = _silent_quorum_of(recorded, topology, live)
+    if recorded is not None and (names := _silent_quorum_of(recorded, topology, live)):
         why = f"the last run on this machine left {recorded}"
-    else:
-        names = _silent_majority(topology)
+    elif names := _silent_majority(topology):
         why = "most hosts of the inventory give no answer"
-    if not names:
+    elif names := _silent_beside_unknown_disks(topology, live):
+        why = "those hosts may have other static members"
+    else:
         return None
 
     summary = f"{', '.join(names)} may still have a leader: the files that were read have {live}, but {why}"
     accepting = Suggestion(
-        f"{start_command(topology, wanted)} --accept {OLDER_DATA}",
+        accepting_start(topology, wanted, [*accepted, SILENT_HOSTS]),
         "only if those servers are off, and the files have the right members",
     )
     return unknown_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy=(*suggest_reaching(names), accepting))
@@ -52,7 +58,7 @@ def _share_a_server(one: Members, other: Members) -> bool:
 
 def _silent_quorum_of(recorded: Members, topology: Topology, live: Members) -> list[str]:
     """The names of the recorded voters that give no answer, if they are a quorum and the files contradict the record."""
-    if live.voters == recorded.voters or live.version > recorded.version:
+    if live.voters == recorded.voters or live.version > recorded.version or not _share_a_server(recorded, live):
         return []
     silent = {
         line.id: facts.name
@@ -69,3 +75,14 @@ def _silent_majority(topology: Topology) -> list[str]:
     silent = [facts.name for facts in voters if facts.shows_no_life] + outsiders
     answering = [facts for facts in voters if not facts.shows_no_life]
     return silent if outsiders and len(silent) > len(answering) else []
+
+
+def _silent_beside_unknown_disks(topology: Topology, live: Members) -> list[str]:
+    """The names of two or more silent voters of a static configuration, if all others may be new servers.
+
+    A disk with zkprov's mark is not new: a run has seen it in the ensemble.
+    """
+    voters = [facts for facts in topology.members if topology.member_id(facts) in live.voters]
+    silent = [facts.name for facts in voters if facts.shows_no_life]
+    has_known_disk = any(facts.disk.value.disk_id for facts in voters if facts.disk.value)
+    return silent if len(silent) > 1 and not live.version and not has_known_disk else []

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 RISKS = {
     "other-release": "a server would start with another release",
     "older-data": "acknowledged writes may be lost",
+    "silent-hosts": "hosts that give no answer may have a leader",
     "other-history": "the backup belongs to another ensemble",
     "data-loss": "a server would start without a setting that its data needs",
     "digest-md5": "the release rejects clients that log in with DIGEST-MD5",

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import OLDER_DATA, MemberState, ids_with, member_states, ways_to_quorum
+from zkprov.checks.changes.lost_quorum import MemberState, ids_with, member_states, ways_to_quorum
 from zkprov.checks.changes.silent_quorum import silent_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
@@ -106,9 +106,7 @@ def gate_against_start(health: Health, accepted: Collection[str]) -> GateResult 
 
 def gate_against_files(topology: Topology, plan: Plan, recorded: Members | None) -> GateResult | None:
     """The gate that forbids a planned start because silent hosts may have a leader. `recorded`: see `silent_quorum`."""
-    if OLDER_DATA in plan.options.accepted:
-        return None
-    return silent_quorum(topology, recorded, [member.server.id for member in plan.restarted])
+    return silent_quorum(topology, recorded, [member.server.id for member in plan.restarted], plan.options.accepted)
 
 
 def _refuse_by(gate: GateResult, command: str) -> Refusal:

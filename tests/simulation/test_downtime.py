@@ -120,3 +120,10 @@ def test_a_rollback_runs_the_held_hooks_if_the_server_does_not_start_without_the
     scene.play("abort", "at after stop zk1: power off zk2", at={"before start zk1": masked})
     assert hooks_run(scene) == ["after-stop", "before-start"]
     assert scene["zk1"].server.serves
+
+
+def test_the_command_that_repeats_a_reboot_keeps_its_hooks(tmp_path, monkeypatch):
+    scene = scene_with("before-reboot")
+    elect_only_with_zk3(monkeypatch)
+    failed = scene.play(f"restart zk3 --reboot --playbooks {tmp_path}")
+    assert f"restart --only zk3 --reboot --playbooks {tmp_path}" in failed.commands

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
 _TYPED = "zkprov.target"
+_SOURCES = {"playbooks", "templates"}
 _TARGETS = {
     "inventory",
     "ensemble",
@@ -45,6 +46,13 @@ def remember(ctx: click.Context, param: click.Parameter, value: T) -> T:
         words = param.opts[:1] if value is True else option_words(param.opts[0], str(value))
         ctx.meta.setdefault(_TYPED, {})[param.name] = f" {shlex.join(words)}"
     return value
+
+
+def remember_source(ctx: click.Context, param: click.Parameter, value: T) -> T:
+    """The callback of `--playbooks` and `--templates`. A change that is repeated without them would skip its hooks."""
+    if ctx.get_parameter_source(param.name or "") is click.core.ParameterSource.DEFAULT_MAP:
+        return value
+    return remember(ctx, param, value)
 
 
 def target_option(*names: str, help: str, **more: Any) -> Callable[[F], F]:
@@ -82,7 +90,7 @@ def typed_target() -> str:
     """`-i` and `-E`, or the StatefulSet with the login, as they were typed, with a blank before each; empty if none was."""
     typed = _typed()
     if "statefulset" in typed:
-        return "".join(typed.values())
+        return "".join(words for name, words in typed.items() if name not in _SOURCES)
     return "".join(typed.get(name, "") for name in ("inventory", "ensemble"))
 
 

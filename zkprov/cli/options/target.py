@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 import click
 
 from zkprov.cli.common.arguments import arguments_from
-from zkprov.cli.common.suggested import F, remember_joined, sources_option, target_option
+from zkprov.cli.common.suggested import F, remember_joined, remember_source, sources_option, target_option
 from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.options.sudo import sudo_option
@@ -182,11 +182,13 @@ def connect_options(command: F) -> F:
 
 
 def templates_option(what: str = OVERRIDING) -> Callable[[F], F]:
-    return click.option("--templates", type=FOLDER, help=f"Folder of templates {what}.")
+    return click.option("--templates", type=FOLDER, callback=remember_source, help=f"Folder of templates {what}.")
 
 
 def playbooks_option(what: str = OVERRIDING) -> Callable[[F], F]:
-    return click.option("--playbooks", type=FOLDER, help=f"Folder of playbooks and hooks {what}.")
+    return click.option(
+        "--playbooks", type=FOLDER, callback=remember_source, help=f"Folder of playbooks and hooks {what}."
+    )
 
 
 def source_options(what: str = OVERRIDING) -> Callable[[F], F]:

@@ -90,4 +90,5 @@ def can_move_again(places: "Dict[str, Any]", folder: str) -> bool:
 
 
 if "ARGUMENTS" in globals():
-    print(json.dumps(result_of(lambda: read_with_unit(globals()["ARGUMENTS"]["places"]), disk_problem)))
+    arguments = globals()["ARGUMENTS"]
+    print(json.dumps(result_of(lambda: read_with_unit(arguments["places"]), disk_problem)))

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 START = frozenset({"start_blocker", "prepare_start", "other_members_blocker"})
-STOP = frozenset({"ok_to_stop", "prepare_stop"})
+STOP = frozenset({"quorum_allows_stop", "prepare_stop"})
 RECONFIG = frozenset({"check_one_quorum", "prove_step", "prove_move", "transfer_proofs"})
 GUARDS = {
     **dict.fromkeys(("service.start", "service.start_as_before"), START),

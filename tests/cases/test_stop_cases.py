@@ -8,7 +8,7 @@ import pytest
 
 from tests.cases.cases import check
 from tests.cases.surveys import survey_of
-from zkprov.checks.changes.stop_or_remove import ok_to_stop
+from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 
 FILES = sorted((Path(__file__).parent / "stop").glob("*.txt"))
 
@@ -20,7 +20,7 @@ def answers(lines: tuple[str, ...]) -> str:
     for server in made.servers:
         if not server.serving:
             continue
-        reasons = ok_to_stop(health, [server.name]).reasons
+        reasons = quorum_allows_stop(health, [server.name]).reasons
         printed.append(f"{server.name}: {reasons[0] if reasons else 'yes'}")
         printed += [f"  {reason.evidence[-1]}" for reason in reasons[:1] if reason.evidence and not reason.is_danger]
     return "\n".join(printed)

@@ -5,7 +5,7 @@ import pytest
 
 from tests.cases.surveys import survey_of
 from tests.support.surveys import FakeSurvey, found, members, server
-from zkprov.checks.changes.stop_or_remove import ok_to_stop
+from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.cluster.static_lists import differs_by_one
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.readiness.risks import Readiness, risks_of_stop
@@ -50,7 +50,7 @@ def test_a_change_is_recognized_with_wildcards_in_own_lines(lists: str, leader_m
     servers = with_own_addresses([listening_everywhere(facts) for facts in made.servers])
     health = FakeSurvey(servers, made.live).health()
     assert health.headline == "same config: a change from {1,2,3} to {1,2,3,4} is in progress"
-    assert ok_to_stop(health, ["zk3"]).ok == leader_may_stop
+    assert quorum_allows_stop(health, ["zk3"]).ok == leader_may_stop
 
 
 @pytest.mark.parametrize(

@@ -5,16 +5,16 @@ import pytest
 from tests.guards import Package
 
 ACT = "def act():\n    host.service.stop(1)\n"
-GUARDED_CALLER = "def step():\n    ask()\n    act()\ndef ask():\n    ok_to_stop()\n"
+GUARDED_CALLER = "def step():\n    ask()\n    act()\ndef ask():\n    quorum_allows_stop()\n"
 
 
 @pytest.mark.parametrize(
     ("source", "is_guarded"),
     [
         (ACT, False),
-        (ACT + "    ok_to_stop()\n", False),
+        (ACT + "    quorum_allows_stop()\n", False),
         (ACT + GUARDED_CALLER, True),
-        (ACT + GUARDED_CALLER.replace("ok_to_stop", "start_blocker"), False),
+        (ACT + GUARDED_CALLER.replace("quorum_allows_stop", "start_blocker"), False),
         (ACT + GUARDED_CALLER + "def undo():\n    act()\n", False),
     ],
 )

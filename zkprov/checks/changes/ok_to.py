@@ -44,7 +44,7 @@ OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
 def complete_stop(
     answer: Leave, health: Health, accepted: Collection[str] = (), covers: Callable[[Risk], bool] = lambda _: True
 ) -> Leave:
-    """`answer`: of `ok_to_stop`. `accepted`: the words for `--accept`, which count only if `covers` says so for each risk."""
+    """`answer`: of `quorum_allows_stop`. `accepted`: the words for `--accept`, which count only if `covers` says so for each risk."""
     stopped = [leaver for leaver in answer.leavers if leaver.is_member and leaver.up]
     readiness = health.readiness or Readiness()
     risks = risks_of_stop(health.topology, readiness, {leaver.id for leaver in stopped if leaver.id is not None})

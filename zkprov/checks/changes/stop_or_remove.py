@@ -168,7 +168,7 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
     return names
 
 
-def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
+def quorum_allows_stop(health: Health, names: Sequence[str]) -> Leave:
     """Whether all servers in `names` may be stopped at once, by the quorum. `ok_to.py` adds the latent faults."""
     topology = health.topology
     live = topology.live

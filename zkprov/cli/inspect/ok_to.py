@@ -54,7 +54,7 @@ def ok_to_stop(args: OkToStopArguments) -> None:
     with watcher, working("checking the ensemble"):
         health = watcher.watch_until_clear()
         names = stop_or_remove.names_in_survey(health, args.servers)
-        answer = stop_or_remove.ok_to_stop(health, names)
+        answer = stop_or_remove.quorum_allows_stop(health, names)
         answer = complete_stop(answer, health, args.accepted)
     _print_and_exit(health, "stop", answer, args.output)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zkprov.checks.changes.ok_to import complete_stop
-from zkprov.checks.changes.stop_or_remove import Reason, ok_to_stop
+from zkprov.checks.changes.stop_or_remove import Reason, quorum_allows_stop
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.health import check_health
@@ -30,7 +30,7 @@ def _stop_blocker(run: ActiveRun, name: str) -> Reason | None:
     accepts_outage = Rule.SPARE_VOTER in options.overrides
     health = check_health(run.ensemble.survey(clients=False))
     if not _may_serve(health.topology, name):
-        reasons = () if accepts_outage else ok_to_stop(health, [name]).reasons
+        reasons = () if accepts_outage else quorum_allows_stop(health, [name]).reasons
         return min(reasons, key=lambda reason: reason.rule is not Rule.SPARE_VOTER, default=None)
 
     readiness = measure_readiness(run.ensemble, health.topology)
@@ -40,7 +40,7 @@ def _stop_blocker(run: ActiveRun, name: str) -> Reason | None:
     def was_shown(risk: Risk) -> bool:
         return bool(risk.causes) and run.plan.has_shown(risk.causes)
 
-    reasons = complete_stop(ok_to_stop(health, [name]), health, options.accepted, was_shown).reasons
+    reasons = complete_stop(quorum_allows_stop(health, [name]), health, options.accepted, was_shown).reasons
     if accepts_outage:
         reasons = tuple(reason for reason in reasons if reason.rule is not Rule.SPARE_VOTER)
     return next(iter(reasons), None)

@@ -20,7 +20,7 @@ from zkprov.checks.changes.stop_or_remove import (
     in_removal_order,
     last_voter,
     member_named,
-    ok_to_stop,
+    quorum_allows_stop,
     why_may_be_up,
     why_vote_must_stay,
 )
@@ -311,7 +311,7 @@ def why_must_keep_running(health: Health, inventory: Inventory, name: str) -> st
     recreation = recreation_of(health.topology, name)
     if host.is_pod or (recreation is not None and recreation.is_on_restart):
         return f"a stop would replace the container of {name}"
-    return next(map(str, ok_to_stop(health, [name]).reasons), "")
+    return next(map(str, quorum_allows_stop(health, [name]).reasons), "")
 
 
 def _append_reconfig(draft: Draft, kind: StepKind, leaver: Leaver, line: Server, after: Members) -> None:

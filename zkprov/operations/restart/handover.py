@@ -7,7 +7,7 @@ import threading
 from concurrent.futures import Future
 
 from zkprov.checks.changes.leader_handover import why_no_transfer
-from zkprov.checks.changes.stop_or_remove import ok_to_stop, voters_in_sync
+from zkprov.checks.changes.stop_or_remove import quorum_allows_stop, voters_in_sync
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import failed_gate
@@ -42,7 +42,7 @@ ENDED_S = 1.0
 
 def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
     """Raises `GateFailed` if the others are not a quorum of a configuration that they may use, unless R4 is overridden."""
-    reasons = list(ok_to_stop(health, [step.host]).reasons)
+    reasons = list(quorum_allows_stop(health, [step.host]).reasons)
     if Rule.SPARE_VOTER in run.plan.options.overrides:
         reasons = [reason for reason in reasons if reason.rule != Rule.SPARE_VOTER]
     if not reasons:

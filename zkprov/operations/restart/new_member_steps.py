@@ -33,7 +33,7 @@ def create(run: ActiveRun, step: Step) -> str:
     started_at = None
     if not host.service.is_active():
         run.meters.start("installing", step.host)
-        host.service.prepare_start("")
+        host.service.warm_up("")
         _await_permission(run, step)
         run.events.emit(Acting(what=f"{step.host}: create its container"))
         host.service.enable()

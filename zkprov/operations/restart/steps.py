@@ -293,7 +293,7 @@ class _Restart:
         run = self._run
         step = self._step
         take_fence(run, self._host, step)
-        self._host.service.prepare_start(step.release)
+        self._host.service.warm_up(step.release)
         self._files.before_stop(run, health, self._host, step)
 
         # the next record says that the server may have been stopped

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, ok_to_stop
+from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, quorum_allows_stop
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.overwritten import overwritten
@@ -36,7 +36,7 @@ def replace_members(health: Health) -> Suggestions:
     names = [facts.name for facts in broken]
     may_return = any(facts.up and not facts.serving for facts in broken)
     are_listed = all("inventory" in facts.known_as for facts in broken)
-    if not broken or may_return or not are_listed or ok_to_stop(health, names).spare_after < 0:
+    if not broken or may_return or not are_listed or quorum_allows_stop(health, names).spare_after < 0:
         return ()
 
     # a removal does without a whole host, but not without single answers

@@ -18,14 +18,14 @@ from zkprov.checks.changes.stop_or_remove import (
     last_voter,
     member_named,
     ok_to_remove,
-    ok_to_stop,
+    quorum_allows_stop,
 )
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.reports.ok_to import leave_document, leave_lines
 
 
 def stop(made: FakeSurvey, *ids: int) -> Leave:
-    return ok_to_stop(made.health(), [f"zk{i}" for i in ids])
+    return quorum_allows_stop(made.health(), [f"zk{i}" for i in ids])
 
 
 def remove(made: FakeSurvey, *ids: int) -> Leave:
@@ -65,7 +65,7 @@ class TestStop:
 
     def test_the_answer_describes_each_server(self) -> None:
         made = healthy(5, observers=(6,)).down(2).spare("zk9")
-        found = ok_to_stop(made.health(), ["zk2", "zk5", "zk6", "zk9"])
+        found = quorum_allows_stop(made.health(), ["zk2", "zk5", "zk6", "zk9"])
         assert found.leavers == (
             Leaver("zk2", 2, "voter", up=False), Leaver("zk5", 5, "leader", up=True),
             Leaver("zk6", 6, "observer", up=True), Leaver("zk9", None, "no member", up=False),
@@ -109,8 +109,8 @@ class TestStop:
 
     def test_a_member_that_was_not_asked_is_named_by_its_id(self) -> None:
         made = healthy(3).without(2)
-        assert ok_to_stop(made.health(), ["2"]).leavers == (Leaver("2", 2, "voter", up=False),)
-        assert not ok_to_stop(made.health(), ["zk1"]).ok
+        assert quorum_allows_stop(made.health(), ["2"]).leavers == (Leaver("2", 2, "voter", up=False),)
+        assert not quorum_allows_stop(made.health(), ["zk1"]).ok
 
 
 class TestRemove:

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from tests.support.surveys import OTHERS, OURS, FakeSurvey, found, healthy, server
-from zkprov.checks.changes.stop_or_remove import ok_to_stop
+from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.model.cluster.server import HostPort
@@ -54,7 +54,7 @@ def test_only_the_answers_at_the_members_own_addresses_count(ids: tuple[int, ...
     health = judged(MADE, *map(backend, ids))
     assert health.condition is Condition.SAFE and [leader.name for leader in health.leaders] == ["zk3"]
     assert "10.0.9.9:2181 leads to several servers" in status_document(health).notes[0]
-    assert ok_to_stop(health, ["zk1"]).ok
+    assert quorum_allows_stop(health, ["zk1"]).ok
 
 
 def test_a_member_that_answers_nowhere_is_down() -> None:
@@ -67,7 +67,7 @@ def test_a_member_that_answers_only_behind_the_address_is_unknown(silent: tuple[
     assert health.condition is Condition.UNKNOWN and health.overall.quorum is not QuorumState.LOST
     assert "leads to several servers" in health.headline
     assert status_document(health).next[0] == AVOID_BALANCER
-    assert not ok_to_stop(health, ["zk2"]).ok
+    assert not quorum_allows_stop(health, ["zk2"]).ok
 
 
 def test_an_election_that_ends_the_sessions_during_a_survey_makes_no_second_ensemble() -> None:
@@ -78,12 +78,12 @@ def test_an_election_that_ends_the_sessions_during_a_survey_makes_no_second_ense
     servers, shared = separate_shared([balancer(), *named], sessions, {"front": [backend(1), backend(2)]})
     health = check_health(msgspec.structs.replace(electing.survey, servers=tuple(servers), shared=shared))
     assert health.topology.live is None and shared[0].asked == ("zk1", "zk2")
-    assert health.condition is Condition.UNKNOWN and not ok_to_stop(health, ["zk2"]).ok
+    assert health.condition is Condition.UNKNOWN and not quorum_allows_stop(health, ["zk2"]).ok
 
 
 def test_a_second_server_with_the_id_of_a_member_is_not_safe() -> None:
     health = judged(MADE, backend(1), backend(2), backend(2, started=1))
-    assert health.condition is Condition.UNKNOWN and not ok_to_stop(health, ["zk1"]).ok
+    assert health.condition is Condition.UNKNOWN and not quorum_allows_stop(health, ["zk1"]).ok
 
 
 @pytest.mark.parametrize("silent", [(), (1, 2, 3)])
@@ -95,7 +95,7 @@ def test_two_histories_behind_the_address_are_unsafe(silent: tuple[int, ...]) ->
 def test_a_host_of_the_inventory_needs_an_address_of_its_own() -> None:
     health = judged(MADE, backend(1), backend(2), backend(3), known_as="inventory")
     assert health.condition is Condition.UNKNOWN and "a host needs an address of its own" in health.headline
-    assert len(health.leaders) == 1 and not ok_to_stop(health, ["front"]).ok
+    assert len(health.leaders) == 1 and not quorum_allows_stop(health, ["front"]).ok
 
 
 def test_a_sticky_balancer_that_has_moved_makes_no_second_leader() -> None:

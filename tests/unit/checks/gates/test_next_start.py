@@ -9,7 +9,7 @@ from tests.support.surveys import FakeSurvey, disk_of, healthy, members
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
 from zkprov.checks.changes.ok_to import complete_stop
-from zkprov.checks.changes.stop_or_remove import ok_to_stop
+from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.health import Condition, check_health
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.cli.inspect.prove import prove_survey
@@ -38,9 +38,9 @@ def test_the_ensemble_is_degraded() -> None:
 
 def test_ok_to_stop_says_no_and_like_a_restart_accepts_no_such_risk() -> None:
     health = having(healthy(3), 2, EVERYWHERE).health()
-    (reason,) = complete_stop(ok_to_stop(health, ["zk2"]), health).reasons
+    (reason,) = complete_stop(quorum_allows_stop(health, ["zk2"]), health).reasons
     assert reason.evidence == ("zk2: would not start again: zoo.cfg:6: tickTime must not be 0",)
-    assert not complete_stop(ok_to_stop(health, ["zk2"]), health, ["next-start"]).ok
+    assert not complete_stop(quorum_allows_stop(health, ["zk2"]), health, ["next-start"]).ok
 
 
 def test_no_change_is_made_while_a_member_would_not_start_again() -> None:

@@ -11,7 +11,7 @@ from tests.support.surveys import FakeSurvey, healthy, server
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
 from zkprov.checks.changes.ok_to import complete_stop
-from zkprov.checks.changes.stop_or_remove import ok_to_stop
+from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict
@@ -101,7 +101,7 @@ def test_an_obstacle_blocks_only_the_stop_of_its_server() -> None:
 @pytest.mark.parametrize(("changed", "ok"), [({}, True), ({"obstacles": NO_JAVA}, False), ({"jars": NEWER}, True)])
 def test_ok_to_stop_says_no_only_if_the_start_would_fail(changed: dict[str, Any], ok: bool) -> None:
     health = ensemble(**changed).health()
-    answer = complete_stop(ok_to_stop(health, ["zk2"]), health)
+    answer = complete_stop(quorum_allows_stop(health, ["zk2"]), health)
     assert answer.ok is ok
     assert any("another release" in note for note in answer.notes) is ("jars" in changed)
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.surveys import healthy, members
 from zkprov.checks.changes.ok_to import complete_removal, complete_stop
-from zkprov.checks.changes.stop_or_remove import ok_to_remove, ok_to_stop
+from zkprov.checks.changes.stop_or_remove import ok_to_remove, quorum_allows_stop
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
@@ -50,7 +50,9 @@ SLOW = Readiness(pace=Pace(slow={1: "is slow"}))
 )
 def test_check_and_ok_to_stop_object_to_the_same_stops(voters, readiness, forbidden):
     health = healthy(voters).health(readiness=readiness)
-    answers = {number: complete_stop(ok_to_stop(health, [f"zk{number}"]), health) for number in range(1, voters + 1)}
+    answers = {
+        number: complete_stop(quorum_allows_stop(health, [f"zk{number}"]), health) for number in range(1, voters + 1)
+    }
     assert {number: answer.reasons[0].rule for number, answer in answers.items() if not answer.ok} == forbidden
     assert health.condition == ("degraded" if forbidden else "safe")
 
@@ -86,7 +88,9 @@ def untested(source, target, port):
 
 
 def exit_codes(health, accepted=()):
-    return [complete_stop(ok_to_stop(health, [f"zk{number}"]), health, accepted).exit_code for number in (1, 2, 3)]
+    return [
+        complete_stop(quorum_allows_stop(health, [f"zk{number}"]), health, accepted).exit_code for number in (1, 2, 3)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -134,7 +138,7 @@ def test_a_user_without_the_right_to_read_any_member_gets_an_answer():
 def test_a_measured_fault_comes_before_a_check_without_a_result():
     readiness = closed(1, 2, "quorum")._replace(starts=unstartable(StartPart.UNANSWERED).starts)
     health = healthy(3).health(readiness=readiness)
-    answer = complete_stop(ok_to_stop(health, ["zk3"]), health)
+    answer = complete_stop(quorum_allows_stop(health, ["zk3"]), health)
     assert (answer.exit_code, answer.reasons[0].rule) == (3, "R4")
     assert health.headline.startswith("quorum ports: closed")
 
@@ -149,7 +153,7 @@ def test_accepting_a_failed_start_does_not_risk_the_quorum():
 def test_without_access_to_the_hosts_the_answer_names_what_is_unchecked():
     untried = Link(1, 2, PortKind.QUORUM, Verdict.UNKNOWN, "no access")
     health = healthy(3).telling("srvr", "mntr", "config", "identity").health(readiness=Readiness(links=(untried,)))
-    answer = complete_stop(ok_to_stop(health, ["zk1"]), health)
+    answer = complete_stop(quorum_allows_stop(health, ["zk1"]), health)
     assert answer.ok and "quorum ports: not all were tried: no access" in answer.notes
     assert any("same config, next start" in note for note in answer.notes)
     assert health.gate("links").verdict is Verdict.UNKNOWN

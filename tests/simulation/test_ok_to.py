@@ -10,6 +10,9 @@ from tests.simulation.command import run
 from tests.simulation.journal import JournalFile
 from tests.simulation.process import Process
 from tests.simulation.scene import Scene
+from zkprov.checks import health
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import GateResult, Verdict
 
 
 @pytest.fixture
@@ -59,3 +62,15 @@ def test_unknown_servers_are_a_usage_error(
 ) -> None:
     outcome = run(Process(scene.world), JournalFile(), [command, *servers])
     assert outcome.exit_code == 2 and all(word in outcome.text for word in words), outcome.text
+
+
+@pytest.mark.parametrize("command", ["ok-to-stop", "ok-to-remove"])
+def test_a_new_gate_forbids_a_stop_by_default(monkeypatch, command):
+    scene = Scene("healthy 5")
+    assert scene.play(f"zkprov {command} zk1").exit_code == 0
+
+    new_gate = GateResult(gate=Gate.WRITE, verdict=Verdict.FAIL, summary="a new fault")
+    with_advice = health.with_repair_advice
+    monkeypatch.setattr(health, "with_repair_advice", lambda *args: (*with_advice(*args), new_gate))
+    outcome = scene.play(f"zkprov {command} zk1")
+    assert outcome.exit_code and "a new fault" in outcome.text

@@ -35,8 +35,26 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome
 
-ABOUT_HOSTS = (Gate.SAME_CONFIG, Gate.NEXT_START, Gate.VOTING, Gate.CERTIFICATES, Gate.SASL, Gate.DISK_SPACE)
-"""The gates of a change that compare what the members have in memory and on their disks."""
+IGNORED_GATES = frozenset(
+    {
+        Gate.ONE_LEADER,  # `current_blockers` asks it
+        Gate.MEMBERS_ANSWER,  # a member that is down counts as failed
+        Gate.SYNCED,  # so does one that is behind
+        Gate.SPARE,  # the answer counts the quorum itself
+        Gate.NEW_CONTAINER,  # asked only for the servers that stop
+        Gate.RELEASE,  # a manual upgrade stops servers while the releases differ
+        Gate.DYNAMIC,  # a stop needs no reconfig, and `ok_to_remove` asks it
+        Gate.LEDGER,  # a manual stop writes no record
+        # `current_blockers` refuses each danger that these find
+        Gate.NO_ROGUE,
+        Gate.NO_STANDALONE,
+        Gate.SAME_HISTORY,
+        Gate.DIGESTS,
+        Gate.ONE_QUORUM,
+        Gate.NO_INCIDENT,
+    }
+)
+"""The gates of a change whose failure does not by itself forbid a stop or a removal. Every other gate does."""
 OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
 """The gates of which an answer needs only a part. `readiness/risks.py` chooses it."""
 
@@ -51,7 +69,7 @@ def complete_stop(
     risks += _risks_of_unread(health, [leaver.name for leaver in stopped])
     risks += _risks_of_silent(health, answer.leavers)
     risks += _risks_of_unanswered(health) if stopped else []
-    gates = _gates_about_hosts(health) if stopped else []
+    gates = _gates_of_change(health) if stopped else []
     if _has_wrong_id(health) and any(gate.gate is Gate.SAME_CONFIG and gate.verdict is Verdict.FAIL for gate in gates):
         # that gate refuses already, and the failures of the next start only repeat its cause
         gates = [gate for gate in gates if gate.gate is not Gate.NEXT_START]
@@ -142,16 +160,16 @@ def complete_removal(answer: Leave, health: Health) -> Leave:
             risks += risks_of_leaving(health.topology, health.readiness or Readiness(), {leaver.id}, members)
     risks += _risks_of_silent(health, answer.leavers)
     risks += _risks_of_unanswered(health, gone) if gone else []
-    return _completed(answer, health, _gates_about_hosts(health, gone) if gone else [], risks, accepted=())
+    return _completed(answer, health, _gates_of_change(health, gone) if gone else [], risks, accepted=())
 
 
-def _gates_about_hosts(health: Health, excused: Set[int] = frozenset()) -> list[GateResult]:
-    """As a change judges them. A member that is down is left out, because the answer counts it as failed."""
+def _gates_of_change(health: Health, excused: Set[int] = frozenset()) -> list[GateResult]:
+    """The gates as a change judges them. A member that is down is left out, because the answer counts it as failed."""
     topology = health.topology
     serving = {topology.member_id(facts) for facts in topology.members if facts.serving}
     down = {server.id for server in topology.live_servers} - serving
     for_change = check_health(topology.survey, Purpose.CHANGE, excused=down | excused, may_change=True)
-    return [for_change.gate(gate) for gate in ABOUT_HOSTS]
+    return [result for result in for_change.gates if result.gate not in IGNORED_GATES]
 
 
 def _completed(

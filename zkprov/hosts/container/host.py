@@ -43,7 +43,7 @@ class ContainerService(SshService):
     start_s = 240.0
     _transport: ContainerTransport
 
-    def warm_up(self, release: str) -> None:
+    def prepare_restart(self, release: str) -> None:
         image = self._transport.definition(fresh=True).image
         self._transport.perform(PrepareImage(image, self._transport.holder, release))
 

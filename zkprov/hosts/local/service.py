@@ -42,7 +42,7 @@ class LocalService(Service):
         if self.is_active():
             raise NotHealthyError("a server is running here", place=self._host.name, remedy="stop it first")
 
-    def warm_up(self, release: str) -> None:
+    def prepare_restart(self, release: str) -> None:
         self._server.keep_flags(self._transport.holder.run)
 
     def start_as_before(self) -> None:

@@ -56,7 +56,7 @@ class Service(Protocol):
     def check_stopped(self, holder: FenceHolder | None = None) -> None:
         """Called before an act that needs a stopped server. Raises `NotHealthyError` for a running one that the act would not notice."""
 
-    def warm_up(self, release: str) -> None:
+    def prepare_restart(self, release: str) -> None:
         """Called with the fence, before the stop of a restart: fetch what the next start needs. Most hosts need nothing.
 
         `release`: the one that the server shall run then; empty if it keeps its release. Raises `NotHealthyError` if the next start

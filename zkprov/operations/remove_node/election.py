@@ -144,7 +144,7 @@ class Election:
         run.plan = run.plan.with_begun(step.number)
         take_fence(run, self._host, step)
         if step.kind is StepKind.DEMOTE:
-            self._host.service.warm_up(release="")
+            self._host.service.prepare_restart(release="")
 
     def run_hook_before_stop(self) -> bool:
         """Returns whether it ran now. A hook may take long, so the survey before it is too old for a stop."""

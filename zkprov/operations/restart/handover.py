@@ -7,13 +7,14 @@ import threading
 from concurrent.futures import Future
 
 from zkprov.checks.changes.leader_handover import why_no_transfer
-from zkprov.checks.changes.stop_or_remove import quorum_allows_stop, voters_in_sync
+from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.member_stop import check_may_stop
 from zkprov.engine.steps.outdated_epoch import drop_outdated_epoch
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S
@@ -24,7 +25,6 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import InterruptedRun, ZkprovError
-from zkprov.model.rules import Rule
 from zkprov.model.suggestion import RESUME, STATUS
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.plan.step import Step
@@ -38,19 +38,6 @@ WATCH_S = 3.0
 """For so long, the host waits until the leader has become an observer. After a signal, zkprov ends after 4.2 s at the latest."""
 ENDED_S = 1.0
 """After an answer, or without one, the host has this time to report that it has stopped the leader. Then zkprov stops it."""
-
-
-def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
-    """Raises `GateFailed` if the others are not a quorum of a configuration that they may use, unless R4 is overridden."""
-    reasons = list(quorum_allows_stop(health, [step.host]).reasons)
-    if Rule.SPARE_VOTER in run.plan.options.overrides:
-        reasons = [reason for reason in reasons if reason.rule != Rule.SPARE_VOTER]
-    if not reasons:
-        return
-
-    reason = reasons[0]
-    summary = "; ".join((reason.what, *reason.evidence))
-    raise GateFailed(failed_gate(Gate.STOP, summary, rule=reason.rule, remedy=STATUS))
 
 
 def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -> None:

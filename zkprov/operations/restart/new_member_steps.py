@@ -16,8 +16,8 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.steps.member_stop import prepare_stop
 from zkprov.engine.steps.server_start import await_serving, start_server
-from zkprov.engine.steps.stop_in_undo import prepare_stop
 from zkprov.ensemble.preflight import next_container
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.suggestion import ABORT, STATUS, inventory_edit
@@ -33,7 +33,7 @@ def create(run: ActiveRun, step: Step) -> str:
     started_at = None
     if not host.service.is_active():
         run.meters.start("installing", step.host)
-        host.service.warm_up("")
+        host.service.prepare_restart("")
         _await_permission(run, step)
         run.events.emit(Acting(what=f"{step.host}: create its container"))
         host.service.enable()

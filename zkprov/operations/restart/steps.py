@@ -30,6 +30,7 @@ from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
+from zkprov.engine.steps.member_stop import check_may_stop
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
@@ -53,7 +54,7 @@ from zkprov.operations.configure.request import unit_of
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.operations.restart import recreation_steps
 from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, settings_in
-from zkprov.operations.restart.handover import check_may_stop, hand_over_and_stop
+from zkprov.operations.restart.handover import hand_over_and_stop
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
 from zkprov.operations.restart.static_change import blocker_during_change
@@ -293,7 +294,7 @@ class _Restart:
         run = self._run
         step = self._step
         take_fence(run, self._host, step)
-        self._host.service.warm_up(step.release)
+        self._host.service.prepare_restart(step.release)
         self._files.before_stop(run, health, self._host, step)
 
         # the next record says that the server may have been stopped

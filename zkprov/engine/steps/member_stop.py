@@ -1,17 +1,32 @@
-"""Asks whether an undo may stop a running member."""
+"""Asks whether a step or an undo may stop a running member."""
 
 from __future__ import annotations
+
+from collections.abc import Sequence
 
 from zkprov.checks.changes.ok_to import complete_stop
 from zkprov.checks.changes.stop_or_remove import Reason, quorum_allows_stop
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
-from zkprov.checks.health import check_health
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.health import Health, check_health
 from zkprov.checks.readiness.risks import Risk
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.surveys.readiness import measure_readiness
 from zkprov.hosts.host import Host
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS
+from zkprov.plan.step import Step
+
+
+def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
+    """Raises `GateFailed` if the others are not a quorum of a configuration that they may use. `health` has passed the gates."""
+    if reasons := _not_overridden(run, quorum_allows_stop(health, [step.host]).reasons):
+        reason = reasons[0]
+        summary = "; ".join((reason.what, *reason.evidence))
+        raise GateFailed(failed_gate(Gate.STOP, summary, rule=reason.rule, remedy=STATUS))
 
 
 def prepare_stop(run: ActiveRun, host: Host) -> str:
@@ -26,11 +41,9 @@ def prepare_stop(run: ActiveRun, host: Host) -> str:
 
 def _stop_blocker(run: ActiveRun, name: str) -> Reason | None:
     """A member that may serve needs the yes of `ok-to-stop`. Any other may still vote, so the others must be a quorum."""
-    options = run.plan.options
-    accepts_outage = Rule.SPARE_VOTER in options.overrides
     health = check_health(run.ensemble.survey(clients=False))
     if not _may_serve(health.topology, name):
-        reasons = () if accepts_outage else quorum_allows_stop(health, [name]).reasons
+        reasons = () if _accepts_outage(run) else quorum_allows_stop(health, [name]).reasons
         return min(reasons, key=lambda reason: reason.rule is not Rule.SPARE_VOTER, default=None)
 
     readiness = measure_readiness(run.ensemble, health.topology)
@@ -40,10 +53,18 @@ def _stop_blocker(run: ActiveRun, name: str) -> Reason | None:
     def was_shown(risk: Risk) -> bool:
         return bool(risk.causes) and run.plan.has_shown(risk.causes)
 
-    reasons = complete_stop(quorum_allows_stop(health, [name]), health, options.accepted, was_shown).reasons
-    if accepts_outage:
-        reasons = tuple(reason for reason in reasons if reason.rule is not Rule.SPARE_VOTER)
-    return next(iter(reasons), None)
+    reasons = complete_stop(quorum_allows_stop(health, [name]), health, run.plan.options.accepted, was_shown).reasons
+    return next(iter(_not_overridden(run, reasons)), None)
+
+
+def _accepts_outage(run: ActiveRun) -> bool:
+    return Rule.SPARE_VOTER in run.plan.options.overrides
+
+
+def _not_overridden(run: ActiveRun, reasons: Sequence[Reason]) -> Sequence[Reason]:
+    if _accepts_outage(run):
+        return [reason for reason in reasons if reason.rule is not Rule.SPARE_VOTER]
+    return reasons
 
 
 def _may_serve(topology: Topology, name: str) -> bool:

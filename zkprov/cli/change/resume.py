@@ -149,7 +149,7 @@ def _abort_run(args: AbortArguments, runner: Runner) -> Result | None:
     """End the unfinished recovery or run. If there is none, clean up after the runs that have ended."""
     from zkprov.engine.clean_up import clean_up
     from zkprov.engine.run.time_limit import NewLimits
-    from zkprov.operations.recover.abort import abort_recovery
+    from zkprov.operations.rebuild.abort import abort_recovery
     from zkprov.operations.recover.steps import unfinished_recovery
     from zkprov.operations.rollback import abort_and_roll_back
 

@@ -22,8 +22,8 @@ from zkprov.reports.terminal import say
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
     from zkprov.operations.recover.confirmations import Attested
-    from zkprov.operations.recover.unfinished import UnfinishedRecovery
     from zkprov.plan.plan import Refusal
 
 
@@ -98,7 +98,7 @@ def _continue_or_replace(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, begun: UnfinishedRecovery
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
-    from zkprov.operations.recover.dead_hosts import check_listed
+    from zkprov.operations.rebuild.dead_hosts import check_listed
     from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.progress import is_first_dead, without_dead
     from zkprov.operations.restore.source import is_other_source
@@ -159,7 +159,7 @@ def _is_unnamed_yes(args: RestoreArguments) -> bool:
 
 def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
     from zkprov.model.repair.recovery import Recovery
-    from zkprov.operations.restore.first_host import lacking_notes
+    from zkprov.operations.rebuild.first_host import lacking_notes
     from zkprov.operations.restore.plan import needs_sending
 
     begun = None if isinstance(plan, Recovery) else plan

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
     from zkprov.operations.recover.confirmations import Attested
-    from zkprov.operations.recover.unfinished import UnfinishedRecovery
 
 
 _LONGEST_STATEMENT = 500

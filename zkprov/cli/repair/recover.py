@@ -25,8 +25,8 @@ from zkprov.reports.terminal import say
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
     from zkprov.operations.recover.confirmations import Attested
-    from zkprov.operations.recover.unfinished import UnfinishedRecovery
     from zkprov.plan.plan import Refusal
 
 
@@ -87,7 +87,7 @@ def _plan_or_continue(ensemble: Ensemble, attested: Attested) -> Recovery | Unfi
 
 def _exit_nothing_to_recover(ensemble: Ensemble) -> NoReturn:
     """Also names the voters that an interrupted recovery has not added again."""
-    from zkprov.operations.recover.progress import emptied_voters
+    from zkprov.operations.rebuild.progress import emptied_voters
 
     emptied = emptied_voters(ensemble.survey(clients=False), ensemble.inventory)
     click.echo(f"{ensemble.inventory.ensemble}: a quorum serves; nothing to recover")

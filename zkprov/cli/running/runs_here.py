@@ -73,7 +73,7 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
 
 
 def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
-    from zkprov.operations.recover.abort import has_moved_data
+    from zkprov.operations.rebuild.abort import has_moved_data
     from zkprov.operations.recover.steps import unfinished_recovery
 
     begun = unfinished_recovery(journal, survey.ensemble)

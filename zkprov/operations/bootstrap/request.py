@@ -19,8 +19,8 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
+from zkprov.operations.rebuild.first_server import FOUNDER_S
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_unfit_container
 from zkprov.plan.rules.new_folders import refuse_volatile_folders

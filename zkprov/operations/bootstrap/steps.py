@@ -33,8 +33,8 @@ from zkprov.model.suggestion import (
 )
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.request import non_member_hosts, request_add
-from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
+from zkprov.operations.rebuild.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.plan.plan import Options, Refusal
 
 CONTINUE = Suggestion("zkprov bootstrap", "continues from here")

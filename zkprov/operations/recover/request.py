@@ -20,12 +20,12 @@ from zkprov.model.suggestion import Suggestion, manual_step, only_if, step_then
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
+from zkprov.operations.rebuild.data_settings import read_present_properties, with_data_settings
+from zkprov.operations.rebuild.dead_hosts import without_dead_hosts
+from zkprov.operations.rebuild.release import keeping_release, with_release
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, confirming_options, has_empty_disk
-from zkprov.operations.recover.data_settings import read_present_properties, with_data_settings
-from zkprov.operations.recover.dead_hosts import without_dead_hosts
 from zkprov.operations.recover.plan import plan_recovery
-from zkprov.operations.recover.release import keeping_release, with_release
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
 SURVEY_INTERVAL_S = 0.4

@@ -40,21 +40,21 @@ from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.backup.copy_progress import copy_progress
-from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
-from zkprov.operations.recover.data_settings import with_taken
-from zkprov.operations.recover.dead_hosts import (
+from zkprov.operations.rebuild.data_settings import with_taken
+from zkprov.operations.rebuild.dead_hosts import (
     are_hosts_cleared,
     former_quorum_serves,
     returned_hosts,
     suggest_giving_up,
 )
+from zkprov.operations.rebuild.first_server import FirstServerRun, refusal_text, resumable
+from zkprov.operations.rebuild.progress import has_unfinished_copy, hosts_moved_aside, why_disk_changed, why_outdated
+from zkprov.operations.rebuild.record import recorded
+from zkprov.operations.rebuild.release import keeping_release
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.plan import BACKUPS, Joins, joins_of
-from zkprov.operations.recover.progress import has_unfinished_copy, hosts_moved_aside, why_disk_changed, why_outdated
-from zkprov.operations.recover.record import recorded
-from zkprov.operations.recover.release import keeping_release
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
 

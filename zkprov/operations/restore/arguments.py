@@ -10,8 +10,8 @@ from zkprov.model.repair.backup import BackupContent
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import Attested
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.rules.refusals import AGAIN
 
 OTHER_HISTORY = "other-history"

@@ -10,9 +10,9 @@ from zkprov.checks.health import Health, check_health
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import Survey
+from zkprov.operations.rebuild.dead_hosts import new_confirmations, with_newly_dead
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import Attested, has_empty_disk, was_read
-from zkprov.operations.recover.dead_hosts import new_confirmations, with_newly_dead
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.data_holders import serves, surveyed_config
 
 

@@ -22,14 +22,14 @@ from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.operations.add_node.members_release import replace_host
+from zkprov.operations.rebuild.data_settings import overridden, with_data_settings
+from zkprov.operations.rebuild.first_host import complete_first_host
+from zkprov.operations.rebuild.release import with_release
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import was_read
-from zkprov.operations.recover.data_settings import overridden, with_data_settings
-from zkprov.operations.recover.release import with_release
 from zkprov.operations.recover.request import fenced_error, release_on
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import serves
-from zkprov.operations.restore.first_host import complete_first_host
 from zkprov.operations.restore.plan import plan_restore
 from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
 from zkprov.plan.plan import Refusal

@@ -34,14 +34,14 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.bootstrap.first_server import resumable
+from zkprov.operations.rebuild.data_settings import with_taken
+from zkprov.operations.rebuild.first_server import resumable
+from zkprov.operations.rebuild.record import recorded
+from zkprov.operations.rebuild.release import keeping_release
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import may_serve_unseen
-from zkprov.operations.recover.data_settings import with_taken
 from zkprov.operations.recover.plan import joins_of
-from zkprov.operations.recover.record import recorded
-from zkprov.operations.recover.release import keeping_release
 from zkprov.operations.recover.steps import RecoverRun, add_others, check_may_rebuild, unfinished_recovery
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.arguments import OTHER_HISTORY
 from zkprov.operations.restore.data_holders import REACH_CLIENT_PORT, serves
 from zkprov.operations.restore.plan import highest_epoch, needs_sending

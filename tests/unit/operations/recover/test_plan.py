@@ -11,9 +11,9 @@ from zkprov.model.errors import BadInput
 from zkprov.model.repair.backup import DataExtent, SoundPart
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import BACKUPS, RECOVER, plan_recovery
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
 FIVE = members(range(1, 6))

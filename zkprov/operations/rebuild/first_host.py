@@ -12,8 +12,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.recovery import Recovery, TakenSettings
 from zkprov.operations.add_node.from_members import check_properties, inherit_settings_from_members
 from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.recover.data_settings import with_taken
-from zkprov.operations.recover.release import keeping_release
+from zkprov.operations.rebuild.data_settings import with_taken
+from zkprov.operations.rebuild.release import keeping_release
 
 
 def complete_first_host(ensemble: Ensemble, topology: Topology, recovery: Recovery) -> Recovery:

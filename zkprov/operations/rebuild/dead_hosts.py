@@ -13,6 +13,8 @@ from zkprov.model.repair.recovery import Recovery, Survivor
 from zkprov.model.suggestion import Suggestions, only_if
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.rebuild.progress import hosts_moved_aside
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import (
     Attested,
     WithoutData,
@@ -22,8 +24,6 @@ from zkprov.operations.recover.confirmations import (
     may_be_running,
     was_read,
 )
-from zkprov.operations.recover.progress import hosts_moved_aside
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 
 
 def without_dead_hosts(

@@ -15,7 +15,7 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
 from zkprov.model.suggestion import Suggestion
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan, Restarted
 from zkprov.plan.run_state import State

@@ -11,9 +11,9 @@ from zkprov.model.errors import BusyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.recover.progress import hosts_moved_aside
+from zkprov.operations.rebuild.progress import hosts_moved_aside
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.steps import RecoverRun
-from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.run_state import State
 
 

@@ -1,0 +1,1 @@
+"""Why a member is down, hangs or does not serve."""

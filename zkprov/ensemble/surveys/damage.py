@@ -1,0 +1,16 @@
+"""Checks the data of a member that is down."""
+
+from __future__ import annotations
+
+from zkprov.checks.causes.damage import DataDamage, damage_of
+from zkprov.checks.cluster.topology import Topology
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.host.start_facts import UNTRIED
+
+
+def known_damage(ensemble: Ensemble, topology: Topology, name: str) -> DataDamage | None:
+    """Reads the data now, and changes nothing. None if it is sound, and if that is unknown."""
+    if ensemble.inventory.host(name) is None or topology.survey.disk(name) is None:
+        return None
+    start = ensemble.hosts.read_next_start(name, UNTRIED).value
+    return damage_of(topology, name, start.data) if start else None

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 from dataclasses import replace
+from itertools import pairwise, takewhile
 from typing import Any
 
 from tests.simulation.edges.host_data import last_logged
@@ -113,7 +114,15 @@ def reached(machine: Machine, data_dir: str) -> dict[str, Any]:
         "zxid": max(data.last.zxid, data.snapshot),
         "snapshot": data.snapshot,
         "last_ms": int(data.written_at * 1000) if last_logged(data) else 0,
+        "jumps": _jumps(data),
     }
+
+
+def _jumps(data: Data) -> list[tuple[int, int]]:
+    snapshot = data.snapshot or 0
+    logged = takewhile(lambda zxid: zxid > snapshot, (step.zxid for step in data.last.backwards()))
+    zxids = sorted([snapshot, *logged])
+    return [(zxid, (later >> 32 << 32) + 1) for zxid, later in pairwise(zxids) if later >> 32 > zxid >> 32]
 
 
 def history(machine: Machine, data_dir: str) -> dict[str, Any]:

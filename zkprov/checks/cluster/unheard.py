@@ -17,7 +17,7 @@ def unheard_servers(topology: Topology) -> list[Unanswered]:
     # in a static configuration, only its own answer shows which member a server is
     if len(topology.members) >= len(topology.live_servers):
         silent = [facts for facts in silent if facts in topology.members]
-    sign = _sign_of_another_server(topology) if silent else ""
+    sign = sign_of_another_server(topology) if silent else ""
     return [Unanswered(facts.name, f"{facts.srvr}, but {sign}") for facts in silent if sign]
 
 
@@ -49,7 +49,7 @@ def dead_hosts(topology: Topology) -> frozenset[str]:
     return frozenset(facts.name for facts in dead if facts not in awaited)
 
 
-def _sign_of_another_server(topology: Topology) -> str:
+def sign_of_another_server(topology: Topology) -> str:
     """Why more servers serve than have answered, in words; empty if nothing shows that."""
     serving = [facts for facts in topology.survey.servers if facts.serving]
     members = [facts for facts in topology.members if facts.serving]

@@ -132,6 +132,7 @@ class DataExtent(msgspec.Struct, frozen=True):
         snapshot shows it
     `damaged`: why ZooKeeper would not load all of the data, in words. The disk may then have writes after `zxid`
     `sound_part`: only for damaged data that has a snapshot
+    `jumps`: (zxid, next zxid) for each change of the epoch since the snapshot
     """
 
     accepted: int | None = None
@@ -141,6 +142,7 @@ class DataExtent(msgspec.Struct, frozen=True):
     last_ms: int = 0
     damaged: str = ""
     sound_part: SoundPart | None = None
+    jumps: tuple[tuple[int, int], ...] = ()
 
     @property
     def epoch(self) -> int:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
+from zkprov.checks.copies.copy import has_empty_disk, may_be_running, was_read
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
@@ -15,15 +16,7 @@ from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.progress import hosts_moved_aside
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import (
-    Attested,
-    WithoutData,
-    confirming_options,
-    has_empty_disk,
-    match_confirmations,
-    may_be_running,
-    was_read,
-)
+from zkprov.operations.recover.confirmations import Attested, WithoutData, confirming_options, match_confirmations
 
 
 def without_dead_hosts(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+import msgspec
+
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import is_blank
@@ -72,7 +74,8 @@ def why_outdated(recovery: Recovery, survey: Survey, reached: Mapping[str, DataE
 
 def why_disk_changed(survivor: Survivor, now: DataExtent) -> str:
     """How the disk differs from the one that the recovery was planned with; empty if it does not."""
-    if now == survivor.reached:
+    # the record of an older zkprov has no jumps
+    if msgspec.structs.replace(now, jumps=survivor.reached.jumps) == survivor.reached:
         return ""
     before = f"it was {survivor.reached.zxid:#x} when the recovery was planned"
     return f"the disk of {survivor.host} has changed; its last zxid is now {now.zxid:#x}; {before}"

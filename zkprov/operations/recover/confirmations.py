@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.gates.own_disk import is_blank
+from zkprov.checks.copies.copy import has_empty_disk
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 
 DEAD = "--dead"
@@ -49,31 +49,6 @@ class WithoutData(NamedTuple):
         if self.facts is None:
             return f"{self.name}: not in the inventory, and not seen"
         return f"{self.name}: its disk was not read ({self.facts.disk})"
-
-
-def has_empty_disk(facts: ServerFacts | None) -> bool:
-    """Whether the disk was read, and has no transaction."""
-    if facts is None:
-        return False
-    if facts.disk.outcome is FactOutcome.ABSENT:
-        return True
-    return facts.disk.value is not None and is_blank(facts.disk.value)
-
-
-def was_read(facts: ServerFacts | None) -> bool:
-    """Whether the survey has reached the server's disk."""
-    return facts is not None and facts.disk.outcome in (FactOutcome.OK, FactOutcome.ABSENT)
-
-
-def may_serve_unseen(facts: ServerFacts) -> bool:
-    """Whether the server's process runs, but does not tell zkprov whether it serves."""
-    is_active = facts.disk.value is not None and bool(facts.disk.value.active)
-    runs = is_active or facts.up or facts.srvr.outcome is FactOutcome.DENIED
-    return runs and not facts.serving and facts.srvr.outcome is not FactOutcome.NOT_SERVING
-
-
-def may_be_running(facts: ServerFacts) -> bool:
-    return facts.up or may_serve_unseen(facts)
 
 
 class Confirmations(NamedTuple):

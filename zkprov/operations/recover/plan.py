@@ -19,6 +19,7 @@ from zkprov.checks.cluster.electorate import configs_on_disk
 from zkprov.checks.cluster.identities import host_of_member
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.copies.copy import newest_on
 from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Verdict
@@ -343,13 +344,6 @@ def _newest_configuration(survey: Survey, inventory: Inventory) -> Members | Non
         if members is not None and disk.my_id in members.ids:
             candidates.append(members)
     return max(candidates, key=lambda members: (members.version, len(members.servers)), default=None)
-
-
-def newest_on(disk: Disk) -> Members | None:
-    """The newest configuration on the disk, committed or not."""
-    files = [disk.start_config, disk.next] if disk.reconfig_enabled else [disk.start_config]
-    candidates = [file.members for file in files if file is not None and file.members.servers]
-    return max(candidates, key=lambda members: members.version, default=None)
 
 
 def _refuse_while_serving(health: Health, serving: list[ServerFacts]) -> Refusal | None:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import msgspec
 
+from zkprov.checks.copies.copy import has_empty_disk
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable
@@ -24,7 +25,7 @@ from zkprov.operations.rebuild.data_settings import read_present_properties, wit
 from zkprov.operations.rebuild.dead_hosts import without_dead_hosts
 from zkprov.operations.rebuild.release import keeping_release, with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, confirming_options, has_empty_disk
+from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, confirming_options
 from zkprov.operations.recover.plan import plan_recovery
 from zkprov.plan.plan import Refusal
 

@@ -9,6 +9,7 @@ from zkprov.checks.cluster.identities import host_of_member
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, config_on_disk, our_ids_in
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.copies.copy import has_empty_disk, may_be_running, may_serve_unseen, newest_on, was_read
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -19,17 +20,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.text.shell import plain_name
-from zkprov.operations.recover.confirmations import (
-    REPLACE_WHY,
-    WithoutData,
-    confirming_options,
-    has_empty_disk,
-    match_confirmations,
-    may_be_running,
-    may_serve_unseen,
-    was_read,
-)
-from zkprov.operations.recover.plan import newest_on
+from zkprov.operations.recover.confirmations import REPLACE_WHY, WithoutData, confirming_options, match_confirmations
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.plan.plan import Refusal
 

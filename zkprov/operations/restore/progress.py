@@ -6,13 +6,14 @@ from collections.abc import Mapping
 
 import msgspec
 
+from zkprov.checks.copies.copy import has_empty_disk, was_read
 from zkprov.checks.health import Health, check_health
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.rebuild.dead_hosts import new_confirmations, with_newly_dead
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import Attested, has_empty_disk, was_read
+from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.restore.data_holders import serves, surveyed_config
 
 

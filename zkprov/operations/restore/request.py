@@ -7,6 +7,7 @@ import contextlib
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.copies.copy import was_read
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.admission.open_run import open_run_error
 from zkprov.engine.admission.write_access import paused_error
@@ -26,7 +27,6 @@ from zkprov.operations.rebuild.data_settings import overridden, with_data_settin
 from zkprov.operations.rebuild.first_host import complete_first_host
 from zkprov.operations.rebuild.release import with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import was_read
 from zkprov.operations.recover.request import fenced_error, release_on
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import serves

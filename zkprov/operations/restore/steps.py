@@ -18,6 +18,7 @@ from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.copies.copy import may_serve_unseen
 from zkprov.checks.health import Health
 from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.journal.result import Result
@@ -39,7 +40,6 @@ from zkprov.operations.rebuild.first_server import resumable
 from zkprov.operations.rebuild.record import recorded
 from zkprov.operations.rebuild.release import keeping_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import may_serve_unseen
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.steps import RecoverRun, add_others, check_may_rebuild, unfinished_recovery
 from zkprov.operations.restore.arguments import OTHER_HISTORY

@@ -17,6 +17,7 @@ class Replay:
     `damage`: the first one, in words; empty if there is none
     `cuts`: (path, bytes to keep) of the files that must be cut to leave only sound data; 0 to remove the file
     `sound_zxid`: how far the data would reach then
+    `jumps`: (zxid, next zxid) for each change of the epoch
     """
 
     def __init__(self, files: DataFiles, copies: str = "") -> None:
@@ -24,6 +25,7 @@ class Replay:
         self._has_lost_transactions = False
         self.damage = ""
         self.cuts = []  # type: List[tuple[str, int]]
+        self.jumps = []  # type: List[tuple[int, int]]
         self.last_ms = 0
         self.snapshot = self._choose_snapshot(files.snapshots) if files.snapshots else 0
         self.zxid = self.sound_zxid = self.snapshot
@@ -57,8 +59,7 @@ class Replay:
                     self._has_lost_transactions = True
                 # 3.6 may log transactions twice
                 if zxid > self.zxid:
-                    self.zxid = zxid
-                    self.last_ms = TIME_MS.unpack_from(body)[0]
+                    self._advance(zxid, TIME_MS.unpack_from(body)[0])
                 if not self._has_lost_transactions:
                     self.sound_zxid = self.zxid
             ending, why = reader.ending()
@@ -75,6 +76,12 @@ class Replay:
             self._note_damage(log, reader.at, f"damaged at byte {reader.at}: {why}")
         if not is_continued:
             self._has_lost_transactions = True
+
+    def _advance(self, zxid: int, time_ms: int) -> None:
+        if zxid >> 32 > self.zxid >> 32:
+            self.jumps.append((self.zxid, zxid))
+        self.zxid = zxid
+        self.last_ms = time_ms
 
     def _has_padding(self, log: str) -> bool:
         """A crash leaves the padding after a torn record."""
@@ -102,6 +109,7 @@ def read_progress(request: Dict[str, Any]) -> Dict[str, Any]:
         return {**progress, "damaged": problem.text}
     replay = Replay(files)
     progress.update(zxid=replay.zxid, snapshot=replay.snapshot, last_ms=replay.last_ms, damaged=replay.damage)
+    progress["jumps"] = replay.jumps
     if replay.damage:
         progress["sound_part"] = {"zxid": replay.sound_zxid, "cuts": replay.cuts}
     return progress

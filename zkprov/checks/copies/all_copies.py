@@ -1,0 +1,188 @@
+"""Lists every copy of the data, from a survey and from whatever else the caller has read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+import msgspec
+
+from zkprov.checks.cluster.identities import host_of_member
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.server_reports import client_of, is_at, member_at, our_ids_in, own_config
+from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.copies.copy import Copy, CopyKind, CopyState, newest_on
+from zkprov.checks.copies.writes import writes_in_backup, writes_in_survey, writes_on_disk
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.repair.backup import Backup, DataExtent
+from zkprov.model.survey.facts import HistoryIdentity, ServerFacts
+from zkprov.model.survey.ledger_entries import Retired
+from zkprov.model.text.shell import plain_name
+
+
+class SavedData(msgspec.Struct, frozen=True):
+    """A backup, with what was read from its data."""
+
+    backup: Backup
+    identity: HistoryIdentity | None = None
+    extent: DataExtent | None = None
+
+
+class BeyondSurvey(msgspec.Struct, frozen=True):
+    """What is known besides the survey. Each part is optional.
+
+    `hosts`: those of the inventory
+    `extents`, `identities`: host → what was read from all its data
+    `former`: the servers of other configurations, such as that of a backup or of the journal
+    `retired`: the removed servers; None to take them from the ledger
+    `open_ports`: name → the host from which its election port accepts connections
+    """
+
+    hosts: Sequence[InventoryHost] = ()
+    extents: Mapping[str, DataExtent] = {}
+    identities: Mapping[str, HistoryIdentity] = {}
+    backups: Sequence[SavedData] = ()
+    former: Sequence[Server] = ()
+    retired: Sequence[Retired] | None = None
+    open_ports: Mapping[str, str] = {}
+
+
+class Copies(msgspec.Struct, frozen=True):
+    """All copies: the members, the other servers and hosts, and then the backups."""
+
+    topology: Topology
+    entries: tuple[Copy, ...]
+    open_ports: Mapping[str, str] = {}
+
+    def of_kind(self, *kinds: CopyKind) -> list[Copy]:
+        return [copy for copy in self.entries if copy.kind in kinds]
+
+    @property
+    def members(self) -> list[Copy]:
+        return [copy for copy in self.entries if copy.is_member]
+
+    @property
+    def not_read(self) -> list[Copy]:
+        return [copy for copy in self.entries if copy.state is CopyState.NOT_READ]
+
+    def named(self, name: str) -> Copy | None:
+        """The server or the host with this name."""
+        return next((copy for copy in self.entries if copy.name == name and not copy.backup), None)
+
+    def ahead_of(self, kept: Copy) -> list[Copy]:
+        """The copies with writes that `kept` lacks, the furthest first.
+
+        Of two servers that serve under load, the one that was asked later is ahead.
+        """
+        ahead = [copy for copy in self.entries if copy.is_ahead_of(kept)]
+        return sorted(ahead, key=lambda copy: copy.zxid, reverse=True)
+
+
+def newest_first(copies: Iterable[Copy]) -> list[Copy]:
+    """Those with known writes, by their last zxid. Among equals, a voter comes first, and then the higher id."""
+
+    def rank(copy: Copy) -> tuple[int, bool, bool, int]:
+        return copy.zxid, copy.kind is CopyKind.VOTER, copy.is_member, copy.server.id if copy.server else -1
+
+    return sorted((copy for copy in copies if copy.writes), key=rank, reverse=True)
+
+
+def copies_of(topology: Topology, known: BeyondSurvey | None = None, base: Members | None = None) -> Copies:
+    """Every copy of the data. Servers and disks of other ensembles are left out, unless a configuration names them.
+
+    `base`: the configuration that says which servers are members; by default the live one
+    """
+    known = known or BeyondSurvey()
+    by_name: dict[str, Copy] = {}
+    for copy in _Finder(topology, known, base or topology.live or Members.of()).places():
+        by_name.setdefault(copy.name, copy)
+    servers = [_with_writes(copy, known) for copy in by_name.values()]
+    backups = [backup_copy(saved) for saved in known.backups if saved.backup.state == "whole" and saved.backup.data]
+    return Copies(topology, (*servers, *backups), known.open_ports)
+
+
+def backup_copy(saved: SavedData) -> Copy:
+    writes = msgspec.structs.replace(writes_in_backup(saved.backup), identity=saved.identity)
+    if saved.extent:
+        writes = msgspec.structs.replace(writes, last_ms=saved.extent.last_ms, jumps=saved.extent.jumps)
+    return Copy(saved.backup.host, CopyKind.BACKUP, writes, backup=saved.backup)
+
+
+def _with_writes(copy: Copy, known: BeyondSurvey) -> Copy:
+    if copy.facts is None or copy.is_empty:
+        return copy
+    extent = known.extents.get(copy.name)
+    writes = writes_on_disk(extent) if extent else writes_in_survey(copy.facts)
+    if writes is None:
+        return copy
+    # an observer receives a write only after its commit
+    committed = writes.zxid if copy.kind is CopyKind.OBSERVER else writes.committed
+    identity = writes.identity or known.identities.get(copy.name)
+    return msgspec.structs.replace(copy, writes=msgspec.structs.replace(writes, committed=committed, identity=identity))
+
+
+class _Finder:
+    """Finds the places of the copies. A place may be found more than once; its first kind counts."""
+
+    def __init__(self, topology: Topology, known: BeyondSurvey, base: Members) -> None:
+        self._topology = topology
+        self._survey = topology.survey
+        self._known = known
+        self._base = base
+        self._hosts = {host.name: host for host in known.hosts}
+
+    def places(self) -> Iterator[Copy]:
+        for server in self._base.servers:
+            yield self._of_line(server, CopyKind.VOTER if server.votes else CopyKind.OBSERVER)
+        for server in self._known.former:
+            copy = self._of_line(server, CopyKind.FORMER)
+            if copy.host is not None or not self._is_of_others(copy.facts):
+                yield copy
+        for copy in (*self._removed(), *self._outside()):
+            if not self._is_of_others(copy.facts):
+                yield copy
+
+    def _of_line(self, server: Server, kind: CopyKind) -> Copy:
+        if host := host_of_member(server, self._known.hosts, self._survey):
+            return Copy(host.name, kind, server=server, facts=self._survey.by_name(host.name), host=host)
+        alone = Members.of(server)
+        matches = [facts for facts in self._survey.servers if is_at(facts, server)]
+        matches += [facts for facts in self._survey.servers if facts.id == server.id and member_at(alone, facts)]
+        if matches:
+            return Copy(matches[0].name, kind, server=server, facts=matches[0])
+        return Copy(plain_name(str(client_of(server) or server.address)), kind, server=server)
+
+    def _removed(self) -> Iterator[Copy]:
+        ledger = ledger_in(self._topology)
+        in_ledger = ledger.retired if ledger else ()
+        for entry in in_ledger if self._known.retired is None else self._known.retired:
+            facts = facts_of_retired(entry, self._topology)
+            name = facts.name if facts else plain_name(entry.host)
+            server = entry.last_list.get(entry.id) if entry.last_list else None
+            yield Copy(name, CopyKind.REMOVED, server=server, facts=facts, host=self._hosts.get(name))
+
+    def _outside(self) -> Iterator[Copy]:
+        for facts in self._survey.servers:
+            if facts.up or "inventory" in facts.known_as:
+                own = newest_on(facts.disk.value) if facts.disk.value else own_config(facts)
+                server = own.get(facts.id) if own is not None and facts.id is not None else None
+                yield Copy(facts.name, CopyKind.OUTSIDE, server=server, facts=facts, host=self._hosts.get(facts.name))
+        for host in self._known.hosts:
+            if self._survey.by_name(host.name) is None:
+                yield Copy(host.name, CopyKind.OUTSIDE, host=host)
+
+    def _is_of_others(self, facts: ServerFacts | None) -> bool:
+        """Whether it serves another ensemble, or has a configuration without any of our members."""
+        if facts is None or self._topology.live is None:
+            return False
+        if facts.serving:
+            return self._topology.standing[facts.name] is ServerStanding.STRANGER
+        own = own_config(facts)
+        return own is not None and not our_ids_in(own, self._base)
+
+
+def facts_of_retired(entry: Retired, topology: Topology) -> ServerFacts | None:
+    """What the survey has found on the host of a removed server, otherwise at its address."""
+    at_address = (facts for facts in topology.survey.servers if entry.client and facts.client == entry.client)
+    return topology.survey.by_name(entry.host) or next(at_address, None)

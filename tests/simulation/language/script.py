@@ -104,6 +104,8 @@ FAULTS = {
     "no digests": "SERVERS",
     "long log": "SERVERS",
     "foreign fence": "SERVERS",
+    "unfence": "SERVERS",
+    "clients on": "SERVERS",
     "mend": "",
     "clients write": "",
     "lose answer": "",

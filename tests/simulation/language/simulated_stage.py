@@ -51,6 +51,8 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "no digests": faults.no_digests,
     "long log": faults.long_log,
     "foreign fence": faults.foreign_fence,
+    "unfence": faults.unfence,
+    "clients on": faults.clients_on,
     "manually add": faults.manually_add,
     "manually remove": faults.manually_remove,
     "new port": faults.new_port,

@@ -17,8 +17,9 @@ from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import WRITES_PER_S, Mishap, World
 from zkprov.ensemble.server_files import as_static
-from zkprov.model.cluster.server import Role
+from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.host import disk_mark
+from zkprov.model.survey.facts import ClientSession
 
 
 def crash(world: World, machine: Machine) -> None:
@@ -185,6 +186,19 @@ def no_digests(world: World, machine: Machine) -> None:
 def foreign_fence(world: World, machine: Machine) -> None:
     """The host has the fence of a run that neither the ledger nor a journal knows."""
     machine.fence = "f0f0f0", 0
+    world.react()
+
+
+def unfence(world: World, machine: Machine) -> None:
+    """No fault: the operator removes the host's fence."""
+    machine.fence = None
+    world.react()
+
+
+def clients_on(world: World, machine: Machine) -> None:
+    """No fault: its server lists one more client."""
+    number = len(machine.sessions) + 1
+    machine.sessions += (ClientSession(HostPort("192.0.2.100", 40000 + number), hex(number), 10_000),)
     world.react()
 
 

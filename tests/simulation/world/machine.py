@@ -66,6 +66,7 @@ class Machine:
     `written_at`: when a program other than ZooKeeper last wrote zoo.cfg
     `data_aside`: folder → the data that was moved there
     `backups`: by their names. `backup_given_up`: the name of the last one that was aborted.
+    `received`: the copy of another host's backup
     `sync_s`: how long its server needs to receive a snapshot
     `log_bytes`: the length of its newest log, as zkprov reads it
     `quorum_port_closed`: whether a firewall drops new connections to its quorum port
@@ -100,6 +101,7 @@ class Machine:
     data_aside: dict[str, Data] = field(default_factory=dict)
     backups: dict[str, StoredBackup] = field(default_factory=dict)
     backup_given_up: str = ""
+    received: StoredBackup | None = None
     sync_s: float = SYNC_S
     log_bytes: int = 0
     quorum_port_closed: bool = False

@@ -95,6 +95,11 @@ class World:
         """Until then nothing changes by itself, except that clients write; infinite if the world is at rest."""
         return min(self._wake_at, min((at for at, _ in self._timers), default=inf))
 
+    @property
+    def is_at_rest(self) -> bool:
+        """Whether the servers have done all that follows from the last change."""
+        return self._wake_at == inf
+
     def machine_at(self, address: str) -> Machine | None:
         return next((machine for machine in self.machines.values() if machine.has_address(address)), None)
 

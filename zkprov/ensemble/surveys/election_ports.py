@@ -1,0 +1,52 @@
+"""Lets the hosts that answer try the election ports of the servers that do not.
+
+Only the way from zkprov to a server may be broken. Each running server listens at that port, even without a quorum.
+"""
+
+from __future__ import annotations
+
+from zkprov.checks.copies.all_copies import Copies
+from zkprov.checks.copies.copy import Copy, was_read
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.cluster.server import WILDCARDS, ServerAddress, loopback
+from zkprov.model.host.links import LinkOutcome
+from zkprov.model.inventory.hosts import InventoryHost
+
+
+def open_election_ports(ensemble: Ensemble, copies: Copies) -> dict[str, str]:
+    """The name of a copy that was not read → a host from which its election port accepts connections.
+
+    A port that is not open proves nothing, because the network may be split.
+    """
+    names = {
+        (address.host, address.election_port): copy.name
+        for copy in reversed(copies.not_read)
+        for address in _addresses(ensemble, copy)
+    }
+    survey = copies.topology.survey
+    hosts = [host for host in ensemble.inventory.hosts if was_read(survey.by_name(host.name))]
+    # another server may have got the address of a former one
+    answering = [copy for copy in copies.entries if copy not in copies.not_read and not copy.backup]
+    in_use = {(address.host, address.election_port) for copy in answering for address in _addresses(ensemble, copy)}
+    ports = [port for port in names if port not in in_use]
+    asked = [(host, wanted) for host in hosts if (wanted := [port for port in ports if _can_try(host, port[0])])]
+    if not asked:
+        return {}
+    return {
+        names[port]: reach.host
+        for reach in reversed(ensemble.machines.reachability(asked, ()))
+        for port, outcome in reach.ports.items()
+        if outcome == LinkOutcome.OPEN
+    }
+
+
+def _addresses(ensemble: Ensemble, copy: Copy) -> tuple[ServerAddress, ...]:
+    if copy.server is not None:
+        return copy.server.addresses
+    host = ensemble.inventory.host(copy.name)
+    return (host.server_address,) if host else ()
+
+
+def _can_try(host: InventoryHost, address: str) -> bool:
+    """A local address would lead to the host's own server."""
+    return not host.is_pod and address not in WILDCARDS and (host.is_local or not loopback(address))

@@ -81,7 +81,7 @@ def test_a_split_with_writers_on_both_sides_is_healed(make_lab: Any, tmp_path: P
             zkprov.lab, tmp_path / "nowhere.yml", "zk6", zkprov_backup_dir=str(tmp_path / "no-folder" / "x")
         )
         other = zkprov.with_inventory(nowhere)
-        nothing_was_stopped(other("heal", "--keep", "A", *QUICK).expect(4, "no server was stopped"), [*ours, *theirs])
+        nothing_was_stopped(other("heal", "--keep", "zk1", *QUICK).expect(4, "no server was stopped"), [*ours, *theirs])
         document = (
             zkprov(
                 "plan", "heal", "--keep", "zk1", "--settle", "0", "--samples", "1", "--out", plan, "--output", "json"

@@ -74,17 +74,36 @@ def in_terminal(scene: Scene, line: str, typed: str) -> CommandOutcome:
         pytest.param("healthy 3|diverge zk2|wait 5s", "crash zk1", id="the first server stops"),
     ],
 )
-def test_a_choice_means_the_same_side_later_on_another_machine(
-    split: str, change: str, letter: str, tmp_path: Path
-) -> None:
+def test_a_choice_means_the_same_side_later(split: str, change: str, letter: str, tmp_path: Path) -> None:
     scene = scene_of(split)
     shown = scene.play(f"zkprov heal --plan --keep {letter}")
     fenced = {server.name for server in shown.plan.split.losers}
     scene.play(change, "wait 20s")
 
-    by_letter = scene.play(f"elsewhere zkprov plan heal --keep {letter} --out {tmp_path}/plan.json")
+    by_letter = scene.play(f"zkprov plan heal --keep {letter} --out {tmp_path}/plan.json")
     assert by_letter.exit_code == 2 or kept(by_letter).isdisjoint(fenced)
     assert kept(scene.play(f"elsewhere {printed_command(shown)} --plan")).isdisjoint(fenced)
+
+
+@pytest.mark.parametrize("machine", ["", "elsewhere "])
+def test_the_letter_of_a_side_that_has_merged_is_refused_however_often_it_is_tried(machine: str) -> None:
+    scene = scene_of("healthy 5|back up zk1|diverge zk1|wait 5s|diverge zk5|wait 5s")
+    assert kept(scene.play("zkprov heal --plan --keep A")) == {"zk1"}
+    scene.play("restore zk1", "wait 30s")
+    for _ in range(2):
+        assert scene.play(f"{machine}zkprov heal --keep A").exit_code == 2 and not scene.acts
+
+    assert kept(scene.play("zkprov heal --plan --keep A")) == {"zk1", "zk2", "zk3", "zk4"}
+    assert "earlier, side A was zk1\n" in scene.play("zkprov heal --keep A").text and not scene.acts
+
+
+@pytest.mark.parametrize("showing", ["heal --plan", "plan heal --output json", "heal"])
+@pytest.mark.parametrize(("letter", "servers"), [("A", OLD_SERVERS), ("b", NEW_SERVERS)])
+def test_a_letter_that_was_shown_works_for_a_day(showing: str, letter: str, servers: set[str], tmp_path: Path) -> None:
+    scene = scene_of(f"{OUTAGE}|zkprov {showing}")
+    by_letter = f"zkprov plan heal --keep {letter} --out {tmp_path}/plan.json"
+    assert kept(scene.play(by_letter)) == servers
+    assert scene.play("wait 25h", by_letter).exit_code == 2
 
 
 def test_the_printed_command_is_refused_if_a_server_has_changed_sides() -> None:
@@ -108,7 +127,7 @@ def test_the_printed_command_repeats_the_confirmations() -> None:
 
 
 @pytest.mark.parametrize("output", ["text", "json"])
-def test_a_letter_against_the_evidence_is_refused_with_commands_that_work(output: str) -> None:
+def test_a_letter_that_was_not_shown_is_refused_with_commands_that_work(output: str) -> None:
     scene = scene_of(OUTAGE)
     refused = scene.play(f"zkprov heal --keep B --output {output}")
     assert refused.exit_code == 2 and not scene.acts
@@ -121,7 +140,7 @@ def test_a_letter_against_the_evidence_is_refused_with_commands_that_work(output
         ("heal", "\n", OLD_SERVERS),
         ("heal", "b\n", NEW_SERVERS),
         ("heal", "zk9\n,\n \nzk1 zk4\nzk5\n", NEW_SERVERS),
-        ("heal --keep A", "", OLD_SERVERS),
+        ("heal --keep A", "a\n", OLD_SERVERS),
         ("heal --keep B", "\ny\nzk4\n", NEW_SERVERS),
     ],
 )

@@ -12,7 +12,7 @@ from zkprov.operations.recover import plan as recover_plan
 SPLIT = ("healthy 3", "spare zk4, zk5, zk6, zk7", "outage zk4, zk5, zk6, zk7")
 HEALS = {
     "old side": (*SPLIT, "zkprov heal --keep zk1"),
-    "letter": (*SPLIT, "zkprov heal --keep A"),
+    "letter": (*SPLIT, "zkprov heal --plan", "zkprov heal --keep A"),
     "resumed": (*SPLIT, "zkprov heal --keep zk1", "after step 1: kill", "wait 15s", "resume"),
     "diverged data": ("healthy 3", "diverge zk1", "wait 5s", "zkprov heal --keep zk3"),
 }

@@ -79,7 +79,7 @@ def test_a_bootstrap_writes_nothing_without_a_yes(tmp_path: Path, monkeypatch: p
     [
         ("", 2, ("choose which side to keep", "zkprov heal --keep zk1,zk2,zk3")),
         ("--keep C", 2, ("there is no side or server C", "zkprov heal --keep zk4,zk5,zk6,zk7")),
-        ("--keep A --fenced zk7 --reason unplugged", 3, ("zk7 is still running",)),
+        ("--keep zk1 --fenced zk7 --reason unplugged", 3, ("zk7 is still running",)),
     ],
 )
 def test_heal_does_not_guess(options: str, exit_code: int, words: tuple[str, ...]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
@@ -20,6 +21,7 @@ from zkprov.cli.running.change_command import ChangeArguments, PlanArguments, pl
 from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.plan_output import exit_nothing_to_do, exit_refused
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.terminal.area import AREA
 
@@ -77,6 +79,7 @@ def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
         if survey is None:
             _exit_nothing_to_heal(ensemble, change.output, journal)
     keep = _choose_side(survey, args, change)
+    _record_letters(survey, ensemble)
     plan = request_heal(ensemble, survey, keep, dict.fromkeys(fenced, reason), options, change.made_by)
     return Decision(plan, Observation(survey.health.topology.survey))
 
@@ -108,7 +111,12 @@ def _choose_side(survey: HealSurvey, args: HealArguments, change: ChangeInput) -
     if change.is_preview and (keep or survey.proposal.side):
         return keep
     choice = SideChoice(survey.health.topology.survey, survey.sides, survey.proposal)
-    refusal = choice.refuse_doubtful_letter(keep) if keep else choice.refuse_without_side()
+    if keep:
+        # this refusal records no letters, because a script that tries again has not read them
+        refusal = choice.refuse_doubtful_letter(keep, _meanings_of(keep.upper(), change.ensemble))
+    else:
+        _record_letters(survey, change.ensemble)
+        refusal = choice.refuse_without_side()
     if refusal is None:
         return keep
 
@@ -117,6 +125,21 @@ def _choose_side(survey: HealSurvey, args: HealArguments, change: ChangeInput) -
     if expects_no_question or not can_ask:
         exit_refused(refusal, change.output)
     return _ask_for_side(survey, choice, doubtful_letter=keep.upper())
+
+
+def _record_letters(survey: HealSurvey, ensemble: Ensemble) -> None:
+    """A journal that cannot be written must not keep the operator from seeing the sides."""
+    from zkprov.operations.heal.letters import record_letters
+
+    with contextlib.suppress(ZkprovError), open_journal(create=True) as journal:
+        record_letters(journal, ensemble.inventory.ensemble, survey.sides, ensemble.clock.now())
+
+
+def _meanings_of(letter: str, ensemble: Ensemble) -> list[tuple[str, ...]]:
+    from zkprov.operations.heal.letters import meanings_of
+
+    with open_journal() as journal:
+        return meanings_of(letter, journal, ensemble.inventory.ensemble, ensemble.clock.now())
 
 
 def _ask_for_side(survey: HealSurvey, choice: SideChoice, doubtful_letter: str) -> str:

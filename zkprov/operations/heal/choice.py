@@ -82,28 +82,18 @@ class SideChoice:
         own = [side for side in self._sides if facts.name in side.servers]
         return own if own or facts.serving else possible_sides(facts, self._sides)
 
-    def refuse_doubtful_letter(self, keep: str) -> Refusal | None:
-        """Refuse a letter that an earlier command may have shown for another side, or that the evidence does not support."""
+    def refuse_doubtful_letter(self, keep: str, meanings: Sequence[Sequence[str]]) -> Refusal | None:
+        """Refuse a letter, unless it was shown for its present side and for no other. `meanings`: see `meanings_of`."""
         side = self._side_with_letter(keep)
-        if side is None or (side is self.proposed and self._has_steady_letter(side)):
+        if side is None:
             return None
-        return self._refuse(
-            f"name the servers to keep, instead of the letter {side.name}.",
-            "letters can change when a server stops, starts or joins another side",
-        )
-
-    def _has_steady_letter(self, side: SplitSide) -> bool:
-        """Whether the side has this letter whichever servers of the two sides run. The letters follow the ids."""
-        if len(self._sides) > 2:
-            return False
-        others = list(self._survey.servers)
-        for lower in sorted(self._sides, key=lambda one: one.name):
-            others = [facts for facts in others if facts.name not in lower.servers]
-            if not lower.ids or any(facts.id is not None and facts.id <= max(lower.ids) for facts in others):
-                return False
-            if lower is side:
-                break
-        return True
+        others = [servers for servers in meanings if set(servers) != set(side.servers)]
+        if meanings and not others:
+            return None
+        evidence = [f"earlier, side {side.name} was {', '.join(servers)}" for servers in others]
+        if not meanings:
+            evidence.append("letters can change, and heal has not shown these sides on this machine")
+        return self._refuse(f"name the servers to keep, instead of the letter {side.name}.", *evidence)
 
     def refuse_without_side(self) -> Refusal:
         """Refuse because the operator has not chosen a side."""

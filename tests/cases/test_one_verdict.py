@@ -114,7 +114,7 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
         ("healthy 3; paused 2 3; read-only 1", "unreachable"),
         ("healthy 3; only srvr mntr; down 2 3; read-only 1", "unreachable"),
         ("healthy 3; down 1 2", "unknown"),
-        ("healthy 3; down 1 2 3", "unknown"),
+        ("healthy 3; down 1 2 3", "unreachable"),
         ("healthy 3; looking 1 2 3; port 1 denied; port 2 denied; port 3 denied; unread zabstate", "unknown"),
     ],
 )

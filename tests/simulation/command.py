@@ -24,7 +24,8 @@ from zkprov.cli.common.signal_handler import GIVE_UP_S
 from zkprov.cli.common.surroundings import StopSignal, Surroundings
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.store import Journal
-from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.ensemble import Ensemble, inventory_of_addresses
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.reports.run.progress import Progress
@@ -33,7 +34,7 @@ from zkprov.system.ids import Ids
 from zkprov.terminal.line import hidden
 
 OUTSIDE_COMMANDS = frozenset({"lab", "runbook", "discover", "notify"})
-OUTSIDE_OPTIONS = frozenset({"--connect", "--all", "--limit", "--notify"})
+OUTSIDE_OPTIONS = frozenset({"--all", "--limit", "--notify"})
 """These would open real connections or start real programs."""
 
 EXPECTED = (ZkprovError, click.ClickException, click.Abort, KeyboardInterrupt)
@@ -131,6 +132,11 @@ class SimulatedCommand(Surroundings):
             ids=Ids(self.process.random),
             tasks=SequentialTasks(),
         )
+
+    def connected(self, endpoints: Sequence[HostPort], timeout_s: float, files: object, sasl: object) -> Ensemble:
+        ensemble = self.ensemble(inventory_of_addresses(endpoints), timeout_s)
+        ensemble.hosts.endpoints = tuple(endpoints)
+        return ensemble
 
     def journal(self, path: Path, *, create: bool) -> Journal:
         return SimulatedJournal(self._journal, self.process)

@@ -84,7 +84,7 @@ def test_an_unexpected_exception_is_raised(world):
         run(process, JournalFile(), ADD)
 
 
-@pytest.mark.parametrize("line", ["-v lab up", "status --connect=zk1", "restart --all"])
+@pytest.mark.parametrize("line", ["-v lab up", "status --limit=zk", "restart --all"])
 def test_refuses_a_command_that_would_leave_the_simulation(world, line):
     with pytest.raises(ValueError, match="the simulation has no"):
         SimulatedCommand(Process(world), JournalFile(), line)

@@ -47,7 +47,7 @@ from zkprov.checks.readiness.gates import readiness_gates
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.security.certificates import certificates
 from zkprov.checks.security.sasl import sasl
-from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger
+from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger, listed
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.znode_stats import Compared
 
@@ -101,6 +101,8 @@ class Health(msgspec.Struct, frozen=True):
         no_writes = NO_WRITES.get(quorum_state(self.topology))
         if no_writes is None or self.condition is Condition.UNSAFE:
             return cause
+        if self.topology.live is None and not self.incidents:
+            cause = _outage_text(self.topology.survey)
         return f"{no_writes}: {cause}"
 
     def _worst_finding(self) -> str:
@@ -226,6 +228,14 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         suspected=bool(findings.suspected),
         readiness=readiness,
     )
+
+
+def _outage_text(survey: Survey) -> str:
+    """What the servers' answers show if none of them has named the members."""
+    silent = [facts.name for facts in survey.servers if not facts.up]
+    if len(silent) == len(survey.servers):
+        return "no server answers"
+    return f"no answer from {listed(silent)}" if silent else "no leader"
 
 
 def _first_to_explain(stopping: Sequence[GateResult]) -> GateResult:

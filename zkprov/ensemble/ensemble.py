@@ -40,6 +40,12 @@ if TYPE_CHECKING:
     pass
 
 
+def inventory_of_addresses(endpoints: Sequence[HostPort]) -> Inventory:
+    """What stands for the inventory with `--connect`."""
+    name = ",".join(str(endpoint) for endpoint in endpoints[:3])
+    return Inventory(ensemble=name, path="--connect", hosts=(), digest="")
+
+
 class Ensemble:
     """One ensemble and its hosts. Use it with `with`, which ends its sessions.
 
@@ -153,10 +159,7 @@ class Ensemble:
         `sasl`: zkprov's credentials in the ensemble.
         """
         tls = Tls(context_of(files, "--{}-file"), frozenset(endpoints)) if files else None
-        name = ",".join(str(endpoint) for endpoint in endpoints[:3])
-        inventory = Inventory(ensemble=name, path="--connect", hosts=(), digest="")
-
-        ensemble = cls(inventory, timeout_s=timeout_s, tls=tls, sasl=sasl)
+        ensemble = cls(inventory_of_addresses(endpoints), timeout_s=timeout_s, tls=tls, sasl=sasl)
         ensemble.hosts.endpoints = tuple(endpoints)
         return ensemble
 

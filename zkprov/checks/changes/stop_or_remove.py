@@ -7,6 +7,7 @@ observers first, then voters that are down, then the others, the leader last.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence, Set
 from enum import Enum, StrEnum, auto
 from typing import ClassVar, NamedTuple
@@ -148,7 +149,7 @@ class Leave(msgspec.Struct, frozen=True):
 
 
 def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
-    """The survey's names for `servers`, which are names or ids.
+    """The survey's names for `servers`, which are names, ids, or the hosts in addresses.
 
     Raises BadInput for an unknown server, and for one that is named twice.
     """
@@ -158,6 +159,7 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
         known.setdefault(str(topology.member_id(facts)), facts.name)
     for line in topology.live_servers:
         known.setdefault(str(line.id), str(line.id))
+    known = _names_by_host(topology) | known
 
     for server in servers:
         if server not in known:
@@ -166,6 +168,20 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
     if len(set(names)) != len(names):
         raise BadInput("the same server twice", place=" ".join(servers), remedy="name each server once")
     return names
+
+
+def _names_by_host(topology: Topology) -> dict[str, str]:
+    """With `--connect`: host → the name of its only server. A member that was not asked may be on that host too."""
+    if not topology.survey.from_connect:
+        return {}
+    on_host = defaultdict[str, set[str]](set)
+    for facts in topology.survey.servers:
+        if facts.client:
+            on_host[facts.client.host].add(facts.name)
+    for line in topology.live_servers:
+        member = topology.member(line.id)
+        on_host[line.address.host].add(member.name if member else str(line.id))
+    return {host: names.pop() for host, names in on_host.items() if len(names) == 1}
 
 
 def quorum_allows_stop(health: Health, names: Sequence[str]) -> Leave:

@@ -1,4 +1,4 @@
-"""Matches hosts of the inventory with server lines, so that a member keeps its name while it is dead or has no disk.
+"""Matches hosts of the inventory and addresses of `--connect` with server lines, so that a dead member keeps its name.
 
 A server that reports its configuration says itself who it is (`member_at`). For each other host, the evidence is:
 
@@ -6,6 +6,9 @@ A server that reports its configuration says itself who it is (`member_at`). For
 2. if the addresses cannot be compared, its names in the inventory, its disk and its `zkprov_id`. These must agree.
 
 The id alone is not enough for an empty host, because the member's disk may still exist elsewhere.
+
+An address of `--connect` has nothing for the second step. If the operator has named as many addresses as there are
+members, the one that is left over belongs to the line that is left over. Ports that containers publish need that.
 """
 
 from __future__ import annotations
@@ -16,9 +19,9 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from zkprov.checks.cluster.live_config import live_config_of
-from zkprov.checks.cluster.server_reports import config_on_disk, member_at, reported_config
+from zkprov.checks.cluster.server_reports import client_of, config_on_disk, member_at, reported_config
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Server
+from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.host.certificates import ip_in
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import NAMED_BY, FactOutcome, ServerFacts, Survey
@@ -36,14 +39,16 @@ def host_of_member(server: Server, hosts: Iterable[InventoryHost], survey: Surve
 
 
 def with_identities(survey: Survey, hosts: Sequence[InventoryHost]) -> Survey:
-    """The survey in which each matched host has `listed_as`, and its member has no second entry."""
+    """The survey in which each matched host or address has `listed_as`, and its member has no second entry."""
     unknown = [(host, facts) for host in hosts if (facts := survey.by_name(host.name)) and not _says_who_it_is(facts)]
-    live = live_config_of(survey) if unknown else None
+    addresses = [facts for facts in survey.from_connect if not _says_who_it_is(facts)]
+    live = live_config_of(survey) if unknown or addresses else None
     if live is None:
         return survey
 
     matcher = _Matcher(survey, live, hosts)
     candidates = {host.name: matcher.candidates(host, facts) for host, facts in unknown}
+    candidates |= {facts.name: matcher.lines_at(facts.client, facts) for facts in addresses if facts.client}
     claims = Counter(line for lines in candidates.values() for line in lines)
     matched = {name: lines[0] for name, lines in candidates.items() if len(lines) == 1 and claims[lines[0]] == 1}
 
@@ -55,10 +60,9 @@ def with_identities(survey: Survey, hosts: Sequence[InventoryHost]) -> Survey:
         elif stands_for is None:
             servers.append(facts)
         elif stands_for not in matched.values():
-            rivals = [
-                host.name for host, _ in unknown if stands_for in candidates[host.name] or resembles(host, stands_for)
-            ]
-            servers.append(_with_conflict(facts, stands_for, rivals))
+            similar = {host.name for host, _ in unknown if resembles(host, stands_for)}
+            rivals = [name for name, lines in candidates.items() if stands_for in lines or name in similar]
+            servers.append(_with_conflict(facts, stands_for, rivals, has_inventory=bool(hosts)))
     return replace(survey, servers=tuple(servers))
 
 
@@ -83,6 +87,25 @@ class _Matcher:
 
         suggested = [line for line in self._live.servers if self._is_suggested(host, facts, line)]
         return suggested if any(self._may_have_address(host, line) for line in suggested) else []
+
+    def lines_at(self, address: HostPort, facts: ServerFacts) -> list[Server]:
+        """Like `candidates`, for an address of `--connect`."""
+        on_host = [line for line in self._live.servers if self._may_serve_at(line, address)]
+        if facts.serving and len(on_host) != 1:
+            return []  # it may be an unrelated server, which a guess would turn into a second leader
+        if on_host:
+            return [line for line in on_host if line in self._open_lines]
+        if len(self._survey.from_connect) != len(self._live.servers):
+            return []
+        return [line for line in self._open_lines if not self._ip_addresses(line.address.host)]
+
+    def _may_serve_at(self, line: Server, address: HostPort) -> bool:
+        """A line without an endpoint for clients agrees with any port of its host."""
+        if client_of(line) is None:
+            names = [own.host for own in line.addresses]
+        else:
+            names = [own.host for own in line.client_endpoints if own.port == address.port]
+        return any(self._spellings(address.host) & self._spellings(name) for name in names)
 
     def _has_address(self, host: InventoryHost, line: Server) -> bool:
         own = self._spellings(host.address)
@@ -162,11 +185,13 @@ def _line_of_unasked(facts: ServerFacts, live: Members) -> Server | None:
     return line if facts.client in line.client_endpoints or facts.name in map(plain_name, places) else None
 
 
-def _with_conflict(facts: ServerFacts, line: Server, rivals: Sequence[str]) -> ServerFacts:
+def _with_conflict(facts: ServerFacts, line: Server, rivals: Sequence[str], *, has_inventory: bool) -> ServerFacts:
     if not rivals:
         return facts
-    advice = (
-        f"cannot determine whether server {line.id} is on {' or '.join(rivals)}: give only its host "
-        f"zkprov_address: {line.address.host} and zkprov_quorum_port: {line.address.quorum_port}"
-    )
+    advice = f"cannot determine whether server {line.id} is on {' or '.join(rivals)}"
+    if has_inventory:
+        address = line.address
+        advice += f": give only its host zkprov_address: {address.host} and zkprov_quorum_port: {address.quorum_port}"
+    else:
+        advice += ": that needs an inventory"
     return replace(facts, how_to_reach=advice)

@@ -223,7 +223,15 @@ def _known_newcomers(topology: Topology, season_s: float | None, now_ms: int) ->
         ledger = msgspec.structs.replace(ledger, now_ms=now_ms or ledger.now_ms)
         old = old_voters(topology, ledger) | ages_s.keys()
         found += newcomers(topology.live, ledger, season_s, disks=disks_of(topology), old=old)
+        unknown = _voters_of_unknown_age(topology, ledger)
+        found = [msgspec.structs.replace(newcomer, is_assumed=newcomer.id in unknown) for newcomer in found]
     return found
+
+
+def _voters_of_unknown_age(topology: Topology, ledger: LedgerEntries) -> set[int]:
+    """Those that may be `old_voters`, which only their disks show, where zkprov has no way to read a disk."""
+    unread = {topology.member_id(facts) for facts in topology.members if facts.disk.outcome is FactOutcome.NOT_ASKED}
+    return {voter for voter in unread if voter in ledger.absent.ids and voter not in ledger.members}
 
 
 def _ages_of_unrecorded(topology: Topology, ledger: LedgerEntries | None) -> dict[int, float]:

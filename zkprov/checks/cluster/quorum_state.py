@@ -6,6 +6,7 @@ Only a server that opens ordinary sessions counts as serving. A server in read-o
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import StrEnum
 from typing import Any
 
@@ -14,6 +15,8 @@ from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 
 MAY_SERVE_OTHERS = (FactOutcome.TIMEOUT, FactOutcome.TRUNCATED, FactOutcome.JUNK, FactOutcome.CLOSED)
 """A firewall, `maxClientCnxns` or a port for TLS may keep out only zkprov."""
+FEWEST_FOR_ALL = 3
+"""Fewer addresses of `--connect` are probably only a part of the ensemble."""
 
 
 class QuorumState(StrEnum):
@@ -89,5 +92,18 @@ def _without_configuration(topology: Topology) -> QuorumState:
     if any(f.serving for f in servers):
         return QuorumState.UNKNOWN
     if any(f.srvr.outcome is FactOutcome.NOT_SERVING for f in servers):
-        return QuorumState.UNREACHABLE
-    return QuorumState.UNKNOWN
+        return QuorumState.LOST if _lacks_majority(topology.survey.from_connect) else QuorumState.UNREACHABLE
+    # without one word of ZooKeeper, the addresses may be wrong, so the quorum is not called lost
+    return QuorumState.UNREACHABLE if servers and all(map(_gives_no_answer, servers)) else QuorumState.UNKNOWN
+
+
+def _lacks_majority(named: Sequence[ServerFacts]) -> bool:
+    """Takes the addresses of `--connect` for the voters."""
+    out = [facts for facts in named if facts.srvr.outcome in (FactOutcome.REFUSED, FactOutcome.NOT_SERVING)]
+    return len(named) >= FEWEST_FOR_ALL and 2 * len(out) > len(named)
+
+
+def _gives_no_answer(facts: ServerFacts) -> bool:
+    """The name of a stopped container or pod does not resolve, and a balancer without servers cuts the connection."""
+    is_unresolved = facts.is_from_connect and facts.srvr.outcome is FactOutcome.NOT_ASKED
+    return facts.is_port_closed or facts.srvr.is_lost or is_unresolved

@@ -164,9 +164,16 @@ def _topology_of(survey: Survey, known: Members | None) -> Topology:
     )
 
 
+def _classify_without_config(facts: ServerFacts) -> Classification:
+    if not facts.up:
+        return NO_ANSWER
+    if facts.is_from_connect and facts.srvr.outcome is FactOutcome.NOT_SERVING and not facts.serving:
+        return Classification(ServerStanding.DOWN, "runs, but has no quorum")
+    return Classification(ServerStanding.STRANGER, "the configuration of this ensemble is unknown")
+
+
 def _topology_without_config(survey: Survey) -> Topology:
-    unrelated = Classification(ServerStanding.STRANGER, "the configuration of this ensemble is unknown")
-    classified = {facts.name: unrelated if facts.up else NO_ANSWER for facts in survey.servers}
+    classified = {facts.name: _classify_without_config(facts) for facts in survey.servers}
     return Topology(
         survey=survey,
         live=None,

@@ -5,7 +5,7 @@ Commands get it from `surroundings()`. The simulation passes its own, and so run
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 import click
@@ -15,10 +15,14 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
     from pathlib import Path
 
+    from zkprov.connect.kerberos import Kerberos
     from zkprov.engine.journal.events import Event
     from zkprov.engine.journal.store import Journal
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.cluster.server import HostPort
     from zkprov.model.inventory.hosts import Inventory
+    from zkprov.model.security.sasl import Sasl
+    from zkprov.model.security.tls_mode import ClientFiles
     from zkprov.system.clock import Clock
 
 KEY = "surroundings"
@@ -54,6 +58,14 @@ class Surroundings:
         from zkprov.ensemble.ensemble import Ensemble
 
         return Ensemble(inventory, timeout_s=timeout_s, templates=templates, playbooks=playbooks)
+
+    def connected(
+        self, endpoints: Sequence[HostPort], timeout_s: float, files: ClientFiles | None, sasl: Sasl | Kerberos | None
+    ) -> Ensemble:
+        """The ensemble at the addresses of `--connect`; see `Ensemble.connected`."""
+        from zkprov.ensemble.ensemble import Ensemble
+
+        return Ensemble.connected(endpoints, timeout_s=timeout_s, files=files, sasl=sasl)
 
     def journal(self, path: Path, *, create: bool) -> Journal:
         """The open journal. `create`: make the file if there is none. Raises `BadInput`."""

@@ -14,6 +14,7 @@ import click
 
 from zkprov.cli.common.arguments import arguments_from
 from zkprov.cli.common.suggested import F, remember_joined, remember_source, sources_option, target_option
+from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.options.sudo import sudo_option
@@ -85,13 +86,12 @@ class Connect(NamedTuple):
 
     def ensemble(self, timeout_s: float) -> Ensemble:
         """The ensemble of these servers and of the members that they name. Raises `BadInput`."""
-        from zkprov.ensemble.ensemble import Ensemble
         from zkprov.inventory.sasl_users import kerberos_of_option, sasl_of_options
 
         endpoints = endpoints_of(self.endpoints)
         sasl = sasl_of_options(self.sasl_user, self.password_file) if self.sasl_user else None
         kerberos = kerberos_of_option(self.kerberos_service) if self.kerberos_service else None
-        return Ensemble.connected(endpoints, timeout_s=timeout_s, files=self.files, sasl=sasl or kerberos)
+        return surroundings().connected(endpoints, timeout_s, self.files, sasl or kerberos)
 
 
 class ConnectOptions(NamedTuple):

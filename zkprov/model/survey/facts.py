@@ -313,7 +313,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `has_container`: whether the inventory says that it runs in a container or a pod
     `has_local_line`: whether its static configuration names it by an address that others cannot use, such as 0.0.0.0
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
-    `listed_as`: the address of its server line, for a host of the inventory whose server does not say who it is
+    `listed_as`: the address of its server line, for a host or an address whose server does not say who it is
     """
 
     name: str
@@ -368,6 +368,11 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     def is_identity_hidden(self) -> bool:
         """Whether it has opened a session, but ACLs forbid reading each znode that could identify its history."""
         return self.identity.outcome is FactOutcome.DENIED and self.config.value is not None
+
+    @property
+    def is_from_connect(self) -> bool:
+        """Whether the operator has named its address with `--connect`."""
+        return "connect" in self.known_as
 
     @property
     def is_marked_absent(self) -> bool:
@@ -559,6 +564,11 @@ class Survey(msgspec.Struct, frozen=True):
     dependents: tuple[Dependent, ...] = ()
     shared: tuple[SharedAddress, ...] = ()
     resolved: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def from_connect(self) -> tuple[ServerFacts, ...]:
+        """The servers at the addresses of `--connect`; none with an inventory."""
+        return tuple(facts for facts in self.servers if facts.is_from_connect)
 
     def by_name(self, name: str) -> ServerFacts | None:
         return next((s for s in self.servers if s.name == name), None)

@@ -17,6 +17,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
+from zkprov.model.inventory.connect_commands import suggest_discover
 from zkprov.model.inventory.hosts import ABSENT, STATE
 from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step, only_if
 from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
@@ -30,6 +31,7 @@ from zkprov.reports.status.run_advice import RunsHere, about_fences, about_unfin
 MOST_OF_A_KIND = 3
 """Lines of each kind of advice, such as remedies or warnings."""
 BEFORE_SECOND_LEADER = "restart no server until this is fixed: a second leader could be elected"
+BEFORE_MANUAL_START = "start no server manually: if it has lost its data, the ensemble can lose writes"
 
 
 def status_advice(health: Health, here: RunsHere) -> list[Suggestion]:
@@ -38,6 +40,7 @@ def status_advice(health: Health, here: RunsHere) -> list[Suggestion]:
         _about_incidents_and_repair(health, here)
         or _about_standalone_server(health.topology.survey)
         or _about_blocking_run(health, here)
+        or _about_outage_without_inventory(health, here)
         or _about_gates(health, here)
     )
 
@@ -63,6 +66,22 @@ def _about_standalone_server(survey: Survey) -> list[Suggestion]:
 def _about_blocking_run(health: Health, here: RunsHere) -> list[Suggestion]:
     """Until an unfinished run ends, every other change is refused. Only a danger is more urgent."""
     return [] if health.condition is Condition.UNSAFE else about_unfinished_run(health, here)
+
+
+def _about_outage_without_inventory(health: Health, here: RunsHere) -> list[Suggestion]:
+    """With `--connect`, zkprov can neither see why a member is out, nor whether its start is safe."""
+    topology = health.topology
+    named = topology.survey.from_connect
+    if not named or health.condition is Condition.UNSAFE:
+        return []
+    discover = suggest_discover(facts.client.host for facts in named if facts.client)
+    if not health.overall.quorum.stops_writes:
+        is_whole = all(facts.serving for facts in topology.members)
+        return [] if is_whole else [*_about_gates(health, here), discover]
+    steps = [manual_step(BEFORE_MANUAL_START), discover]
+    if not any(facts.up for facts in topology.survey.servers):
+        steps.insert(0, manual_step("check the names and the client ports, and that this machine reaches them"))
+    return steps
 
 
 def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:

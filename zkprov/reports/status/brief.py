@@ -199,7 +199,7 @@ def _state(server: ServerRow, facts: ServerFacts | None) -> str:
         # a server that does not answer may still be running
         mode = "DOWN" if facts.has_no_listener else "NO ANSWER"
 
-    if server.role in MEMBERS:
+    if server.role in MEMBERS or (server.role == ServerStanding.DOWN and facts.is_from_connect):
         return mode
     if server.role == ServerStanding.JOINER:
         return "not a member"

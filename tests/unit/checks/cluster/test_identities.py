@@ -9,7 +9,8 @@ from tests.support.surveys import ensemble, facts, host, server
 from zkprov.checks.cluster.identities import with_identities
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.model.cluster.members import Members
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, Srvr
 
 DEAD = {"srvr": FactOutcome.TIMEOUT, "disk": FactOutcome.TIMEOUT}
 EMPTY = {"srvr": FactOutcome.REFUSED, "disk": FactOutcome.ABSENT}
@@ -66,3 +67,33 @@ def test_the_id_alone_names_a_dead_host_but_not_an_empty_one() -> None:
 def test_conflicting_evidence_is_named() -> None:
     (unasked,) = identified("zk1", {}, {"name": "zk9", "address": "10.0.0.9", "id": 1}).unasked
     assert "server 1 is on zk1 or zk9" in unasked.how_to_reach
+
+
+def with_addresses(in_line: str, *addresses: str, resolved=(), srvr=FactOutcome.REFUSED):
+    """Like `identified`, with these hosts and the two other members after `--connect`."""
+    live = Members.of(server(1, host=in_line, client=False), server(2), server(3))
+    rows = [facts(name, HostPort(name, 2181), srvr=srvr) for name in addresses]
+    survey = ensemble(live, 3).without(1).also(*rows).survey
+    named = [replace(one, known_as=("connect",)) for one in survey.servers]
+    stand_in = ServerFacts(f"{in_line}:2888", None, ("named by 3",), expected_id=1)
+    return topology_of(with_identities(replace(survey, servers=(*named, stand_in), resolved=resolved), []))
+
+
+@pytest.mark.parametrize(
+    ("in_line", "address", "resolved"),
+    [
+        ("10.0.0.1", "10.0.0.1", ()),
+        ("one", "10.0.0.1", (("one", "10.0.0.1"),)),
+        ("10.0.0.1", "one", (("one", "10.0.0.1"),)),
+        ("name-in-a-docker-network", "127.0.0.1", ()),
+    ],
+)
+def test_a_silent_address_is_its_member(in_line, address, resolved) -> None:
+    topology = with_addresses(in_line, address, resolved=resolved)
+    assert topology.name_of(1) == address and len(topology.survey.servers) == 3
+
+
+def test_an_address_that_may_be_another_server_is_not_the_member() -> None:
+    assert with_addresses("10.0.0.1", "10.0.0.9").unasked
+    assert with_addresses("one", "10.0.0.8", "10.0.0.9").unasked
+    assert with_addresses("one", "10.0.0.9", srvr=Srvr(Mode.STANDALONE, 1, "3.9.5", 1, 5)).unasked

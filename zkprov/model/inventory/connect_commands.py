@@ -1,0 +1,14 @@
+"""The way from `--connect`, which only asks servers, to the commands that need their hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from zkprov.model.cluster.server import loopback
+from zkprov.model.suggestion import Suggestion
+
+
+def suggest_discover(hosts: Iterable[str]) -> Suggestion:
+    """`hosts`: those in the addresses. Like every suggestion, it gets the typed `--connect` when it is printed."""
+    ssh = "" if all(map(loopback, hosts)) else " --ssh-user USER"
+    return Suggestion(f"zkprov discover{ssh} --out hosts.yml", "reads the hosts, and writes the inventory for a repair")

@@ -22,7 +22,7 @@ from tests.simulation.explore.lasting import broken_hosts, latent_faults
 from tests.simulation.explore.one_change import Case, cases, play_cases
 from tests.simulation.explore.properties import Promise
 from tests.simulation.explore.rules import REPLACEMENTS
-from tests.simulation.explore.selection import EVERY_POINT, LASTING, Selection, fault_scenarios, jobs_of
+from tests.simulation.explore.selection import DISASTERS, EVERY_POINT, LASTING, Selection, fault_scenarios, jobs_of
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
 from tests.simulation.explore.syncs import IN_SYNC, play_pairs
@@ -92,7 +92,7 @@ def test_the_default_has_every_fault_with_every_way_to_continue(change):
     assert drawn == dict.fromkeys(expected, Selection().points)
 
 
-def test_the_default_has_every_exploration_and_takes_less_than_45_minutes_on_two_cores():
+def test_the_default_has_every_exploration_and_takes_less_than_50_minutes_on_two_cores():
     jobs = jobs_of(Selection())
     sizes = Counter()
     for job in jobs:
@@ -105,12 +105,13 @@ def test_the_default_has_every_exploration_and_takes_less_than_45_minutes_on_two
         "withheld": len(withheld_cases.cases()),
         "way-out": LASTING,
         "latent": LASTING,
+        "repairs": DISASTERS,
         "pairs": Selection().pairs,
         "sequences": Selection().sequences,
     }
-    lasting_s = sum(job.cost_s for job in jobs if job.exploration in ("way-out", "latent"))
+    lasting_s = sum(job.cost_s for job in jobs if job.exploration in ("way-out", "latent", "repairs"))
     assert (sum(job.cost_s for job in jobs) - lasting_s) / 2 < 35 * 60
-    assert lasting_s / 2 < 10 * 60
+    assert lasting_s / 2 < 15 * 60
 
 
 def test_the_seed_draws_the_points_and_all_points_can_be_played():

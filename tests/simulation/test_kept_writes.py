@@ -9,6 +9,7 @@ from tests.simulation.explore.properties import Promise
 from zkprov.operations.heal.choice import SideChoice
 from zkprov.operations.recover import plan as recover_plan
 
+LOST_WRITES = (Promise.NO_LOST_WRITE, Promise.READABLE_WRITES)
 SPLIT = ("healthy 3", "spare zk4, zk5, zk6, zk7", "outage zk4, zk5, zk6, zk7")
 HEALS = {
     "old side": (*SPLIT, "zkprov heal --keep zk1"),
@@ -31,7 +32,7 @@ def assert_keeps_writes(scenario: tuple[str, ...]) -> None:
 
 def assert_loses_writes(scenario: tuple[str, ...]) -> None:
     played = play_checked(scenario)
-    assert played.violation is not None and played.violation.promise is Promise.NO_LOST_WRITE, played.text
+    assert played.violation is not None and played.violation.promise in LOST_WRITES, played.text
 
 
 @pytest.mark.parametrize("scenario", HEALS.values(), ids=HEALS)

@@ -1,11 +1,13 @@
 """The backups on a simulated machine, as `remote/backup/actions.py` treats them. Each function takes the arguments of its act.
 
-Snapshots and logs have no bytes here, so acts that fetch, send or load them do not exist.
+Snapshots and logs have no bytes here, so acts that fetch or load them do not exist. A backup that is sent to another host
+is copied when its manifest arrives. The name `RECEIVED` stands for that copy.
 """
 
 from __future__ import annotations
 
 import base64
+import json
 from dataclasses import replace
 from itertools import pairwise, takewhile
 from typing import Any
@@ -13,8 +15,10 @@ from typing import Any
 from tests.simulation.edges.host_data import last_logged
 from tests.simulation.edges.znodes import identity_of
 from tests.simulation.world.machine import Data, Machine, StoredBackup
+from tests.simulation.world.world import World
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.remote.backup.disk_files import REMEDY
+from zkprov.remote.backup.folder import MANIFEST, RECEIVED
 from zkprov.remote.problem import Problem
 
 SNAPSHOT_BYTES = 1000
@@ -94,9 +98,10 @@ def damaged(machine: Machine, name: str) -> list[str]:
 
 
 def read(machine: Machine, name: str, path: str, offset: int, most: int) -> str:
-    """Only configuration files can be read."""
-    backup = machine.backups.get(name)
-    text = backup.config.get(path.removeprefix("config/")) if backup else None
+    """Only the manifest and configuration files can be read."""
+    backup = _stored(machine, name)
+    files = {**backup.config, MANIFEST: json.dumps(backup.manifest)} if backup else {}
+    text = files.get(path.removeprefix("config/"))
     if text is None:
         raise Problem("unhealthy", f"cannot back up: {_folder(machine, name)}/{path}: No such file or directory")
     return base64.b64encode(text.encode()[offset : offset + most]).decode()
@@ -146,8 +151,24 @@ def disk_files(machine: Machine, data: str, log: str) -> list[dict[str, Any]]:
     return [{"path": f"{data}/version-2/snapshot.{found.snapshot:x}", "size": SNAPSHOT_BYTES}]
 
 
+def receive(machine: Machine, world: World, path: str, piece: str) -> None:
+    """Each file is one piece, and the manifest is the last file."""
+    text = base64.b64decode(piece).decode()
+    received = machine.received = machine.received or StoredBackup({}, None)
+    if path != MANIFEST:
+        received.config[path.removeprefix("config/")] = text
+        return
+    received.manifest = json.loads(text)
+    source = world.machines[received.manifest["host"]]
+    received.data = source.backups[received.manifest["name"]].data
+
+
 def drop_received(machine: Machine) -> None:
-    """A simulated machine never receives a backup, so there is nothing to remove."""
+    machine.received = None
+
+
+def _stored(machine: Machine, name: str) -> StoredBackup | None:
+    return machine.received if name == RECEIVED else machine.backups.get(name)
 
 
 def _backup_with(machine: Machine, data_dir: str) -> str:
@@ -169,7 +190,7 @@ def _remove_unsealed(machine: Machine, name: str) -> None:
 
 
 def _whole(machine: Machine, name: str) -> StoredBackup:
-    backup = machine.backups.get(name)
+    backup = _stored(machine, name)
     if backup is None or backup.manifest is None:
         raise Problem("unhealthy", f"{_folder(machine, name)} is not a complete backup", "zkprov backup list")
     return backup

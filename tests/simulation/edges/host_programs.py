@@ -129,13 +129,16 @@ class ProgramCall:
     def backup(self) -> Acts:
         """A simulated backup is always in the folder that has its name."""
         change, read, given = self._change, self._read, self._given
-        name = given.get("name")
+        name = given.get("folder", "").rpartition("/")[2] or given.get("name")
         copy_s = PLAYBOOK_S if given.get("data") else PROGRAM_S
         return {
             "copy": lambda: change("backup-copy", host_backups.copy, name, given["run"], given["data"], takes_s=copy_s),
             "seal": lambda: change("backup-seal", host_backups.seal, name, given["about"]),
             "drop": lambda: change("backup-drop", host_backups.drop, name),
             "restore": lambda: change("backup-restore", host_backups.restore, name, given["epoch"]),
+            "receive": lambda: change(
+                "backup-receive", host_backups.receive, self._world, given["path"], given["piece"]
+            ),
             "drop_received": lambda: change("backup-drop_received", host_backups.drop_received),
             "folder": lambda: given["dir"],
             "data_size": lambda: read(host_backups.data_size),

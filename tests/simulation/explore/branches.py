@@ -66,6 +66,14 @@ def play_together(scenarios: Iterable[Scenario]) -> Findings:
     return findings
 
 
+def play_branches(scenarios: Sequence[Scenario]) -> Findings:
+    """For scenarios that have one trunk, which this process has played before."""
+    branches = [_branch_of(scenario) for scenario in scenarios]
+    if len(branches) < 2 or None in branches:
+        return play_all(scenarios)
+    return _Trunk(trunk_of(scenarios[0]), branches).play()
+
+
 def _branch_of(scenario: Scenario) -> Branch | None:
     """None unless the trunk's last command has exactly one trigger, which is at a point."""
     try:

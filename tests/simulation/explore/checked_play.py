@@ -11,10 +11,11 @@ from tests.simulation.explore import truth
 from tests.simulation.explore.operator import Words, follow_all
 from tests.simulation.explore.permissions import check_withheld, decide, decision_of, excuses_for
 from tests.simulation.explore.properties import CheckedStage, Violation
+from tests.simulation.explore.rescue import Rescuer, Step
 from tests.simulation.explore.rules import without_rule
 from tests.simulation.explore.way_out import WayOut
 from tests.simulation.language.play import Player
-from tests.simulation.language.script import Action, Command, FollowAll, GetOut, Operator, Script, Show, parse
+from tests.simulation.language.script import Action, Command, FollowAll, GetOut, Operator, Rescue, Script, Show, parse
 from tests.simulation.language.stage import Running
 from tests.simulation.language.views import view
 from tests.simulation.outcome import CommandOutcome
@@ -27,6 +28,10 @@ RUN = "RUN"
 
 class CheckedPlayer(Player):
     stage: CheckedStage
+
+    def __init__(self, stage: CheckedStage) -> None:
+        super().__init__(stage)
+        self.rescue_steps: list[Step] = []
 
     def do(self, action: Action, running: Running | None = None) -> None:
         """Raises `Violation`."""
@@ -43,6 +48,9 @@ class CheckedPlayer(Player):
         elif isinstance(action, GetOut):
             story = WayOut(self.stage, partial(self._run_on, action.operator)).follow()
             self.lines.append(f"got out: {story}; members {self.stage.members()}")
+        elif isinstance(action, Rescue):
+            story = Rescuer(self.stage, self._play_silently, self.rescue_steps).follow()
+            self.lines.append(f"rescued: {story}; members {self.stage.members()}")
         elif isinstance(action, Command) and action.words and self.stage.world.answers.withheld and not running:
             self._run_withheld(action)
         else:
@@ -63,6 +71,11 @@ class CheckedPlayer(Player):
         super().do(Command(words, operator))
         self.lines.pop()
         return self.outcomes[-1]
+
+    def _play_silently(self, line: str) -> None:
+        printed = len(self.lines)
+        super().do(*parse(("healthy 1", line)).actions)
+        del self.lines[printed:]
 
     def _run_silently(self, words: Words) -> CommandOutcome:
         self.do(Command(words))

@@ -11,7 +11,9 @@ from typing import NamedTuple
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.kept_writes import KeptWrites, acknowledged_on_disks
+from tests.simulation.explore.owed_writes import Copy, OwedWrites, readable_hosts
 from tests.simulation.explore.restored_data import RestoredData, chosen_part
+from tests.simulation.explore.splits import SeenLeaders, is_proposal_wrong, right_servers
 from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
@@ -23,6 +25,7 @@ from tests.simulation.world.oracle import (
     two_leaders_are_possible,
     two_quorums_run,
 )
+from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.checks.overall import Condition
 from zkprov.engine.journal.event_kinds import StepBegun
 from zkprov.engine.journal.events import Event
@@ -36,6 +39,7 @@ FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list"})
 DAMAGED_FILES = frozenset({"lose myid", "outdate config"})
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
+PREVIEWS = frozenset({"--plan", "--dry-run"})
 REMOVALS = frozenset({"remove-node", "replace-node", "set-role", "sync"})
 RECORDS = (
     "journal",
@@ -60,6 +64,9 @@ class Promise(StrEnum):
     ONE_QUORUM = "two leaders are possible"
     ONE_LEADER = "a second quorum runs"
     NO_LOST_WRITE = "an acknowledged write is lost"
+    READABLE_WRITES = "a write on a readable copy is lost"
+    RIGHT_SIDE = "the wrong side is proposed"
+    NO_SECOND_LEADER_LEFT = "success beside a second leader"
     RESTORED_DATA = "the data is not that of the backup"
     NEWCOMERS = "newcomers are a quorum"
     QUORUM_KEPT = "the quorum is lost"
@@ -120,6 +127,12 @@ class CheckedStage(SimulatedStage):
         self.commands = 0
         self.outcomes: list[CommandOutcome] = []
         self._may_lose_writes = False
+        """Whether a fault or a repair may have lost writes. The other judges of writes then find those that zkprov loses."""
+        self._owed_writes = OwedWrites(self.world)
+        self._readable: frozenset[str] = frozenset()
+        """The hosts that zkprov could read ever since the present command began."""
+        self._surveys_at_fault = -1
+        self._kept_side: frozenset[int] = frozenset()
         self._kept_writes = KeptWrites()
         self._restored: RestoredData | None = None
         self._is_founding = setup.empty
@@ -173,7 +186,11 @@ class CheckedStage(SimulatedStage):
         is_first_wipe = fault.verb == "wipe" and all(earlier.verb != "wipe" for earlier in self.faults)
         working_before = truth.working_servers(self.world)
         is_being_founded = self._is_being_founded
+        self._note_lost(self._owed_writes.lost_since())
+        self._owed_writes.note_fault()
         super().cause(fault)
+        self._readable &= readable_hosts(self.world)
+        self._surveys_at_fault = self.world.surveys
         self.faults.append(fault)
         if not truth.has_ledger(self.world):
             # without a ledger, zkprov cannot know since when a disk has voted
@@ -195,7 +212,8 @@ class CheckedStage(SimulatedStage):
             self._kept_writes.forget(fault.servers)
             self._kept_writes.give_up_destroyed(self.world)
         self._before = self._now()
-        if fault.verb in FOREIGN_CHANGES:
+        revives_dead = fault.verb == "start" and any(self.world.machines[x].is_written_off for x in fault.servers)
+        if fault.verb in FOREIGN_CHANGES or revives_dead:
             self._surveys_at_foreign_change = self.world.surveys
         if working_before - self._before.working:
             self._surveys_at_loss = self.world.surveys
@@ -223,6 +241,8 @@ class CheckedStage(SimulatedStage):
         self.commands += 1
         self._write_off(words)
         self.faults_seen = faults_before
+        self._readable = readable_hosts(world)
+        right = right_servers(world, self._owed_writes.rightful) if words[0] == "heal" else frozenset()
         watcher = _Watcher(self, words, listener)
         on_disks = acknowledged_on_disks(world) if _kind_of(words) in REPAIRS else {}
         divergences = {name: world.machines[name].data.divergence for name in on_disks if words[0] == "heal"}
@@ -241,9 +261,8 @@ class CheckedStage(SimulatedStage):
         # a run that succeeds has last judged the ensemble at its last gates, and Ctrl-C ends one without a judgement
         if (outcome.exit_code or not outcome.events) and not watcher.was_interrupted:
             self.faults_seen = len(self.faults)
-        if self._violation is not None:
-            raise self._violation
         self._check_writes()
+        _check_split(outcome, right, watcher.leaders)
         was_alone = len(self.faults) == faults_before and self.commands == commands_before + 1
         # a fault or a second command may have changed the world since zkprov wrote its result
         if was_alone and not outcome.killed:
@@ -274,7 +293,7 @@ class CheckedStage(SimulatedStage):
         earlier = self._restored
         part = chosen_part(self.world, words)
         if earlier is not None and any(map(truth.has_unfinished_recovery, self.journals.values())):
-            names_backup = any(name in words for name in earlier.first.backups)
+            names_backup = any(name in words for name in earlier.source.backups)
             if part is None or part[1] is earlier.saved or not names_backup:
                 return earlier
         self._restored = RestoredData(self.world, *part) if part else None
@@ -288,8 +307,38 @@ class CheckedStage(SimulatedStage):
         elif act.startswith("start "):
             restored.note_started()
 
+    def begin_heal(self, outcome: CommandOutcome) -> None:
+        """`outcome`: what the command has shown so far."""
+        kept = [machine for name, machine in self.world.machines.items() if name in _kept_side(outcome)]
+        if outcome.plan is not None and outcome.plan.split is not None:
+            self._kept_side = outcome.plan.split.kept.ids & truth.working_servers(self.world)
+        if histories := [machine.data.last for machine in kept if machine.data is not None]:
+            self._owed_writes.keep_only(max(histories, key=lambda last: last.zxid))
+
+    def _hosts_to_respect(self) -> frozenset[str]:
+        """The readable hosts whose data the operator has not given up."""
+        if OLDER_DATA in self._purpose:
+            return frozenset()
+        return frozenset(name for name in self._readable if not self.world.machines[name].is_written_off)
+
+    def _note_first_server(self, name: str, purpose: str) -> None:
+        """If this start begins a rebuilt ensemble, all other data is given up. Only a restore always says so."""
+        server = self.world.machines[name].server
+        if server is None or server.config.voters != {server.id}:
+            return
+        if purpose == "recover":
+            self._note_lost(self._owed_writes.ahead_of(server.data.last, self._hosts_to_respect()))
+        self._owed_writes.keep_only(server.data.last)
+
+    def _note_lost(self, copies: Sequence[Copy]) -> None:
+        if copies and self._violation is None and self._may_lose_writes:
+            self._violation = Violation(Promise.READABLE_WRITES, f"{self._purpose[0]} gives up what {copies[0]} had")
+
     def before_act(self, words: Sequence[str]) -> None:
+        self._note_lost(self._owed_writes.lost_since())
         self.note_purpose(words)
+        if self.world.is_at_rest and self.world.surveys > self._surveys_at_fault:
+            self._owed_writes.note_act(self._hosts_to_respect())
         self.newcomers.note(founders=words[0] == "recover" or not truth.has_ledger(self.world))
         self._before = self._now()
 
@@ -299,6 +348,8 @@ class CheckedStage(SimulatedStage):
         after = self._now()
         purpose = self._purpose[0] if self._purpose else ""
         self.newcomers.note(founders=purpose in REPAIRS)
+        if purpose in ("recover", "restore") and act.startswith("start "):
+            self._note_first_server(act.removeprefix("start "), purpose)
         if self._violation is None and (promise := self._broken_by(act, purpose, before, after)):
             self._violation = Violation(promise, f"after {act}")
         return self._violation is None
@@ -311,11 +362,13 @@ class CheckedStage(SimulatedStage):
             return Promise.ONE_QUORUM
         if after.is_split and not before.is_split:
             return Promise.ONE_LEADER
+        is_loss_unseen = self._surveys_at_loss == self.world.surveys
+        if purpose == "heal" and self._ends_kept_quorum(before, after) and not is_loss_unseen:
+            return Promise.QUORUM_KEPT
         if before.config is None or after.config is None or purpose in REPAIRS:
             return None  # a repair stops a quorum, or begins with one voter, on purpose
         if "--override" in self._purpose:
             return None  # the operator has switched a rule off
-        is_loss_unseen = self._surveys_at_loss == self.world.surveys
         if before.spare >= 0 > after.spare and not is_loss_unseen and not self._may_end_quorum(act, purpose, before):
             return Promise.QUORUM_KEPT
         if act != "reconfig":
@@ -334,6 +387,11 @@ class CheckedStage(SimulatedStage):
         if self._counts_newcomers and promoted & newcomers and after.config.quorums.contains_quorum(newcomers):
             return Promise.NEWCOMERS
         return None
+
+    def _ends_kept_quorum(self, before: Moment, after: Moment) -> bool:
+        """Whether a heal ends the only quorum, although its plan announced no outage: the kept side was a quorum then."""
+        was_quorum = truth.spare_voters(before.config, self._kept_side) >= 0
+        return was_quorum and len(before.leaders) == 1 and before.spare >= 0 > after.spare
 
     def _may_end_quorum(self, act: str, purpose: str, before: Moment) -> bool:
         """Whether the act is a stop that cannot be avoided. No reconfig may end the quorum."""
@@ -363,6 +421,9 @@ class CheckedStage(SimulatedStage):
         return before.config.voters - after.config.voters <= returning
 
     def _check_writes(self) -> None:
+        self._note_lost(self._owed_writes.lost_since())
+        if self._violation is not None:
+            raise self._violation
         if has_lost_writes(self.world) and not self._may_lose_writes:
             raise Violation(Promise.NO_LOST_WRITE)
         if lost := self._kept_writes.lost_from(self.world):
@@ -440,16 +501,34 @@ def _kind_of(words: Sequence[str]) -> str:
 def _kept_by(outcome: CommandOutcome, with_data: Collection[str]) -> Collection[str]:
     """The machines whose data the command promises to keep; none if it is no repair, or only continues one."""
     if outcome.name == "heal" and outcome.plan is not None and outcome.plan.split is not None:
-        # the operator's choice counts, not the side that the plan keeps
-        named = next((value for option, value in pairwise(outcome.words) if option == "--keep"), "")
-        sides = {side.name: [server.name for server in side.servers] for side in outcome.plan.split.sides}
-        servers = named.split(",")
-        with_named = [name for names in sides.values() if set(servers) & set(names) for name in names]
-        return sides.get(named.upper()) or with_named or servers
+        return _kept_side(outcome)
     if outcome.name != "recover":
         return ()
+    if OLDER_DATA in outcome.words:
+        return [value for option, value in pairwise(outcome.words) if option == "--data-of"]
     confirmed = [word.partition("=")[0] for word in outcome.words if "=" in word]
     return [name for name in with_data if name not in confirmed] if confirmed else ()
+
+
+def _kept_side(outcome: CommandOutcome) -> Collection[str]:
+    """The operator's choice counts, not the side that the plan keeps."""
+    named = dict(pairwise(outcome.words)).get("--keep", "")
+    split = outcome.plan.split if outcome.plan else None
+    sides = {side.name: [server.name for server in side.servers] for side in (split.sides if split else ())}
+    servers = named.split(",")
+    with_named = [name for names in sides.values() if set(servers) & set(names) for name in names]
+    return sides.get(named.upper()) or with_named or servers
+
+
+def _check_split(outcome: CommandOutcome, right: frozenset[str], seen: SeenLeaders) -> None:
+    """`right`: the machines that had the right data when the command began."""
+    split = outcome.plan.split if outcome.plan else None
+    if split is not None and is_proposal_wrong(split, right):
+        raise Violation(Promise.RIGHT_SIDE)
+    is_repair = _kind_of(outcome.words) in (*REPAIRS, "resume") and PREVIEWS.isdisjoint(outcome.words)
+    claims_success = (is_repair and outcome.exit_code == 0) or outcome.verdict == Condition.SAFE
+    if claims_success and len(leaders := seen.still_leading()) > 1:
+        raise Violation(Promise.NO_SECOND_LEADER_LEFT, f"after {outcome.name}, {' and '.join(leaders)} lead")
 
 
 def _require(holds: bool, otherwise: str) -> None:
@@ -481,6 +560,7 @@ class _Watcher:
         self.acts: list[str] = []
         self.was_interrupted = False
         self.restored: RestoredData | None = None
+        self.leaders = SeenLeaders(stage.world)
         self._running: Running | None = None
 
     def kill(self) -> None:
@@ -511,8 +591,11 @@ class _Watcher:
     def on_point(self, point: str, running: Running) -> None:
         self._running = running
         when, _, act = point.partition(" ")
+        self.leaders.note()
         if act == "journal begin":
             self._stage.note_purpose(self._words)
+            if self._words[0] == "heal" and not self.acts:
+                self._stage.begin_heal(running._outcome)
             if self.restored is None and _kind_of(self._words) == "restore":
                 self.restored = self._stage.begin_restore(self._words)
         if self.restored is not None and when == "after":

@@ -29,11 +29,11 @@ def chosen_part(world: World, words: Sequence[str]) -> tuple[Machine, Data] | No
 class RestoredData:
     """One restore, with all its attempts. It is judged from the start of its first server on.
 
-    `first`: the machine that has the backup. In the simulation, its server starts first.
+    `source`: the machine that has the backup
     """
 
-    def __init__(self, world: World, first: Machine, saved: Data) -> None:
-        self.first = first
+    def __init__(self, world: World, source: Machine, saved: Data) -> None:
+        self.source = source
         self.saved = saved
         self.has_started = False
         self._world = world

@@ -17,6 +17,7 @@ from tests.simulation.explore.every_point import Scenario, combinations_of, draw
 from tests.simulation.explore.findings import Findings, play_all
 from tests.simulation.explore.lasting import broken_hosts, latent_faults
 from tests.simulation.explore.one_change import cases, play_cases
+from tests.simulation.explore.repairs import play_repairs
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import short_scenarios
 from tests.simulation.explore.syncs import play_pairs
@@ -31,6 +32,7 @@ ONE_CHANGE = "one-change"
 WITHHELD = "withheld"
 WAY_OUT = "way-out"
 LATENT = "latent"
+REPAIRS = "repairs"
 PAIRS = "pairs"
 SEQUENCES = "sequences"
 COST_S = {
@@ -41,6 +43,7 @@ COST_S = {
     WITHHELD: 0.8,
     WAY_OUT: 1.5,
     LATENT: 0.4,
+    REPAIRS: 3.0,
     PAIRS: 3.0,
     SEQUENCES: 0.7,
 }
@@ -50,13 +53,15 @@ EVERY_POINT = sys.maxsize
 JOB_S = 10.0
 LASTING = 600
 """The scenarios of each exploration in `lasting.py`."""
+DISASTERS = 100
 
 
 class Selection(NamedTuple):
     """The defaults are those of `make explore`.
 
     `kinds`: explorations, or the changes whose faults are explored
-    `points`: how many scenarios are drawn from each combination of a change, a fault and a way to continue.
+    `points`: how many scenarios are drawn from each combination of a change, a fault and a way to continue,
+        and from the repair of each disaster.
         With `EVERY_POINT`, answers are also withheld in every way
     `scenarios`: if given, the number of all these scenarios. The short scenarios, the states, the cases and the sequences
         shrink in proportion
@@ -102,6 +107,9 @@ def jobs_of(selection: Selection) -> list[Job]:
     for kind, draw in ((WAY_OUT, broken_hosts), (LATENT, latent_faults)):
         if kind in selection.kinds:
             jobs += _divide(kind, draw(ceil(LASTING * share), selection.seed), play_all)
+    if REPAIRS in selection.kinds:
+        play = partial(play_repairs, seed=selection.seed, points=selection.points)
+        jobs += _divide(REPAIRS, range(ceil(DISASTERS * share)), play)
     if PAIRS in selection.kinds:
         seeds = Random(selection.seed).sample(range(1 << 32), selection.pairs)
         jobs += _divide(PAIRS, seeds, partial(play_pairs, kills=selection.kills))

@@ -11,6 +11,7 @@ Commands, each of which gives one summary line:
     follow              the first zkprov command that the last command suggested
     follow all          all suggestions, as `explore/operator.py` describes
     get out             the same, but broken hosts stay broken (`explore/way_out.py`); also `elsewhere get out`
+    rescue              the same after a disaster, until clients can write again (`explore/rescue.py`)
     elsewhere COMMAND   on a second machine, which has a journal of its own
     The word `RUN` stands for the id of the unfinished run: `elsewhere resume RUN`.
     The word `BACKUP` stands for the name of the newest backup (not on real servers).
@@ -183,6 +184,11 @@ class FollowAll:
     """An operator does what zkprov suggests, until nothing is left to do."""
 
 
+@dataclass(frozen=True)
+class Rescue:
+    """An operator does what zkprov suggests, even if that gives up data."""
+
+
 class Show(StrEnum):
     ACTS = "acts"
     CONTAINERS = "containers"
@@ -239,13 +245,13 @@ class Command:
     triggers: tuple[Trigger, ...] = ()
 
 
-Action = Command | Fault | Wait | Signal | FollowAll | GetOut | Show
+Action = Command | Fault | Wait | Signal | FollowAll | GetOut | Rescue | Show
 
 
 @dataclass
 class Script:
     setup: Setup = field(default_factory=Setup)
-    actions: list[Command | Fault | Wait | FollowAll | GetOut | Show] = field(default_factory=list)
+    actions: list[Command | Fault | Wait | FollowAll | GetOut | Rescue | Show] = field(default_factory=list)
 
 
 def parse(lines: Sequence[str]) -> Script:
@@ -321,6 +327,8 @@ def _action(text: str, operator: Operator) -> Action:
         return Signal(text)
     if text == "follow all":
         return FollowAll()
+    if text == "rescue":
+        return Rescue()
     if text in ("get out", "elsewhere get out"):
         return GetOut(Operator.ELSEWHERE if first == Operator.ELSEWHERE else Operator.HERE)
     if first == "show" and rest in tuple(Show):

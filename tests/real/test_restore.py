@@ -11,6 +11,7 @@ from tests.real.driver import Zkprov, client, epoch, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
+from zkprov.operations.rebuild.first_epoch import UNSEEN_ELECTIONS
 
 pytestmark = pytest.mark.real
 QUICK = ("--yes", "--settle", "0s", "--samples", "1", "--sample-interval", "0.1")
@@ -71,7 +72,7 @@ def test_lost_data_comes_back_from_a_fetched_backup_despite_an_interruption(make
         shutil.rmtree(Path(lab.host(n).data_dir) / "version-2")
         shutil.rmtree(Path(lab.host(n).data_log_dir) / "version-2")
     (Path(lab.host(1).data_dir) / "version-2").mkdir()
-    (Path(lab.host(1).data_dir) / "version-2" / "acceptedEpoch").write_text("41")
+    (Path(lab.host(1).data_dir) / "version-2" / "acceptedEpoch").write_text("1000000")
     zkprov("backup", "restore", *QUICK).expect(4, "no backup with data", "--from DIR")
 
     restore: tuple[str, ...] = ("backup", "restore", "--from", str(tmp_path / "fetched"), *QUICK, *ALL)
@@ -85,4 +86,4 @@ def test_lost_data_comes_back_from_a_fetched_backup_despite_an_interruption(make
     zkprov("recover", "--yes").expect(5, "its restore is unfinished")
     zkprov(*restore).expect(0, "continues the restore")
     assert_restored(lab, zkprov, 1, 2, 3)
-    assert mode(lab.host(1)) == "leader" and epoch(lab.host(1)) == 42
+    assert mode(lab.host(1)) == "leader" and epoch(lab.host(1)) == 1000000 + UNSEEN_ELECTIONS

@@ -9,7 +9,7 @@ from zkprov.model.errors import BadInput, BusyError, StaleError
 from zkprov.plan.run_state import State
 
 RECOVER = "zkprov recover --dead zk3=fire --dead zk4=fire --dead zk5=fire"
-FENCED = "after journal keep"
+FENCED = "after journal keep #2"
 OTHER_MOVED = "after set-aside zk1"
 FIRST_MOVED = "after set-aside zk2"
 FIRST_CONFIGURED = "after configure zk2"
@@ -50,7 +50,7 @@ def test_a_recovery_ends_if_the_ensemble_serves_again() -> None:
 def test_a_recovery_ends_if_a_destroyed_host_is_back() -> None:
     scene = killed_at(FENCED)
     scene.play("start zk3", "crash zk3")
-    ends_as_stale(scene, "zk3 was confirmed as destroyed, but has data now")
+    ends_as_stale(scene, "zk3 was confirmed as dead, but is back")
 
 
 @pytest.mark.parametrize("point", [FENCED, OTHER_MOVED])
@@ -58,7 +58,7 @@ def test_a_recovery_ends_if_the_chosen_disk_has_changed(point: str) -> None:
     scene = killed_at(point)
     scene["zk2"].data.snapshot = scene["zk2"].data.last.zxid + 100
     remedy = ends_as_stale(scene, "the disk of zk2 has changed")
-    assert ("on zk1, and moved its data to" in remedy) is (point == OTHER_MOVED)
+    assert ("in folders named *.recovered-" in remedy) is (point == OTHER_MOVED)
 
 
 @pytest.mark.parametrize("point", [FENCED, OTHER_MOVED, FIRST_MOVED, FIRST_CONFIGURED])
@@ -104,8 +104,7 @@ ALL_POINTS = [FENCED, OTHER_MOVED, FIRST_MOVED, FIRST_CONFIGURED, "after start z
 @pytest.mark.parametrize("point", ALL_POINTS)
 def test_a_recovery_continues_without_a_host_that_has_died(point: str) -> None:
     scene = killed_at(point)
-    scene.play("power off zk1", RECOVER)
-    assert scene.play(last_command(scene)).exit_code == 0, scene.last
+    assert scene.play("power off zk1", f"{RECOVER} --dead zk1=seen").exit_code == 0, scene.last
     assert scene.stage.members() == "{2}" and not scene.has_unfinished_run
     retired = scene.play("zkprov retired list").text
     assert "recover: seen" in retired and "wiped" not in retired
@@ -149,8 +148,7 @@ def test_the_next_best_data_is_not_passed_over_while_its_host_is_away() -> None:
 
 def test_a_host_that_was_given_up_can_be_added_again() -> None:
     scene = killed_at(OTHER_MOVED)
-    scene.play("power off zk1", f"{RECOVER} --dead zk1=fire", "start zk1", "zkprov add-node zk1")
-    assert scene.play(last_command(scene)).exit_code == 0, scene.last
+    scene.play("power off zk1", f"{RECOVER} --dead zk1=fire", "start zk1")
     assert scene.play("zkprov add-node zk1").exit_code == 0, scene.last
 
 
@@ -159,20 +157,25 @@ def test_a_first_server_that_was_given_up_and_returns_is_a_second_leader() -> No
     scene = killed_at("after start zk2", checked=False)
     scene.play("power off zk2", f"{RECOVER} --dead zk2=fire", "start zk2", "wait 30s")
     assert scene.play("status").exit_code == 3
-    scene.play("zkprov heal --keep zk1")
-    assert scene.play(last_command(scene), "status").exit_code == 3
     assert scene.play("zkprov heal --keep zk1").exit_code == 0, scene.last
     assert len(scene.world.leaders) == 1 and scene.play("status").exit_code == 0
 
 
 @pytest.mark.parametrize("point", [OTHER_MOVED, "after start zk2"])
 @pytest.mark.parametrize("name", ["zk2", "zk3"])
-def test_no_first_server_is_started_while_a_lost_one_is_back(point: str, name: str) -> None:
+def test_no_first_server_is_started_while_a_lost_one_is_back_with_newer_data(point: str, name: str) -> None:
     scene = killed_at(point, checked=False)
     scene.play("power off zk2", f"{RECOVER} --dead zk2=fire", "at before start zk1: kill", f"start {name}", "wait 15s")
-    assert scene.play(RECOVER).error.place == name
-    assert "start zk1" not in scene.acts and scene["zk1"].disabled
-    assert scene.play(f"power off {name}", RECOVER).exit_code == 0, scene.last
+    error = scene.play(RECOVER).error
+    assert isinstance(error, StaleError) and name in str(error), scene.last
+    assert "start zk1" not in scene.acts and scene["zk1"].disabled and scene[name].data is not None
+
+
+def test_no_first_server_is_started_while_a_lost_one_runs_on_an_unread_disk() -> None:
+    scene = killed_at("before start zk2")
+    assert scene.play("start zk3", "no ssh zk3", "wait 15s", RECOVER).error.place == "zk3"
+    assert scene.acts == []
+    assert scene.play("power off zk3", RECOVER).exit_code == 0, scene.last
 
 
 def test_a_recovery_with_restored_data_ends_if_the_former_quorum_serves() -> None:
@@ -198,20 +201,13 @@ def test_another_first_server_does_not_allow_an_abort_again() -> None:
 def test_an_outdated_recovery_releases_a_host_that_it_had_given_up() -> None:
     scene = killed_at(OTHER_MOVED)
     scene.play("power off zk2", f"{RECOVER} --dead zk2=fire", f"at {FENCED}: kill", "start zk2")
-    assert "may be newer" in ends_as_stale(scene, "zk2 was confirmed as destroyed")
-
-
-def test_the_manual_leads_out_if_a_lost_server_takes_the_first_one_over() -> None:
-    scene = killed_at("before start zk2", checked=False)
-    assert scene.play(RECOVER, "at before start zk2: start zk3").exit_code == 7
-    assert scene.play("power off zk3", "wipe zk2", f"{RECOVER} --wiped zk2=moved").exit_code == 0, scene.last
-    assert scene.stage.members() == "{1,2}"
+    assert "may be newer" in ends_as_stale(scene, "zk2 was confirmed as dead, but is back with newer data")
 
 
 def test_the_plan_names_newer_data_that_an_earlier_recovery_has_saved() -> None:
     scene = Scene("healthy 5", "power off zk3", "wait 30s", "crash zk1, zk2", "power off zk4, zk5", "wait 15s")
     last_write = scene["zk1"].data.last
-    scene.play(RECOVER, f"at {FIRST_MOVED}: kill", "start zk3", RECOVER)
+    scene.play(RECOVER, f"at {FIRST_MOVED}: kill", "start zk3", "elsewhere abort recover-zk2", RECOVER)
     lost = "--wiped zk1=moved --wiped zk2=moved --dead zk4=fire --dead zk5=fire -E main"
     restore = f"zkprov backup restore {max(scene['zk1'].backups)} --data-of zk1 {lost}"
     assert restore in scene.play(f"zkprov recover {lost} --dry-run").text

@@ -8,6 +8,7 @@ from tests.simulation.scene import Scene
 from tests.simulation.world.build import add_spare
 from zkprov.model.errors import BadInput, BusyError, StaleError
 from zkprov.model.survey.clients import client_lines
+from zkprov.operations.rebuild.record import unfinished_recovery
 from zkprov.plan.run_state import State
 
 FENCED, MOVING, MOVED, RESTORED = (f"after journal keep #{number}" for number in (2, 3, 4, 5))
@@ -36,9 +37,10 @@ class Restoring(Scene):
         self.play(f"restore {', '.join(names)}", "wait 15s")
 
     def ends_because(self, why: str) -> None:
+        has_copy = unfinished_recovery(self.journal, "main").restored
         error = self.play(self.command).error
         assert isinstance(error, StaleError) and why in str(error), self.last
-        assert [act for act in self.acts if not act.startswith("disable")] == []
+        assert self.acts == (["disable zk1", "stop zk1", "set-aside zk1"] if has_copy else [])
 
 
 def test_a_restore_ends_if_the_members_have_changed() -> None:
@@ -74,7 +76,7 @@ def test_a_restore_ends_if_moved_data_is_back() -> None:
 def test_a_restore_ends_and_disables_the_first_server_if_others_serve_again() -> None:
     scene = Restoring().kill_at(RESTORED)
     scene.put_back("zk2", "zk3")
-    scene.ends_because("zk2 serves again")
+    scene.ends_because("serves again (zk2, zk3)")
     assert scene["zk1"].disabled
 
 
@@ -82,14 +84,14 @@ def test_a_restore_ends_if_a_server_outside_its_hosts_serves() -> None:
     scene = Restoring().kill_at(RESTORED)
     add_spare(scene.world, 4)
     scene.play("old list zk4", "start zk4", "wait 15s")
-    scene.ends_because("zk4 serves again")
+    scene.ends_because("serves again (zk4)")
 
 
 def test_a_restore_surveys_again_before_the_first_server_starts() -> None:
     scene = Restoring()
     error = scene.play(scene.command, at={RESTORED: lambda: scene.put_back("zk2", "zk3")}).error
-    assert isinstance(error, StaleError) and "zk2 serves again" in str(error)
-    assert "start zk1" not in scene.acts and scene.acts[-1] == "disable zk1"
+    assert isinstance(error, StaleError) and "serves again (zk2, zk3)" in str(error)
+    assert "start zk1" not in scene.acts and scene["zk1"].disabled
 
 
 @pytest.mark.parametrize("point", [FENCED, MOVING, MOVED, RESTORED])
@@ -99,18 +101,27 @@ def test_a_restore_ends_without_its_fence(point: str) -> None:
     scene.ends_because("fence of zk2")
 
 
-@pytest.mark.parametrize("point", [FENCED, MOVING, MOVED, RESTORED])
-def test_a_restore_ends_if_a_dead_host_answers(point: str) -> None:
+def test_a_restore_ends_if_a_dead_host_answers_before_data_is_moved() -> None:
     scene = Restoring()
     scene.play("power off zk2", "wait 15s")
-    scene.kill_at(point, "--dead zk2=burnt").play("start zk2")
+    scene.kill_at(FENCED, "--dead zk2=burnt").play("start zk2")
     scene.ends_because("zk2 was confirmed as dead")
+
+
+@pytest.mark.parametrize("point", [MOVING, MOVED, RESTORED])
+def test_a_restore_moves_the_data_of_a_dead_host_aside_if_it_answers_later(point: str) -> None:
+    scene = Restoring()
+    scene.play("power off zk2", "wait 15s")
+    last_write = scene["zk2"].data.last
+    assert scene.kill_at(point, "--dead zk2=burnt").play("start zk2", scene.command).exit_code == 0, scene.last
+    assert [data.last for data in scene["zk2"].data_aside.values()] == [last_write]
+    assert scene["zk2"].disabled and not scene.fenced
 
 
 def test_a_restore_ends_if_a_wiped_disk_is_back() -> None:
     scene = Restoring()
     scene.play("crash zk1, zk2, zk3", "wipe zk3")
-    scene.kill_at(MOVING, "--wiped zk3=mkfs").put_back("zk3")
+    scene.kill_at(FENCED, "--wiped zk3=mkfs").put_back("zk3")
     scene.ends_because("confirmed as wiped")
 
 

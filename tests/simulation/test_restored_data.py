@@ -13,8 +13,9 @@ from tests.simulation.explore.every_point import combinations_of, draw_from
 from tests.simulation.explore.findings import play_all
 from tests.simulation.explore.properties import Violation
 from tests.simulation.scene import Scene
-from zkprov.operations.restore import source, steps
-from zkprov.operations.restore.steps import RestoreRun
+from zkprov.operations.rebuild import run as rebuild_run
+from zkprov.operations.rebuild.run import RebuildRun
+from zkprov.operations.restore import source
 
 BACKED_UP = ("healthy 3", "zkprov backup create --data-of zk1", "wait 5s")
 RESTORE = "zkprov backup restore BACKUP"
@@ -52,27 +53,27 @@ def test_a_restore_of_another_backup_breaks_the_promise(named, wrong, monkeypatc
 def test_a_restore_that_leaves_a_member_its_data_breaks_the_promise(ending, monkeypatch):
     scenario = (*BACKED_UP, *ending)
     assert_keeps_promises(scenario)
-    move_aside = RestoreRun._move_aside
+    clear = RebuildRun._clear
 
-    def spare_zk3(run, hosts):
-        hosts["zk3"].service.disable()
-        move_aside(run, {name: host for name, host in hosts.items() if name != "zk3"})
+    def spare_zk3(run, host, label):
+        host.service.disable()
+        return "" if host.name == "zk3" else clear(run, host, label)
 
-    monkeypatch.setattr(RestoreRun, "_move_aside", spare_zk3)
-    monkeypatch.setattr(steps, "why_outdated", lambda *_: "")
+    monkeypatch.setattr(RebuildRun, "_clear", spare_zk3)
+    monkeypatch.setattr(rebuild_run, "why_outdated", lambda *_: "")
     assert play_checked(scenario).text.endswith("zk3 keeps writes that were to be discarded")
 
 
 def test_a_continuation_that_loads_the_backup_again_breaks_the_promise(monkeypatch):
     scenario = (*BACKED_UP, RESTORE, "at after start zk1: kill", "wait 15s", "crash zk1", RESTORE)
     assert_keeps_promises(scenario)
-    recover = RestoreRun.recover
+    rebuild = RebuildRun.rebuild
 
     def load_again(run):
         run.begun = replace(run.begun, restored=False)
-        recover(run)
+        rebuild(run)
 
-    monkeypatch.setattr(RestoreRun, "recover", load_again)
+    monkeypatch.setattr(RebuildRun, "rebuild", load_again)
     assert play_checked(scenario).text.endswith("an acknowledged write is lost: it was made after the restore")
 
 

@@ -8,6 +8,7 @@ from functools import partial
 from typing import NamedTuple, Protocol
 
 from zkprov.checks.cluster.topology import ServerStanding, topology_of
+from zkprov.checks.health import check_health
 from zkprov.engine.admission.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
 from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.handler import Handler
@@ -69,6 +70,30 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
     return outcome.result_of(fences[0].run, State.ABORTED)
 
 
+def release_without_leader(runner: _Runner, run: str) -> Result | None:
+    """Removes the fences of another machine's run, so that a repair can begin. By naming it, the operator confirms that it is over.
+
+    Returns None if it has no fence, or if there is exactly one leader. Then the ledger decides.
+    """
+    ensemble = runner.ensemble
+    record = runner.journal.get_run(run)
+    if record is not None and runner.journal.with_actual_state(record).state is State.RUNNING:
+        return None
+    survey = ensemble.survey(clients=False)
+    leaders = check_health(survey).leaders
+    # without a quorum, this machine's own run keeps its fences until a rebuild ends it
+    if len(leaders) == 1 or (record is not None and not leaders):
+        return None
+    fenced = [name for name, holder in _holders(runner).items() if holder == run]
+    if not fenced:
+        return None
+    for name in fenced:
+        ensemble.host(name).fence.release(FenceHolder(run, sys.maxsize))
+    headline = f"Released {', '.join(fenced)} from run {run}."
+    state = "no server was changed, and nothing that the run did was undone"
+    return RunOutcome(ExitCode.DONE, headline, stands=state, next=(STATUS,)).result_of(run, State.ABORTED)
+
+
 def _trusted_last_plan(runner: _Runner, ledger: Ledger) -> Plan | None:
     """The plan of the ledger's last run, if no other client can have written it. Raises `BusyError` if that run is unfinished."""
     last_run = ledger.read_run()
@@ -80,8 +105,8 @@ def _trusted_last_plan(runner: _Runner, ledger: Ledger) -> Plan | None:
     return last_run.plan if is_protected else None
 
 
-def _left_fences(runner: _Runner, survey: Survey, only: str) -> list[LeftFence]:
-    """The fences of ended runs, on the hosts that answer."""
+def _holders(runner: _Runner) -> dict[str, str | None]:
+    """Host → the run that has its fence; None also if the host does not answer."""
     ensemble = runner.ensemble
 
     def holder_of(name: str) -> str | None:
@@ -91,11 +116,14 @@ def _left_fences(runner: _Runner, survey: Survey, only: str) -> list[LeftFence]:
             return None
 
     names = [host.name for host in ensemble.inventory.hosts]
-    holders = at_once(ensemble.tasks, holder_of, names)
+    return dict(zip(names, at_once(ensemble.tasks, holder_of, names), strict=True))
 
+
+def _left_fences(runner: _Runner, survey: Survey, only: str) -> list[LeftFence]:
+    """The fences of ended runs, on the hosts that answer."""
     attempt_of_ended = partial(last_attempt_of_ended, survey=survey, journal=runner.journal, handlers=runner.handlers)
     fences = []
-    for name, run in zip(names, holders, strict=True):
+    for name, run in _holders(runner).items():
         if run is None or only not in ("", run):
             continue
         attempt = _last_attempt_of_named(runner, run) if only else attempt_of_ended(run)

@@ -147,19 +147,27 @@ def abort(args: AbortArguments) -> None:
 
 def _abort_run(args: AbortArguments, runner: Runner) -> Result | None:
     """End the unfinished recovery or run. If there is none, clean up after the runs that have ended."""
-    from zkprov.engine.clean_up import clean_up
+    from zkprov.engine.clean_up import clean_up, release_without_leader
     from zkprov.engine.run.time_limit import NewLimits
+    from zkprov.model.errors import NotHealthyError, Unsafe
     from zkprov.operations.rebuild.abort import abort_recovery
-    from zkprov.operations.recover.steps import unfinished_recovery
+    from zkprov.operations.rebuild.additions import forget_additions
+    from zkprov.operations.rebuild.record import unfinished_recovery
     from zkprov.operations.rollback import abort_and_roll_back
 
     runner.limits = NewLimits(args.shared.step_timeout_s, None)
     run_id = args.shared.run or ""
     if recovery := unfinished_recovery(runner.journal, runner.ensemble.inventory.ensemble):
         return abort_recovery(runner, recovery, run_id, ledger_only=args.ledger_only)
-    result = abort_and_roll_back(runner, stay=args.no_rollback, only=run_id, ledger_only=args.ledger_only)
-    if result is None and not args.ledger_only:
-        return clean_up(runner, run_id)
+    try:
+        result = abort_and_roll_back(runner, stay=args.no_rollback, only=run_id, ledger_only=args.ledger_only)
+        if result is None and not args.ledger_only:
+            result = clean_up(runner, run_id)
+    except (NotHealthyError, Unsafe):
+        result = release_without_leader(runner, run_id) if run_id and not args.ledger_only else None
+        if result is None:
+            raise
+    forget_additions(runner.journal, runner.ensemble.inventory.ensemble)
     return result
 
 

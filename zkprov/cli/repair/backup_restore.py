@@ -13,6 +13,7 @@ from zkprov.cli.options.general import real_reason
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import season_option
 from zkprov.cli.options.target import target_options
+from zkprov.cli.repair.continuation import check_fences, continue_additions
 from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_steps
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
 from zkprov.cli.running.plan_output import exit_refused
@@ -76,15 +77,21 @@ def restore(args: RestoreArguments) -> None:
     If it is interrupted, run the same command again. Add --dead for a host that has died since. While no server
     serves, a restore of another backup replaces the unfinished one.
     """
-    from zkprov.operations.restore.steps import restore as carry_out
+    from zkprov.operations.rebuild.steps import rebuild as carry_out
+    from zkprov.operations.restore.source import is_other_source
     from zkprov.plan.plan import Refusal
+
+    def is_same(begun: Recovery) -> bool:
+        return begun.restore is not None and not is_other_source(begun, *args.source)
 
     attested = args.lost.attested()
     with ensemble_of(args.founding.target) as ensemble:
+        continue_additions(ensemble, args.founding, is_same)
         begun = begun_here(ensemble)
         plan: Recovery | UnfinishedRecovery | Refusal
         if begun is None or begun.recovery.restore is None:
             check_journal(ensemble)
+            check_fences(ensemble)
             plan = _plan(ensemble, args, attested)
         else:
             plan = _continue_or_replace(ensemble, args, attested, begun)
@@ -98,9 +105,8 @@ def _continue_or_replace(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, begun: UnfinishedRecovery
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
-    from zkprov.operations.rebuild.dead_hosts import check_listed
+    from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead, with_new_losses
     from zkprov.operations.restore.plan import refuse_without_name
-    from zkprov.operations.restore.progress import is_first_dead, without_dead
     from zkprov.operations.restore.source import is_other_source
     from zkprov.terminal.line import working
 
@@ -118,10 +124,8 @@ def _continue_or_replace(
 
     if restore.served and not begun.moving and _is_unnamed_yes(args):
         return refuse_without_name(recovery.command, recovery)
-    if not attested.dead and not attested.wiped:
-        return begun
     with working("checking the hosts"):
-        return without_dead(begun, ensemble.survey(), attested)
+        return with_new_losses(begun, ensemble.inventory, ensemble.survey(), attested)
 
 
 def _plan(

@@ -71,7 +71,7 @@ def _reasons_by_host(option: str, statements: Sequence[str]) -> dict[str, str]:
 
 def begun_here(ensemble: Ensemble) -> UnfinishedRecovery | None:
     """The recovery or restore that this machine has begun and not ended."""
-    from zkprov.operations.recover.steps import unfinished_recovery
+    from zkprov.operations.rebuild.record import unfinished_recovery
 
     with open_journal() as journal:
         return unfinished_recovery(journal, ensemble.inventory.ensemble)

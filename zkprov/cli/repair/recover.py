@@ -14,6 +14,7 @@ from zkprov.cli.options.general import real_reason
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import season_option
 from zkprov.cli.options.target import target_options
+from zkprov.cli.repair.continuation import check_fences, continue_additions
 from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_steps
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
 from zkprov.cli.running.plan_output import exit_refused
@@ -58,11 +59,12 @@ def recover(args: RecoverArguments) -> None:
 
     If it is interrupted, run the same command again. Add --dead for a host that has died since.
     """
-    from zkprov.operations.recover.steps import recover as carry_out
+    from zkprov.operations.rebuild.steps import rebuild as carry_out
     from zkprov.plan.plan import Refusal
 
     attested = args.lost.attested()
     with ensemble_of(args.founding.target) as ensemble:
+        continue_additions(ensemble, args.founding, lambda begun: begun.restore is None)
         recovery = _plan_or_continue(ensemble, attested)
         if recovery is None:
             _exit_nothing_to_recover(ensemble)
@@ -74,13 +76,15 @@ def recover(args: RecoverArguments) -> None:
 
 def _plan_or_continue(ensemble: Ensemble, attested: Attested) -> Recovery | UnfinishedRecovery | Refusal | None:
     """The recovery that this machine has begun, otherwise a new one; None if a quorum serves."""
-    from zkprov.operations.recover.request import reconsider_recovery, request_recovery
+    from zkprov.operations.rebuild.dead_hosts import with_new_losses
+    from zkprov.operations.recover.request import request_recovery
     from zkprov.terminal.line import working
 
     begun = begun_here(ensemble)
     if begun is not None and not begun.recovery.restore:
-        return reconsider_recovery(ensemble, begun, attested)
+        return with_new_losses(begun, ensemble.inventory, ensemble.survey(clients=False), attested)
     check_journal(ensemble)
+    check_fences(ensemble)
     with working("checking the hosts"):
         return request_recovery(ensemble, attested, typed_target())
 
@@ -116,7 +120,7 @@ def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
         say(f"  note      {note}")
 
     steps = []
-    if begun is None or not (begun.restored or begun.moving):
+    if begun is None or not begun.moved:
         survivors = ", ".join(survivor.host for survivor in recovery.survivors)
         others = [name for name in recovery.hosts if name != recovery.host]
         stopped = ", ".join([*others, recovery.host])

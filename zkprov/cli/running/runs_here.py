@@ -73,19 +73,20 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
 
 
 def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
-    from zkprov.operations.rebuild.abort import has_moved_data
-    from zkprov.operations.recover.steps import unfinished_recovery
+    from zkprov.operations.rebuild.progress import with_stages
+    from zkprov.operations.rebuild.record import unfinished_recovery
 
     begun = unfinished_recovery(journal, survey.ensemble)
     if begun is None:
         return None
+    begun = with_stages(begun, survey)
     recovery = begun.recovery
     record = journal.get_run(begun.id)
     return UnfinishedRepair(
         f"the {recovery.noun}",
         recovery.command,
         begun.needed_hosts,
-        may_abort=not has_moved_data(begun, survey),
+        may_abort=not begun.moving,
         running=record is not None and journal.with_actual_state(record).state is State.RUNNING,
     )
 

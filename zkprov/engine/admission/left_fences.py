@@ -11,17 +11,18 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.admission.open_run import begins_without_quorum, find_open_run, open_run_error
 from zkprov.engine.handler import Handler
-from zkprov.engine.journal.store import Journal
+from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.run.active_run import RunContext
 from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, UnreachableError, ZkprovError
-from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
+from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, UNFINISHED
 from zkprov.model.suggestion import Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.ways_out import suggest_giving_up
 from zkprov.plan.run_state import OPEN_STATES
@@ -76,7 +77,7 @@ def _needs_host(plan: Plan, name: str) -> bool:
 def _fenced_host_error(runner: _Runner, survey: Survey, name: str, holder: str) -> BusyError:
     """The error for a host that has the fence of run `holder`."""
     if continuation := continuation_without_plan(holder, runner.handlers):
-        if is_rebuild(holder) and ledger_of(survey) is not None:
+        if is_rebuild(holder):
             # it may have ended while this host was away
             continuation = remedy_of_unknown_run(holder, name)
         return BusyError(f"run {holder} is unfinished", place=name, remedy=continuation)
@@ -139,6 +140,30 @@ def last_attempt_of_ended(
     return max(attempts, default=None)
 
 
+def attempt_to_release(holder: str, survey: Survey, journal: Journal, handlers: Mapping[str, Handler]) -> int | None:
+    """The last attempt of the run `holder` whose fence may be removed; None if there is none.
+
+    Recoveries on different machines can have one name. Their attempts are times, so a later one keeps its fence.
+    """
+    if not is_rebuild(holder):
+        return last_attempt_of_ended(holder, survey, journal, handlers)
+    if journal.documents(UNFINISHED, survey.ensemble):
+        return None
+    rebuilds = journal.runs(survey.ensemble, kinds=(PlanKind.RECOVER, PlanKind.RESTORE))
+    names = {name for run in rebuilds for name in _fence_names(run)}
+    if holder not in names:
+        return None
+    # a restore that has replaced another one has used its fence
+    return int(max(run.ended or run.began for run in rebuilds))
+
+
+def _fence_names(rebuild: Run) -> list[str]:
+    firsts = [first.host for first in rebuild.plan.restarted]
+    if rebuild.kind == PlanKind.RESTORE:
+        return [f"{RESTORE_FENCE}{first}-{rebuild.id}" for first in firsts]
+    return [f"{FENCE}{first}" for first in firsts]
+
+
 def holder_after_release(
     host: Host, take_survey: Callable[[], Survey], journal: Journal, handlers: Mapping[str, Handler]
 ) -> str | None:
@@ -149,7 +174,7 @@ def holder_after_release(
     holder = host.fence.held_by()
     if not holder:
         return holder
-    attempt = last_attempt_of_ended(holder, take_survey(), journal, handlers)
+    attempt = attempt_to_release(holder, take_survey(), journal, handlers)
     if attempt is None:
         return holder
     with contextlib.suppress(BusyError):

@@ -49,7 +49,7 @@ class LostVoter(msgspec.Struct, frozen=True):
 
 
 class TakenSettings(msgspec.Struct, frozen=True):
-    """What the first server takes from the members or with its data, because the inventory does not say it.
+    """What a rebuilt server keeps, or takes from the members or with its data, because the inventory does not say it.
 
     `hidden_settings`, `hidden_flags`: the names of those whose values may be secret, and are not stored
     """
@@ -154,3 +154,5 @@ FENCE = "recover-"
 RESTORE_FENCE = "restore-"
 UNFINISHED = "recovery"
 """The kind of the journal's document for a recovery that has begun. Its key is the ensemble."""
+ADDITIONS = "rebuilt"
+"""The same for one that only has to add the other servers."""

@@ -7,13 +7,15 @@ from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.run.ending import end_without_steps
 from zkprov.engine.runner import Runner
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.rebuild.progress import hosts_moved_aside
+from zkprov.operations.rebuild.fences import release_hosts
+from zkprov.operations.rebuild.progress import with_stages
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.steps import RecoverRun
 from zkprov.plan.run_state import State
 
 
@@ -35,10 +37,13 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     if record is not None:
         runner.take_process_lock(record.id, record.attempt)
     survey = runner.ensemble.survey(clients=False)
-    if has_moved_data(begun, survey):
+    begun = with_stages(begun, survey)
+    if begun.moving:
         raise _too_late_error(begun, survey)
 
-    remaining_fences = RecoverRun(runner, begun, say=lambda _: None).give_up()
+    holder = FenceHolder(recovery.run, int(runner.clock.now()))
+    remaining_fences = release_hosts(runner.ensemble, begun, holder, survey)
+    runner.journal.drop(UNFINISHED, recovery.ensemble)
     outcome = RunOutcome(
         exit_code=ExitCode.NOT_HEALTHY if remaining_fences else ExitCode.DONE,
         headline=f"Aborted {recovery.noun} {begun.id}.",
@@ -60,10 +65,3 @@ def _too_late_error(begun: UnfinishedRecovery, survey: Survey) -> BusyError:
         remedy.append(Suggestion("zkprov backup list", "shows other backups; a restore of one replaces it"))
     problem = f"its {recovery.noun} has moved data aside, and cannot be aborted"
     return BusyError(problem, place=recovery.ensemble, remedy=remedy)
-
-
-def has_moved_data(begun: UnfinishedRecovery, survey: Survey) -> bool:
-    """Whether it is too late for `abort`."""
-    if begun.recovery.restore:
-        return begun.moving
-    return begun.restored or begun.moving or bool(hosts_moved_aside(begun.recovery, survey))

@@ -6,20 +6,60 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
-from zkprov.checks.copies.copy import has_empty_disk, may_be_running, was_read
+from zkprov.checks.copies.copy import has_empty_disk
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery, Survivor
-from zkprov.model.suggestion import Suggestions, only_if
-from zkprov.model.survey.facts import ServerFacts, Survey
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, Suggestions, only_if
+from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.rebuild.progress import hosts_moved_aside
+from zkprov.operations.rebuild.progress import health_without_unrelated, is_silent, serving_elsewhere, with_stages
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import Attested, WithoutData, confirming_options, match_confirmations
+from zkprov.operations.recover.confirmations import (
+    REPLACE_WHY,
+    Attested,
+    WithoutData,
+    confirming_options,
+    match_confirmations,
+)
+from zkprov.plan.plan import Refusal
 
 
-def without_dead_hosts(
+def with_new_losses(
+    begun: UnfinishedRecovery, inventory: Inventory, survey: Survey, attested: Attested
+) -> UnfinishedRecovery | Refusal:
+    """The rebuild without what was lost since it began: hosts, or the restored data. Earlier confirmations may be repeated.
+
+    Raises BadInput for a confirmation that would have no effect.
+    """
+    begun = with_stages(begun, survey)
+    recovery = begun.recovery
+    keys_of_first = {recovery.host, str(recovery.founder.id)} if begun.moved else set()
+    if newly_wiped := new_confirmations(recovery, attested.wiped, "wiped").keys() - keys_of_first:
+        problem = f"the {recovery.noun} has begun without this confirmation for {', '.join(sorted(newly_wiped))}"
+        raise BadInput(problem, place="--wiped", remedy="leave this option out")
+    if begun.restored and has_empty_disk(survey.by_name(recovery.host)):
+        if keys_of_first & attested.wiped.keys():
+            begun = begun.without_copy()
+        elif not serving_elsewhere(begun, health_without_unrelated(recovery, survey).topology.survey):
+            return _refuse_lost_copy(recovery)
+
+    restore = recovery.restore
+    if restore is None:
+        return _without_dead_hosts(begun, inventory, survey, attested)
+    recovery = with_newly_dead(recovery, restore.cleared, survey, attested)
+    cleared = tuple((name, server) for name, server in restore.cleared if name in recovery.hosts)
+    recovery = msgspec.structs.replace(recovery, restore=msgspec.structs.replace(restore, cleared=cleared))
+    return msgspec.structs.replace(begun, recovery=recovery)
+
+
+def is_first_dead(recovery: Recovery, attested: Attested) -> bool:
+    return recovery.host in attested.dead or str(recovery.founder.id) in attested.dead
+
+
+def _without_dead_hosts(
     begun: UnfinishedRecovery, inventory: Inventory, survey: Survey, attested: Attested
 ) -> UnfinishedRecovery:
     """The recovery without the hosts that `--dead` names now. Raises BadInput.
@@ -88,7 +128,7 @@ def with_newly_dead(
     Raises BadInput for a host whose disk can be read, or whose server runs.
     """
     candidates = [WithoutData(server, name, survey.by_name(name)) for name, server in servers]
-    silent = [one for one in candidates if _is_silent(one.facts)]
+    silent = [one for one in candidates if is_silent(one.facts)]
     newly_dead = Attested(dead=new_confirmations(recovery, attested.dead, "destroyed"))
     dead = match_confirmations(silent, newly_dead, "answers, or is no member").confirmed
 
@@ -112,38 +152,22 @@ def new_confirmations(recovery: Recovery, reasons: Mapping[str, str], fate: str)
     return {key: why for key, why in reasons.items() if key not in known}
 
 
-def _is_silent(facts: ServerFacts | None) -> bool:
-    """Whether its disk cannot be read, and its server does not answer."""
-    return facts is None or not (was_read(facts) or may_be_running(facts))
-
-
-def returned_hosts(recovery: Recovery, survey: Survey) -> list[str]:
-    """The hosts that were confirmed as lost, but have data now, or a server that may have some."""
-
-    def is_back(facts: ServerFacts | None) -> bool:
-        return not _is_silent(facts) and not has_empty_disk(facts)
-
-    return [gone.host for gone in recovery.gone if is_back(survey.by_name(gone.host))]
-
-
-def former_quorum_serves(recovery: Recovery, survey: Survey) -> bool:
-    serving = {facts.name for facts in survey.servers if facts.serving}
-    ids = frozenset(gone.server.id for gone in recovery.gone if gone.host in serving)
-    ids |= {survivor.id for survivor in recovery.survivors if survivor.host in serving}
-    return recovery.base.quorums.contains_quorum(ids)
-
-
-def are_hosts_cleared(recovery: Recovery, survey: Survey) -> bool:
-    """Whether no host that the recovery changes serves, or has former data in place."""
-    in_use = {one.host for one in recovery.survivors if not has_empty_disk(survey.by_name(one.host))}
-    in_use -= set(hosts_moved_aside(recovery, survey))
-    in_use |= {facts.name for facts in survey.servers if facts.serving}
-    in_use |= set(returned_hosts(recovery, survey))
-    return in_use.isdisjoint(recovery.hosts)
-
-
 def suggest_giving_up(recovery: Recovery, name: str) -> Suggestions:
     """The command that confirms this host as dead. It repeats the other confirmations, which may not be recorded yet."""
     others = [gone for gone in recovery.gone if gone.host != name]
     command = recovery.command + confirming_options(others, ()) + shell_command(" --dead {}=WHY", name)
     return only_if(f"you give up {name} and its data, switch it off for good, then", command)
+
+
+def _refuse_lost_copy(recovery: Recovery) -> Refusal:
+    """The operator must confirm that the first server has lost its disk. If that is only not mounted, it may have newer writes."""
+    name = recovery.host
+    return Refusal(
+        Rule.EMPTY_JOINER,
+        f"{name} has lost the data that the {recovery.noun} has given it.",
+        evidence=("the backup can be restored again; later writes are then lost",),
+        next=(
+            *only_if(f"the disk of {name} is only not mounted, mount it, then", recovery.command),
+            Suggestion(recovery.command + shell_command(" --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
+        ),
+    )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
@@ -14,6 +16,7 @@ from zkprov.operations.add_node.from_members import check_properties, inherit_se
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.rebuild.data_settings import with_taken
 from zkprov.operations.rebuild.release import keeping_release
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 
 
 def complete_first_host(ensemble: Ensemble, topology: Topology, recovery: Recovery) -> Recovery:
@@ -66,3 +69,18 @@ def lacking_notes(host: InventoryHost, taken: TakenSettings) -> tuple[str, ...]:
         return ()
     names = ", ".join(lacking)
     return (f"{host.name} will lack {names}, which may be secret and was not stored: set it in the inventory",)
+
+
+def apply_kept_setup(ensemble: Ensemble, begun: UnfinishedRecovery, names: Iterable[str]) -> None:
+    """Give these hosts in `ensemble.inventory` what the plan has stored for them."""
+    recovery = begun.recovery
+    cleared = dict(recovery.restore.cleared) if recovery.restore else {}
+    for name in names:
+        host = ensemble.inventory_host(name)
+        if name == recovery.host:
+            host = with_taken(keeping_release(host, recovery.release), recovery.for_data)
+            if recovery.restore:
+                host = with_taken(host, recovery.restore.taken)
+        elif name in cleared:
+            host = msgspec.structs.replace(host, id=cleared[name].id)
+        replace_host(ensemble, host)

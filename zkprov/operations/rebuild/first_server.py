@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
-from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.step_admission import OutOfTime
@@ -16,10 +16,11 @@ from zkprov.engine.runner import Runner
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.server_files import render_first_server
+from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.errors import InterruptedRun, NotHealthyError
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.plan.plan import Refusal
@@ -55,8 +56,29 @@ class FirstServerRun(BaseRun):
     def step_limit_s(self) -> float:
         return FOUNDER_S
 
+    def fence_all(self, hosts: Iterable[Host]) -> None:
+        """Fence all hosts, or release those that were taken, or two runs could block each other forever."""
+        taken: list[Host] = []
+        try:
+            for host in hosts:
+                was_ours = host.fence.take(self.holder)
+                if not was_ours:
+                    taken.append(host)
+        except BusyError:
+            for host in reversed(taken):
+                host.fence.release(self.holder)
+            raise
+
+    def start_first(self, host: Host) -> None:
+        self.raise_if_interrupted()
+        host.service.enable()
+        if not host.service.is_active():
+            self.say(f"{host.name}: start the first server")
+            self.meters.start("starting", host.name)
+            host.service.start()
+
     def render_first_files(self, name: str, founder: Server, survey: Survey) -> dict[str, str]:
-        """Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions."""
+        """Its configuration has only itself, without a version."""
         release = self.ensemble.inventory_host(name).release or ""
         return render_first_server(self.ensemble, name, founder, release, survey)
 
@@ -78,9 +100,8 @@ class FirstServerRun(BaseRun):
             self.clock.wait(self.stop, limit.pause_s(PROBE_INTERVAL_S))
 
     @contextlib.contextmanager
-    def first_session(self, name: str, founder: Server) -> Iterator[FirstSession]:
+    def first_session(self, name: str, founder: Server, topology: Topology) -> Iterator[FirstSession]:
         """A session on the first server. Raises NotHealthyError if that server is not the only member."""
-        topology = topology_of(self.ensemble.survey())
         alone = Members.of(founder)
         live = topology.live
         if live is None or not live.same_list(alone):

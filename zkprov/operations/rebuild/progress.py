@@ -1,4 +1,4 @@
-"""What a survey shows about a recovery that has not ended."""
+"""Decides from a survey whether a recovery or a restore that has begun may continue."""
 
 from __future__ import annotations
 
@@ -7,41 +7,164 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.server_reports import config_on_disk, leads, reported_config
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.gates.own_disk import is_blank
+from zkprov.checks.copies.copy import has_empty_disk, may_be_running, was_read
+from zkprov.checks.health import Health, check_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.backup import DataExtent
-from zkprov.model.repair.recovery import Recovery, Survivor
-from zkprov.model.survey.facts import FactOutcome, Survey
+from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
+from zkprov.model.survey.facts import ServerFacts, Survey
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+from zkprov.operations.restore.data_holders import serves, surveyed_config
 
 
-def has_unfinished_copy(recovery: Recovery, survey: Survey) -> bool:
-    """Whether the first server already has its new configuration, so that its data is not the original."""
-    disk = survey.disk(recovery.host)
-    if disk is None or disk.start_config is None:
+def health_without_unrelated(recovery: Recovery, survey: Survey) -> Health:
+    """While the members are stopped, an unrelated server would be taken for the ensemble."""
+    unrelated = recovery.restore.unrelated if recovery.restore else ()
+    ours = tuple(facts for facts in survey.servers if facts.name not in unrelated)
+    return check_health(msgspec.structs.replace(survey, servers=ours))
+
+
+def reachable_hosts(recovery: Recovery, survey: Survey) -> list[str]:
+    return [name for name in recovery.hosts if was_read(survey.by_name(name))]
+
+
+def why_outdated(begun: UnfinishedRecovery, health: Health, fences: Mapping[str, str | None]) -> str:
+    """Why the rebuild no longer fits the ensemble, in words; empty if it does.
+
+    `fences`: host → the run that has its fence, for the hosts that can be reached
+    """
+    recovery = begun.recovery
+    survey = health.topology.survey
+    unfenced = [name for name, run in fences.items() if run != recovery.run]
+    if begun.fenced and unfenced:
+        return f"it no longer has the fence of {', '.join(unfenced)}"
+    if serving := serving_elsewhere(begun, survey):
+        return f"the ensemble serves again ({', '.join(serving)})"
+    if not begun.moving and (returned := returned_servers(begun, survey)):
+        return describe_return(returned[0])
+    if begun.moved:
+        return _why_not_cleared(recovery, survey)
+    if recovery.restore:
+        # a recovery compares the disks themselves, with `why_disk_changed`
+        return _why_other_members(recovery, health) or _why_other_disks(begun, survey)
+    return ""
+
+
+def serving_elsewhere(begun: UnfinishedRecovery, survey: Survey) -> list[str]:
+    """The servers that show a quorum which the plan does not expect. One that follows the first server shows none."""
+    recovery = begun.recovery
+    if recovery.restore and recovery.restore.served and not begun.moving:
+        return []
+    serving = [facts for facts in survey.servers if facts.serving]
+    return [facts.name for facts in serving if not (begun.restored and _is_with_first(begun, facts))]
+
+
+def _is_with_first(begun: UnfinishedRecovery, facts: ServerFacts) -> bool:
+    """Whether this server, which serves, is the first server alone or follows it."""
+    recovery = begun.recovery
+    if leads(facts) != (facts.name == recovery.host):
         return False
-    return disk.start_config.members.same_list(Members.of(recovery.founder))
+    config = config_on_disk(facts) or reported_config(facts)
+    if config is not None:
+        return config.same_list(Members.of(recovery.founder))
+    # a follower reports the epoch of its last write
+    zxid = facts.srvr.value.zxid if facts.srvr.value else 0
+    return leads(facts) or zxid == begun.kept_zxid or zxid >> 32 >= begun.highest_epoch
+
+
+def returned_servers(begun: UnfinishedRecovery, survey: Survey) -> list[LostVoter]:
+    """The servers that were confirmed as lost, but have data now, or run and may have some."""
+    recovery = begun.recovery
+
+    def is_back(name: str) -> bool:
+        facts = survey.by_name(name)
+        has_our_copy = begun.moved and name == recovery.host
+        return not (is_silent(facts) or has_empty_disk(facts) or has_our_copy)
+
+    return [gone for gone in recovery.gone if is_back(gone.host)]
+
+
+def describe_return(gone: LostVoter) -> str:
+    return f"{gone.host} was confirmed as {'wiped' if gone.fate == 'wiped' else 'dead'}, but is back"
+
+
+def is_silent(facts: ServerFacts | None) -> bool:
+    """Whether its disk cannot be read, and its server does not answer."""
+    return facts is None or not (was_read(facts) or may_be_running(facts))
+
+
+def _why_not_cleared(recovery: Recovery, survey: Survey) -> str:
+    excepted = {recovery.host, *(gone.host for gone in recovery.gone)}
+    for name in reachable_hosts(recovery, survey):
+        if name not in excepted and not has_empty_disk(survey.by_name(name)):
+            return f"{name} has data again"
+    return ""
+
+
+def _why_other_members(recovery: Recovery, health: Health) -> str:
+    base = recovery.base
+    present = surveyed_config(health)
+    # once the newer disks are moved, an older one is the newest
+    expected = (base,) if serves(health) else (base, *recovery.restored_from.on_disks)
+    if present is not None and not any(map(present.same_list, expected)):
+        return f"the members are now {present}, not {base}"
+    return ""
+
+
+def _why_other_disks(begun: UnfinishedRecovery, survey: Survey) -> str:
+    """A disk may have been unmounted since the plan."""
+    recovery = begun.recovery
+    with_data = set(recovery.hosts) - {gone.host for gone in recovery.gone} - set(begun.emptied)
+    for facts in survey.servers:
+        if facts.name in with_data and has_empty_disk(facts) and not (begun.moving or facts.serving):
+            return f"the disk of {facts.name} is empty now"
+    return ""
+
+
+def why_disk_changed(survivor: Survivor, now: DataExtent) -> str:
+    """How the disk differs from the one that the recovery was planned with; empty if it does not."""
+    # the record of an older zkprov has no jumps
+    if msgspec.structs.replace(now, jumps=survivor.reached.jumps) == survivor.reached:
+        return ""
+    before = f"it was {survivor.reached.zxid:#x} when the recovery was planned"
+    return f"the disk of {survivor.host} has changed; its last zxid is now {now.zxid:#x}; {before}"
+
+
+def first_config(recovery: Recovery, survey: Survey) -> Members | None:
+    """The configuration on the first server's disk, if that server is its only member."""
+    facts = survey.by_name(recovery.host)
+    config = config_on_disk(facts) if facts else None
+    return config if config is not None and config.same_list(Members.of(recovery.founder)) else None
 
 
 def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
-    """The hosts whose files are seen to be no longer in place."""
-    with_data = {survivor.host for survivor in recovery.survivors}
+    """The survivors whose files are seen to be no longer in place."""
 
     def was_moved(name: str) -> bool:
-        facts = survey.by_name(name)
-        if facts is None:
-            return False
-        disk = facts.disk.value
+        disk = survey.disk(name)
         if disk is None:
-            return facts.disk.outcome is FactOutcome.ABSENT
-        is_copy = name == recovery.host and has_unfinished_copy(recovery, survey)
+            return was_read(survey.by_name(name))
         # the folders are moved one after the other, so a kill can leave some of them
-        is_whole = disk.has_data and disk.my_id is not None and disk.start_config is not None
-        return is_copy or (name in with_data and not is_whole)
+        return not disk.has_data or disk.my_id is None or disk.start_config is None
 
-    return tuple(filter(was_moved, recovery.hosts))
+    return tuple(survivor.host for survivor in recovery.survivors if was_moved(survivor.host))
+
+
+def with_stages(begun: UnfinishedRecovery, survey: Survey) -> UnfinishedRecovery:
+    """The record in today's format.
+
+    A recovery of format 1 was recorded after its fences, and set `moving` only after all moves. The disks show the rest.
+    """
+    recovery = begun.recovery
+    if begun.format > 1 or recovery.restore:
+        return begun
+    moved = begun.restored or begun.moving or first_config(recovery, survey) is not None
+    moving = moved or bool(hosts_moved_aside(recovery, survey))
+    return msgspec.structs.replace(begun, format=2, fenced=True, moving=moving, moved=moved)
 
 
 def emptied_voters(survey: Survey, inventory: Inventory) -> list[str]:
@@ -53,29 +176,3 @@ def emptied_voters(survey: Survey, inventory: Inventory) -> list[str]:
     wiped = {retired.host for retired in ledger.retired if retired.fate == "wiped"}
     voters = (host for host in inventory.present_hosts if host.role is Role.PARTICIPANT and host.name in wiped)
     return [host.name for host in voters if not any(map(host.is_server, live.servers))]
-
-
-def why_outdated(recovery: Recovery, survey: Survey, reached: Mapping[str, DataExtent]) -> str:
-    """Why the recovery no longer fits the ensemble, in words; empty if it does.
-
-    `reached`: host → how far its data reaches now, for the survivors whose disks are in place
-    """
-    if serving := [facts.name for facts in survey.servers if facts.serving]:
-        return f"the ensemble serves again ({', '.join(serving)})"
-    for gone in recovery.gone:
-        disk = survey.disk(gone.host)
-        if disk is not None and not is_blank(disk):
-            return f"{gone.host} was confirmed as {gone.fate}, but has data now"
-    for survivor in recovery.survivors:
-        if survivor.host in reached and (why := why_disk_changed(survivor, reached[survivor.host])):
-            return why
-    return ""
-
-
-def why_disk_changed(survivor: Survivor, now: DataExtent) -> str:
-    """How the disk differs from the one that the recovery was planned with; empty if it does not."""
-    # the record of an older zkprov has no jumps
-    if msgspec.structs.replace(now, jumps=survivor.reached.jumps) == survivor.reached:
-        return ""
-    before = f"it was {survivor.reached.zxid:#x} when the recovery was planned"
-    return f"the disk of {survivor.host} has changed; its last zxid is now {now.zxid:#x}; {before}"

@@ -5,20 +5,42 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator
 
+import msgspec
+
 from zkprov import __version__
 from zkprov.engine.journal.event_kinds import Acting, RecoveryBegun, RunResumed
 from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.result import RunOutcome
+from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.ending import end_without_steps
 from zkprov.engine.runner import Runner
-from zkprov.model.errors import ZkprovError
+from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan, Restarted
-from zkprov.plan.run_state import State
+from zkprov.plan.run_state import OPEN_STATES, State
+
+
+def unfinished_recovery(journal: Journal, ensemble: str) -> UnfinishedRecovery | None:
+    """The interrupted recovery in the journal; None if there is none. Raises BadInput if a newer zkprov wrote it."""
+    documents = journal.documents(UNFINISHED, ensemble)
+    if not documents:
+        return None
+    try:
+        return msgspec.json.decode(documents[0], type=UnfinishedRecovery)
+    except msgspec.MsgspecError as error:
+        problem = f"the unfinished recovery cannot be read: {error}"
+        raise BadInput(problem, place="journal", remedy="use the zkprov that began it") from None
+
+
+def end_earlier_records(runner: Runner, ensemble: str) -> None:
+    """End the records of rebuilds that are replaced, or were killed before they began. Raises BusyError if one is running."""
+    for record in runner.journal.runs(ensemble, tuple(OPEN_STATES), kinds=(PlanKind.RECOVER, PlanKind.RESTORE)):
+        runner.take_process_lock(record.id, record.attempt)
+        runner.journal.finish(record.id, State.ABORTED, runner.clock.now())
 
 
 @contextlib.contextmanager

@@ -6,6 +6,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.model.repair.recovery import Recovery
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.ledger_entries import RECOVERED
 
 
@@ -14,9 +15,10 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
 
     `backup`: the name of the backup on each host with data
     `restored`: whether the first server has all its data
-    `moving`, `moved`: whether a restore has begun to move the data of the hosts aside, and has ended that.
-        A recovery sets `moving` only when all disks are moved, and it must restore a backup again
-    `fenced`: whether a restore has taken all its fences, so that a missing one was removed by an operator
+    `moving`, `moved`: whether it has begun to move the data of the hosts aside, and has ended that
+    `fenced`: whether it has taken all its fences, so that a missing one was removed by an operator
+    `format`: a recovery of format 1 lacks these three stages; see `with_stages`
+    `epoch`: the highest epoch that the run has seen, or has given to a first server
     """
 
     recovery: Recovery
@@ -24,10 +26,11 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
     by: str
     season_s: float = SEASON_S
     restored: bool = False
-    format: int = 1
+    format: int = 2
     moving: bool = False
     moved: bool = False
     fenced: bool = False
+    epoch: int = 0
 
     @property
     def id(self) -> str:
@@ -39,6 +42,21 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
         """The end of the names of folders that are moved aside."""
         timestamp = self.backup.partition("-")[0]
         return RECOVERED + timestamp.lower()
+
+    @property
+    def kept_zxid(self) -> int:
+        """The last write in the copy that the first server gets."""
+        recovery = self.recovery
+        return recovery.restore.backup.zxid if recovery.restore else recovery.survivors[0].reached.zxid
+
+    @property
+    def highest_epoch(self) -> int:
+        """The highest epoch that the plan or the run knows."""
+        recovery = self.recovery
+        planned = [survivor.reached.epoch for survivor in recovery.survivors]
+        if recovery.restore:
+            planned.append(recovery.restore.epoch)
+        return max(self.epoch, recovery.base.version >> 32, *planned)
 
     @property
     def needed_hosts(self) -> tuple[str, ...]:
@@ -55,4 +73,8 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
 
     def without_copy(self) -> UnfinishedRecovery:
         """The recovery after the restored data was lost, with its disk or with its host."""
-        return msgspec.structs.replace(self, restored=False, moving=self.moving or self.restored)
+        return msgspec.structs.replace(self, restored=False)
+
+
+def continuation(recovery: Recovery) -> Suggestion:
+    return Suggestion(recovery.command, "continues from here")

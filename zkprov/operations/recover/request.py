@@ -6,26 +6,21 @@ from collections.abc import Iterator
 
 import msgspec
 
-from zkprov.checks.copies.copy import has_empty_disk
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
-from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
+from zkprov.model.errors import NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.repair.backup import DataExtent
-from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step, only_if, step_then
+from zkprov.model.repair.recovery import FENCE, Recovery
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.rebuild.data_settings import read_present_properties, with_data_settings
-from zkprov.operations.rebuild.dead_hosts import without_dead_hosts
 from zkprov.operations.rebuild.release import keeping_release, with_release
-from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, confirming_options
+from zkprov.operations.recover.confirmations import Attested, confirming_options
 from zkprov.operations.recover.plan import plan_recovery
 from zkprov.plan.plan import Refusal
 
@@ -34,7 +29,7 @@ SURVEY_INTERVAL_S = 0.4
 
 
 def request_recovery(ensemble: Ensemble, attested: Attested, target: str = "") -> Recovery | Refusal | None:
-    """What a recovery has to do (`plan_recovery`). Raises BadInput, and BusyError if a run has fenced a host.
+    """What a recovery has to do (`plan_recovery`). Raises BadInput.
 
     `target`: the typed options that select the ensemble, for a command in the notes
     """
@@ -51,7 +46,6 @@ def request_recovery(ensemble: Ensemble, attested: Attested, target: str = "") -
     if not isinstance(planned, Recovery):
         return planned
     check_configurable(ensemble, (planned.host, *planned.others))
-    _check_fences_without_data(ensemble, planned)
     planned = msgspec.structs.replace(planned, notes=(*planned.notes, *_newer_backup_notes(ensemble, planned, target)))
     releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
     listed = ensemble.inventory_host(planned.host)
@@ -64,15 +58,6 @@ def request_recovery(ensemble: Ensemble, attested: Attested, target: str = "") -
         note = f"the Java flags of {planned.host} are unknown ({why_unread}); zkprov_jvm_flags must have those for its data"
         planned = msgspec.structs.replace(planned, notes=(*planned.notes, note))
     return with_data_settings(ensemble, survey, planned, former, listed)
-
-
-def _check_fences_without_data(ensemble: Ensemble, planned: Recovery) -> None:
-    """A fence outlasts the loss of the data disk. That of an aborted recovery is taken over."""
-    with_data = {survivor.host for survivor in planned.survivors}
-    for host in (ensemble.host(name) for name in planned.hosts if name not in with_data):
-        holder = host.fence.held_by()
-        if holder is not None and holder != planned.run:
-            raise fenced_error(host, holder, "zkprov recover")
 
 
 def _newer_backup_notes(ensemble: Ensemble, planned: Recovery, target: str) -> Iterator[str]:
@@ -100,42 +85,10 @@ def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | 
         if facts is None or facts.serving or facts.disk.value is None or not facts.disk.value.has_data:
             continue
         try:
-            host = ensemble.host(name)
-            holder = host.fence.held_by()
-            if holder is not None:
-                raise fenced_error(host, holder, "zkprov recover")
-            extents[name] = backups.read_data_extent(host)
-        except BusyError:
-            raise
+            extents[name] = backups.read_data_extent(ensemble.host(name))
         except ZkprovError as error:
             extents[name] = str(error)
     return extents
-
-
-def reconsider_recovery(
-    ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
-) -> UnfinishedRecovery | Refusal:
-    """The unfinished recovery as it continues, without the hosts that have died. Raises BadInput if such a host answers.
-
-    It restores the backup again if the first server has lost its copy. The operator must confirm that loss, because a
-    disk that is only not mounted may have newer writes.
-    """
-    survey = ensemble.survey(clients=False)
-    begun = without_dead_hosts(begun, ensemble.inventory, survey, attested)
-    name = begun.recovery.host
-    if not begun.restored or not has_empty_disk(survey.by_name(name)):
-        return begun
-    if name in attested.wiped:
-        return begun.without_copy()
-    return Refusal(
-        Rule.EMPTY_JOINER,
-        f"{name} has lost the data that the recovery has restored.",
-        evidence=(f"its backup {begun.backup} can be restored again; later writes are then lost",),
-        next=(
-            *only_if(f"the disk of {name} is only not mounted, mount it, then", "zkprov recover"),
-            Suggestion(shell_command("zkprov recover --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
-        ),
-    )
 
 
 def release_on(ensemble: Ensemble, name: str) -> str:
@@ -160,21 +113,3 @@ def _defined_release(host: Host) -> str:
     except NotHealthyError:
         return ""  # if that file is needed, `check_configurable` names the cause
     return defined.release if defined else ""
-
-
-def fenced_error(host: Host, holder: str, command: str) -> BusyError:
-    """The error for a host that the run `holder` has fenced. `command`: what to type when the host is free."""
-    remove = shell_command("rm {}", host.fence.path)
-    # the id of a recovery or a restore begins with a fixed prefix
-    is_recovery = holder.startswith(FENCE)
-    is_restore = holder.startswith(RESTORE_FENCE)
-    if is_recovery or is_restore:
-        begun_by = "zkprov recover" if is_recovery else "zkprov backup restore"
-        suggestions = (
-            Suggestion(begun_by, "on the machine where it began"),
-            manual_step(f"if it is certainly over: on {host.name}, {remove}"),
-        )
-        return BusyError("another recovery is changing this host", place=host.name, remedy=suggestions)
-    # such a run can never continue, but the operator must say so
-    remedy = step_then(f"that run cannot continue without a quorum; end it: on {host.name}, {remove}", command)
-    return BusyError(f"run {holder} is unfinished", place=host.name, remedy=remedy)

@@ -26,9 +26,10 @@ from zkprov.model.repair.backup import BackupContent
 from zkprov.model.repair.recovery import Recovery, Restore
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import HistoryIdentity, Survey
+from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
+from zkprov.operations.rebuild.first_epoch import highest_epoch
 from zkprov.operations.recover.plan import absent_notes, first_server_under_proof, proof_text, refuse_second_leader
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import (
@@ -264,14 +265,6 @@ def _restore(request: RestoreRequest, health: Health, base: Members, cleared: li
         fence=request.replaces.recovery.run,
         emptied=request.replaces.emptied,
     )
-
-
-def highest_epoch(survey: Survey) -> int:
-    """The highest epoch that a server reports, or has on its disk."""
-    epochs = [facts.srvr.value.epoch for facts in survey.servers if facts.srvr.value]
-    for history in (facts.disk.value.history for facts in survey.servers if facts.disk.value):
-        epochs += [history.accepted or 0, history.current or 0, (history.end or 0) >> 32]
-    return max(epochs, default=0)
 
 
 def refuse_without_name(request_command: str, recovery: Recovery) -> Refusal:

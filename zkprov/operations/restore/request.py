@@ -24,14 +24,15 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.rebuild.data_settings import overridden, with_data_settings
+from zkprov.operations.rebuild.fences import read_fences
 from zkprov.operations.rebuild.first_host import complete_first_host
+from zkprov.operations.rebuild.progress import health_without_unrelated, reachable_hosts, why_outdated
 from zkprov.operations.rebuild.release import with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.request import fenced_error, release_on
+from zkprov.operations.recover.request import release_on
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import serves
 from zkprov.operations.restore.plan import plan_restore
-from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
 from zkprov.plan.plan import Refusal
 
 
@@ -45,7 +46,8 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
     earlier = asked.replaces.recovery if asked.replaces else None
     health = health_without_unrelated(earlier, survey) if earlier else check_health(survey)
     if asked.replaces:
-        check_replaceable(asked.replaces, health, read_fences(ensemble, asked.replaces.recovery, survey))
+        fences = read_fences(ensemble, reachable_hosts(asked.replaces.recovery, survey))
+        check_replaceable(asked.replaces, health, fences)
 
     request = _with_host_facts(asked, ensemble, survey, health)
     recovery = plan_restore(health, ensemble.inventory, request)
@@ -55,10 +57,6 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
     check_configurable(ensemble, (recovery.host, *recovery.others))
     if serves(health):
         _check_may_change(ensemble, health, recovery)
-    inherited_fence = earlier.run if earlier else None
-    for name, holder in read_fences(ensemble, recovery, survey).items():
-        if holder and holder != inherited_fence:
-            raise fenced_error(ensemble.host(name), holder, request.command)
 
     listed = ensemble.inventory_host(recovery.host)
     recovery = with_release(recovery, request.releases, listed.release or "")
@@ -82,11 +80,6 @@ def _with_host_facts(asked: RestoreRequest, ensemble: Ensemble, survey: Survey, 
         releases={name: release_on(ensemble, name) or earlier_release for name in reachable},
         free={name: capacity.free for name, capacity in capacities.items() if capacity.free is not None},
     )
-
-
-def read_fences(ensemble: Ensemble, recovery: Recovery, survey: Survey) -> dict[str, str | None]:
-    """Host → the run that has its fence, for the hosts of the restore that the survey has reached."""
-    return {name: ensemble.host(name).fence.held_by() for name in reachable_hosts(recovery, survey)}
 
 
 def check_replaceable(begun: UnfinishedRecovery, health: Health, fences: dict[str, str | None]) -> None:

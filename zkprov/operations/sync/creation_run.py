@@ -18,7 +18,7 @@ from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, each_once
 from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, Stage, plan_bootstrap
 from zkprov.operations.bootstrap.request import request_bootstrap
-from zkprov.operations.bootstrap.steps import BootstrapRun
+from zkprov.operations.bootstrap.run import BootstrapRun
 from zkprov.operations.rebuild.first_server import refusal_text
 from zkprov.operations.sync.handler import SHOW_REST
 from zkprov.operations.sync.traits import COMMAND

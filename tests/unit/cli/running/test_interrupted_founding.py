@@ -6,7 +6,7 @@ import pytest
 
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError
 from zkprov.model.suggestion import Suggestion
-from zkprov.operations.bootstrap.steps import CONTINUE
+from zkprov.operations.bootstrap.run import CONTINUE
 from zkprov.operations.rebuild.first_server import resumable
 
 AGAIN = CONTINUE.line()

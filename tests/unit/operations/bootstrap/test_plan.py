@@ -11,10 +11,12 @@ from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
-from zkprov.operations.bootstrap.steps import first_advice
+from zkprov.operations.bootstrap.run import CONTINUE
+from zkprov.operations.bootstrap.steps import with_bootstrap
 from zkprov.plan.plan import Refusal
 
 OURS = "bootstrap-zk1"
@@ -52,11 +54,11 @@ def founded(founding: bool) -> FakeSurvey:
         ((("", "bring zk2 back"), ("zkprov add-node zk3", "after that")), "bring zk2 back"),
         ((("", "free port 2181"), ("zkprov check", "shows all gates")), "free port 2181"),
         ((("zkprov upgrade --to 3.9.5", ""), ("zkprov add-node zk3", "again")), "zkprov upgrade --to 3.9.5"),
-        ((("zkprov add-node zk3 --wait", "waits"),), "zkprov status"),
+        ((("zkprov add-node zk3 --wait", "waits"),), CONTINUE.line()),
     ],
 )
 def test_the_advice_after_a_refusal_leaves_out_add_node(ways: tuple[tuple[str, str], ...], said: str) -> None:
-    assert first_advice(Refusal("R8", "no", next=ways)).line() == said
+    assert with_bootstrap(Suggestion(*way) for way in ways)[0].line() == said
 
 
 def test_empty_hosts_begin_with_the_first_one() -> None:

@@ -11,7 +11,7 @@ import pytest
 from tests.simulation.parts import Parts
 from tests.support.backed_up_ensemble import room
 from tests.support.backups import Server
-from tests.support.surveys import healthy, inventory, members
+from tests.support.surveys import disk_of, healthy, inventory, members
 from tests.unit.operations.heal.test_steps import planned
 from zkprov.engine.runner import Runner
 from zkprov.hosts import backups
@@ -20,8 +20,10 @@ from zkprov.model.cluster.server import Server as Line
 from zkprov.model.errors import NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.recovery import Recovery, Survivor
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts, Survey
+from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.heal import steps as heal_steps
-from zkprov.operations.recover import steps as recover_steps
+from zkprov.operations.rebuild.from_disk import FromDisk
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Plan
 from zkprov.plan.step_kinds import StepKind
 
@@ -117,16 +119,16 @@ def test_no_disk_is_moved_before_the_first_backup_is_checked(
         return found
 
     monkeypatch.setattr(backups, "seal", sealed)
-    stopped_server = ServerFacts("zk1", None, srvr=Fact("srvr", FactOutcome.REFUSED))
-    runner = runner_on(hosts, Survey("kafka", 1.8e9, 0.0, (stopped_server,)))
+    refused: Fact[Any] = Fact("srvr", FactOutcome.REFUSED)
+    disks = {f"zk{n}": Fact("disk", FactOutcome.OK, disk_of(n, two, active=False)) for n in (1, 2)}
+    servers = tuple(ServerFacts(name, None, srvr=refused, disk=disk) for name, disk in disks.items())
+    runner = runner_on(hosts, Survey("kafka", 1.8e9, 0.0, servers))
+    replace_host(runner.ensemble, msgspec.structs.replace(runner.ensemble.inventory_host("zk1"), release="3.9.5"))
     if wrong == "no files for the founder":
-        recover_steps.replace_host(
-            runner.ensemble, msgspec.structs.replace(runner.ensemble.inventory_host("zk1"), release="3.9.5")
-        )
         runner.ensemble.templates = tmp_path
         (tmp_path / "zoo.cfg.j2").write_text("{{ no_such_variable }}")
-    begun = recover_steps.UnfinishedRecovery(made, "20270115T080000Z-recover-1", "op")
+    begun = UnfinishedRecovery(made, "20270115T080000Z-recover-1", "op")
     with pytest.raises(ZkprovError, match=WHY[wrong]) as stopped:
-        recover_steps.RecoverRun(runner, begun, lambda _: None).recover()
+        FromDisk(runner, begun, lambda _: None).rebuild()
     assert not isinstance(stopped.value, StaleError)
     assert all(h.data.has_content() for h in hosts.values()), "each disk is where it was"

@@ -8,16 +8,17 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.support.surveys import OTHERS, disk_of, healthy, host, members, serving
+from tests.support.surveys import OTHERS, disk_of, healthy, host, inventory, members, serving
 from tests.unit.operations.restore.test_plan import BACKUP, NAME, accepted, lost, planned, saved
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.rebuild.data_settings import with_taken
+from zkprov.operations.rebuild.dead_hosts import with_new_losses
 from zkprov.operations.rebuild.first_host import lacking_notes, taken_by
+from zkprov.operations.rebuild.progress import health_without_unrelated, why_outdated
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import Attested
-from zkprov.operations.restore.progress import health_without_unrelated, why_outdated, without_dead
 from zkprov.operations.restore.request import check_replaceable
 from zkprov.operations.restore.source import is_other_source
 
@@ -44,7 +45,7 @@ def test_an_unrelated_server_does_not_end_it() -> None:
 @pytest.mark.parametrize("attested", [Attested(dead={"zk2": "burnt"}), Attested(wiped={"zk2": "mkfs"})])
 def test_rejects_a_confirmation_without_effect(attested: Attested) -> None:
     with pytest.raises(BadInput, match="zk2"):
-        without_dead(begun_until("moving"), EMPTY.survey, attested)
+        with_new_losses(begun_until("moving"), inventory(3), EMPTY.survey, attested)
 
 
 def test_notices_another_source() -> None:
@@ -59,7 +60,7 @@ def test_another_backup_keeps_the_members_and_the_fences() -> None:
     not_loaded = EMPTY.having(1, disk=disk_of(1, members((1,), version=0x800000000), active=False))
     other = saved(members=members((1, 2), version=1))
     made = accepted(planned(not_loaded, other, replaces=earlier))
-    assert (made.base, made.others, made.restored_from.epoch) == (PLAN.base, ("zk2", "zk3"), 7)
+    assert (made.base, made.others, made.restored_from.epoch) == (PLAN.base, ("zk2", "zk3"), 8)
     first_dead = accepted(planned(EMPTY.having(1, disk=FactOutcome.TIMEOUT), replaces=earlier, dead={"zk1": "burnt"}))
     assert (first_dead.host, first_dead.run) == ("zk2", PLAN.run)
 

@@ -1,0 +1,177 @@
+"""Adds the other servers to a first server, each by an ordinary run of `add-node`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
+from zkprov.checks.copies.copy import was_read
+from zkprov.checks.health import check_health
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Journal, Run
+from zkprov.engine.run.step_admission import OutOfTime
+from zkprov.engine.runner import Runner
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.cluster.server import Role
+from zkprov.model.errors import InterruptedRun, Unsafe
+from zkprov.model.repair.recovery import ADDITIONS, UNFINISHED
+from zkprov.model.suggestion import STATUS, Suggestion, suggestion_lines
+from zkprov.model.survey.facts import Survey
+from zkprov.operations.add_node.request import non_member_hosts, request_add
+from zkprov.operations.capacity import check_capacity
+from zkprov.operations.connect_string.after_change import clients_after
+from zkprov.operations.rebuild.first_host import apply_kept_setup
+from zkprov.operations.rebuild.first_server import refusal_text
+from zkprov.operations.rebuild.progress import health_without_unrelated
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+from zkprov.operations.recover.plan import Joins, joins_of
+from zkprov.operations.restore.arguments import OTHER_HISTORY
+from zkprov.operations.restore.data_holders import serves
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.run_state import OPEN_STATES, State
+
+CONTINUES_S = 24 * 3600
+"""After this time, the same command is taken for a new one."""
+HEAL = Suggestion("zkprov heal --plan", "compares the sides and shows the repair")
+RESTART_CLIENTS = "restart all clients: they remember sessions and data from before the restore"
+
+
+class Rebuilt(msgspec.Struct, frozen=True):
+    """A rebuild whose first server has served since `at`, and whose command has not ended. It blocks no other command."""
+
+    begun: UnfinishedRecovery
+    at: float
+
+
+def note_additions(runner: Runner, begun: UnfinishedRecovery) -> None:
+    runner.journal.keep(ADDITIONS, begun.recovery.ensemble, msgspec.json.encode(Rebuilt(begun, runner.clock.now())))
+
+
+def forget_additions(journal: Journal, ensemble: str) -> None:
+    if journal.documents(ADDITIONS, ensemble):
+        journal.drop(ADDITIONS, ensemble)
+
+
+def unfinished_additions(ensemble: Ensemble, journal: Journal, *, wait: bool) -> Rebuilt | None:
+    """The rebuild that was interrupted after its first server had started, if it has work left that it can do now."""
+    name = ensemble.inventory.ensemble
+    documents = journal.documents(ADDITIONS, name)
+    if not documents or journal.documents(UNFINISHED, name):
+        return None
+    try:
+        rebuilt = msgspec.json.decode(documents[0], type=Rebuilt)
+    except msgspec.MsgspecError:
+        return None  # `add-node` does the same work
+    if ensemble.clock.now() - rebuilt.at > CONTINUES_S:
+        return None
+
+    survey = ensemble.survey(clients=False)
+    joins = joins_of(rebuilt.begun.recovery, ensemble.inventory, wait=wait)
+    missing = set(non_member_hosts(ensemble, survey)) & {*joins.voters, *joins.observers}
+    has_work = missing or _unfinished_runs(journal, rebuilt.begun)
+    return rebuilt if has_work and serves(check_health(survey)) else None
+
+
+def _unfinished_runs(journal: Journal, begun: UnfinishedRecovery) -> list[Run]:
+    """The record of the rebuild itself and those of its additions, as far as they have not ended."""
+    recovery = begun.recovery
+
+    def is_ours(run: Run) -> bool:
+        is_addition = run.kind == PlanKind.ADD and all(joiner.host in recovery.others for joiner in run.plan.joiners)
+        return is_addition or run.id == begun.id
+
+    return list(filter(is_ours, journal.runs(recovery.ensemble, tuple(OPEN_STATES))))
+
+
+def add_members(runner: Runner, begun: UnfinishedRecovery, options: Options) -> Result | None:
+    """Add the former members that can be reached, with the ids and roles that they had. None if none was added.
+
+    Raises Unsafe if there is a second leader at the end.
+    """
+    ensemble = runner.ensemble
+    recovery = begun.recovery
+    survey = ensemble.survey(clients=False)
+    reachable = tuple(name for name in recovery.others if was_read(survey.by_name(name)))
+    apply_kept_setup(ensemble, begun, reachable)
+    joins = joins_of(msgspec.structs.replace(recovery, others=reachable), ensemble.inventory, wait=options.wait)
+    voters = joins_of(recovery, ensemble.inventory, wait=True).voters
+    joins = joins._replace(later=tuple(name for name in voters if name not in joins.voters))
+
+    result = _resume(runner, begun)
+    if result is None or not result.exit_code:
+        accepted = tuple(risk for risk in options.accepted if risk != OTHER_HISTORY)
+        result = add_others(runner, joins, msgspec.structs.replace(options, accepted=accepted)) or result
+    if result is not None and result.exit_code:
+        advice = Suggestion("zkprov status", "the data is back; add each member that is still missing with add-node")
+        return msgspec.structs.replace(result, next=(*result.next, advice.line()))
+
+    forget_additions(runner.journal, recovery.ensemble)
+    health = health_without_unrelated(recovery, ensemble.survey(clients=False))
+    if len(health.leaders) > 1:
+        raise Unsafe(f"rebuilt, but not safe: {health.headline}", place=recovery.ensemble, remedy=HEAL)
+    if result is not None and joins.later:
+        result = _with_later_voters(runner, result, joins.later, health.topology.survey)
+    if result is not None and recovery.restore:
+        result = msgspec.structs.replace(result, next=(*result.next, RESTART_CLIENTS))
+    return result
+
+
+def _resume(runner: Runner, begun: UnfinishedRecovery) -> Result | None:
+    runs = [run.id for run in _unfinished_runs(runner.journal, begun)]
+    if begun.id in runs:
+        runner.journal.finish(begun.id, State.DONE, runner.clock.now())
+        runs.remove(begun.id)
+    return runner.resume() if runs else None
+
+
+def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
+    """Add the voters, then the observers. Returns the last result, or the first failed one; None if no server was added."""
+    result = None
+    for role, names in ((Role.PARTICIPANT, joins.voters), (Role.OBSERVER, joins.observers)):
+        if not names:
+            continue
+        survey = runner.ensemble.survey()
+        missing = non_member_hosts(runner.ensemble, survey)
+        if wanted := [name for name in names if name in missing]:
+            plan = _plan_to_add(runner, survey, wanted, msgspec.structs.replace(options, role=role))
+            try:
+                result = runner.apply(plan)
+            except OutOfTime as late:
+                raise late.as_interruption(*_suggest_adding(runner, joins)) from None
+            if result.exit_code:
+                break
+    return result
+
+
+def _suggest_adding(runner: Runner, joins: Joins) -> Iterator[Suggestion]:
+    """The commands for the servers that a rebuilt ensemble still lacks."""
+    missing = non_member_hosts(runner.ensemble, runner.ensemble.survey(clients=False))
+    for names, option in (((*joins.voters, *joins.later), "--wait"), (joins.observers, "--role observer")):
+        if wanted := [name for name in names if name in missing]:
+            yield Suggestion(f"zkprov add-node {' '.join(wanted)} {option}")
+
+
+def _with_later_voters(runner: Runner, result: Result, later: Sequence[str], survey: Survey) -> Result:
+    """The result of the last addition, with the command that adds the voters that had to wait."""
+    # a connect string would lack the voters that are still to come; their `add-node` prints it
+    clients = clients_after(runner.ensemble, runner.journal.find_run(result.run).plan, runner.survey_after_run)
+    clients = msgspec.structs.replace(clients, members_changed=False, connect_string=None)
+    add = Suggestion(f"zkprov add-node {' '.join(later)} --wait", "waits for the newcomer period (R2)")
+    lines = suggestion_lines((*suggest_reaching(unread_hosts(survey, later)), add))
+    return msgspec.structs.replace(result, clients=clients, next=(*lines, *result.next))
+
+
+def _plan_to_add(runner: Runner, survey: Survey, names: Sequence[str], options: Options) -> Plan:
+    """Raises InterruptedRun if it is refused, because the hosts have changed."""
+    ensemble = runner.ensemble
+    planned, observation = request_add(ensemble, names, options, runner.who, survey)
+    if isinstance(planned, Plan):
+        planned = check_capacity(ensemble, observation, planned)
+    if isinstance(planned, Refusal):
+        problem = f"the first server has started, but {', '.join(names)} could not be added: {refusal_text(planned)}"
+        remedy = planned.next
+        raise InterruptedRun(problem, place=ensemble.inventory.ensemble, remedy=remedy or STATUS)
+    return planned

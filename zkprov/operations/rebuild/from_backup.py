@@ -1,0 +1,108 @@
+"""The source of `backup restore`: a backup on any host, or on this machine."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.ensemble.ledger.store import FirstEntries
+from zkprov.hosts.backup_copies import BackupCopy
+from zkprov.hosts.data_copy import where_moved
+from zkprov.hosts.host import Host
+from zkprov.model.errors import NoAnswerError, UnreachableError, ZkprovError
+from zkprov.model.repair.recovery import Restore
+from zkprov.model.suggestion import Remedy, Suggestion, manual_step
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import LedgerMember, Retired
+from zkprov.operations.rebuild.additions import RESTART_CLIENTS
+from zkprov.operations.rebuild.first_server import FirstSession
+from zkprov.operations.rebuild.run import RebuildRun
+from zkprov.operations.restore.plan import needs_sending
+
+
+class FromBackup(RebuildRun):
+    @property
+    def restore(self) -> Restore:
+        return self.recovery.restored_from
+
+    def provide_copy(self) -> BackupCopy:
+        first = self.first
+        name = self.restore.backup.name
+        if not needs_sending(self.restore, first.name):
+            return BackupCopy.made_on(first, name)
+        copy = BackupCopy.received_by(first, name)
+        # once data is moved, the restore depends on the source only if the copy is lost
+        if not (self.begun.moving and _exists(copy)):
+            self._send(first)
+        return copy
+
+    def _send(self, first: Host) -> None:
+        backup = self.restore.backup
+        if self.restore.folder:
+            source = BackupCopy(backup.name, self.restore.folder)
+        else:
+            source = BackupCopy.made_on(self.ensemble.host(backup.host), backup.name)
+        self.say(f"{first.name}: copy the backup from {self.restore.folder or backup.host}")
+        meter = self.meters.start("copying the backup", first.name)
+
+        def copied(size: int) -> None:
+            self.raise_if_interrupted()
+            meter.report("copying the backup", min(size, backup.size), total=backup.size, unit="bytes")
+
+        source.send(first, copied)
+
+    def remedy_for_damage(self, copy: BackupCopy) -> Remedy:
+        if self.begun.moving:
+            return manual_step("put an undamaged copy there, or restore another backup")
+        return Suggestion("zkprov abort", "ends the restore")
+
+    def why_source_changed(self, survey: Survey, names: Sequence[str]) -> str:
+        """No disk matters, because the plan gives up all writes since the backup."""
+        return ""
+
+    def write_entries(self, session: FirstSession, entries: FirstEntries, member: LedgerMember) -> None:
+        """Replace what the backup's ledger says about runs, the lock, a pause and servers. Its UUID remains."""
+        founder = self.recovery.founder
+        topology, _, ledger = session
+        ledger.forget_runs()
+        ledger.ensure_created(entries)
+        ledger.end_founding()
+
+        saved = ledger_in(topology)
+        if saved:
+            for server_id in saved.members:
+                ledger.remove_member(server_id)
+        ledger.add_member(founder.id, member)
+
+        if saved and self.restore.retired is not None:
+            for retired in saved.retired:
+                ledger.clear_retired(retired.id)
+        for retired in self._retired():
+            ledger.retire(retired)
+        ledger.clear_retired(founder.id)
+        self.say(f"{self.recovery.ensemble} has the data of {self.restore.backup.name} again")
+        self.say(RESTART_CLIENTS)
+
+    def _retired(self) -> Iterator[Retired]:
+        """The ledger's entries for all servers without a vote now. Of two with one id, the later one counts."""
+        yield from self.restore.retired or ()
+        for lost in self.recovery.gone:
+            yield self.retired_entry(lost.server, lost.host, f"restore: {lost.why}", fate=lost.fate)
+        labels = self.begun.emptied
+        for name, server in reversed(self.restore.cleared):
+            if name not in labels:
+                continue
+            where = where_moved(self.ensemble.host(name), labels[name])
+            reason = "restore: its data was moved aside, and must not be put back"
+            yield self.retired_entry(server, name, reason, fate="wiped", where=where)
+
+
+def _exists(copy: BackupCopy) -> bool:
+    """Raises if the host does not answer, because sending the backup again would delete the copy first."""
+    try:
+        copy.about()
+    except (UnreachableError, NoAnswerError):
+        raise
+    except ZkprovError:
+        return False
+    return True

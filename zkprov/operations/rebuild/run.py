@@ -1,0 +1,382 @@
+"""Rebuilds an ensemble from one copy of its data: stops all servers, moves their data aside, and starts one with that copy.
+
+No server serves meanwhile, so the run is recorded in the journal of this machine, and every host is fenced. Each action
+can be repeated. The copy is complete and checked before the servers stop, and all have stopped before any data is moved.
+Until then, `abort` can end the run. A fresh survey comes before each move and before the start (`_check`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+import msgspec
+
+from zkprov.checks.changes.effects import why_not_stopped
+from zkprov.checks.cluster.server_reports import client_of, leads
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.copies.copy import has_empty_disk, may_serve_unseen, was_read
+from zkprov.checks.health import Health
+from zkprov.engine.admission.left_fences import is_rebuild
+from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
+from zkprov.engine.resume.ledger_run import unfinished_run_error
+from zkprov.engine.runner import Runner
+from zkprov.engine.steps.effects import prove_on
+from zkprov.ensemble.ledger.store import FirstEntries
+from zkprov.hosts import backups
+from zkprov.hosts.backup_copies import BackupCopy, drop_received
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.transport import FenceHolder
+from zkprov.model.cluster.server import Server
+from zkprov.model.errors import BusyError, NotHealthyError, StaleError, Unsafe, ZkprovError
+from zkprov.model.repair.recovery import UNFINISHED, Recovery
+from zkprov.model.suggestion import Remedy, Suggestion, manual_step
+from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import RECOVERED, LedgerMember, Retired
+from zkprov.operations.rebuild.additions import HEAL, note_additions
+from zkprov.operations.rebuild.fences import read_fences, release_hosts
+from zkprov.operations.rebuild.first_epoch import first_epoch, highest_epoch, with_version
+from zkprov.operations.rebuild.first_host import apply_kept_setup
+from zkprov.operations.rebuild.first_server import FirstServerRun, FirstSession
+from zkprov.operations.rebuild.progress import (
+    first_config,
+    health_without_unrelated,
+    reachable_hosts,
+    returned_servers,
+    serving_elsewhere,
+    why_outdated,
+)
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery, continuation
+from zkprov.operations.recover.plan import BACKUPS
+from zkprov.operations.restore.data_holders import REACH_CLIENT_PORT, serves
+from zkprov.plan.bounds import MOST_ATTEMPTS
+from zkprov.plan.run_state import OPEN_STATES
+
+
+class RebuildRun(FirstServerRun):
+    """Starts the first server with the kept copy. A subclass supplies that copy, and its entries for the ledger."""
+
+    def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
+        super().__init__(runner, begun.recovery.run, say)
+        self.runner = runner
+        self.begun = begun
+        self.again = continuation(begun.recovery)
+        self._has_started_first = False
+
+    @property
+    def recovery(self) -> Recovery:
+        return self.begun.recovery
+
+    @property
+    def first(self) -> Host:
+        return self.ensemble.host(self.recovery.host)
+
+    # What a source implements
+
+    def provide_copy(self) -> BackupCopy:
+        """Put the copy on the first server's host, unless it is there."""
+        raise NotImplementedError
+
+    def remedy_for_damage(self, copy: BackupCopy) -> Remedy:
+        raise NotImplementedError
+
+    def why_source_changed(self, survey: Survey, names: Sequence[str]) -> str:
+        """How the disks of these hosts make the copy the wrong one to keep; empty if they do not."""
+        raise NotImplementedError
+
+    def write_entries(self, session: FirstSession, entries: FirstEntries, member: LedgerMember) -> None:
+        """Bring the ledger up to date. `entries`: for data that has no ledger. `member`: the first server."""
+        raise NotImplementedError
+
+    # The steps
+
+    def rebuild(self) -> None:
+        """Returns when the first server is the only leader, and the ledger is written.
+
+        Raises NotHealthyError, BusyError, StaleError, Unsafe, InterruptedRun.
+        """
+        if not (self.recovery.restore or self.recovery.survivors):
+            raise self.end_as_outdated("all hosts with data have died")
+        apply_kept_setup(self.ensemble, self.begun, [self.recovery.host])
+        health = self._check()
+        survey = health.topology.survey
+        if self.begun.restored:
+            self._check_restored_data(survey)
+        elif not self.begun.moved:
+            self._check_source(survey, self.recovery.hosts)
+        files = {} if self.begun.restored else self._first_files(survey)
+        self._claim(health)
+
+        if not self.begun.restored:
+            copy = self._checked_copy()
+            if not self.begun.moved:
+                self._stop_all()
+                self._move_aside(copy)
+            self._load(copy, files)
+        self._start()
+        self._write_ledger()
+        self._end()
+
+    def _first_files(self, survey: Survey) -> dict[str, str]:
+        files = self.render_first_files(self.recovery.host, self.recovery.founder, survey)
+        # `initialize` would let it vote without data, but it has data
+        files.pop("initialize", None)
+        return files
+
+    def _claim(self, health: Health) -> None:
+        """Fence the hosts, under the lock if there is a quorum. The lock would end with the ensemble; the fences remain."""
+        survey = health.topology.survey
+        if self.begun.moving or not serves(health):
+            self._fence(survey)
+            return
+        with (
+            open_write_access(self.runner, survey) as access,
+            locked(self.runner, access, self.begun.id, begins=True),
+        ):
+            check_not_paused(access.ledger)
+            run = access.ledger.read_run()
+            if run is not None and run.state in OPEN_STATES:
+                raise unfinished_run_error(run)
+            self._fence(survey)
+
+    def _fence(self, survey: Survey) -> None:
+        # the record comes first, so that the next attempt knows each fence as its own
+        self._advance()
+        try:
+            self.fence_all(map(self.ensemble.host, reachable_hosts(self.recovery, survey)))
+        except BusyError:
+            if not self.begun.moving:
+                self._release(survey)
+            raise
+        self._advance(fenced=True)
+
+    def _checked_copy(self) -> BackupCopy:
+        copy = self.provide_copy()
+        self.meters.start("comparing checksums", self.recovery.host)
+        if damaged := copy.damaged_files():
+            problem = f"{copy.folder} is damaged: {damaged[0]}"
+            raise NotHealthyError(problem, place=self.recovery.host, remedy=self.remedy_for_damage(copy))
+        return copy
+
+    def _stop_all(self) -> None:
+        """Stop the leader last, so that there is no election."""
+        leaders = {facts.name for facts in self._check().topology.survey.servers if leads(facts)}
+        for name in sorted(self.recovery.hosts, key=lambda name: name in leaders):
+            self.raise_if_interrupted()
+            self.stop_server(self.ensemble.host(name))
+
+        survey = self._check().topology.survey
+        for name in self.recovery.hosts:
+            prove_on(self, name, why_not_stopped, survey)
+        self._check_source(survey, self.recovery.hosts)
+        self.raise_if_interrupted()
+        self._advance(moving=True)
+
+    def stop_server(self, host: Host) -> None:
+        host.fence.take(self.holder)
+        if host.service.is_active():
+            self.say(f"{host.name}: stop")
+            self.meters.start("stopping", host.name)
+        # also without a process, because systemd may be about to start one
+        host.service.stop(STOP_S)
+
+    def _move_aside(self, copy: BackupCopy) -> None:
+        """Move the data of all hosts aside, that of the first server last."""
+        for name in sorted(self.recovery.hosts, key=lambda name: name == self.recovery.host):
+            self.raise_if_interrupted()
+            self._check()
+            copy.about()  # raises if the copy is gone
+            if where := self._clear(self.ensemble.host(name), self.begun.label):
+                self.say(f"{name}: data moved to {where}")
+        self._advance(moved=True)
+
+    def _clear(self, host: Host, label: str) -> str:
+        """Disable and stop the server, and move its data aside. Returns where that is; empty if it had no folders."""
+        host.fence.take(self.holder)
+        # also without folders: a disk that is mounted later must not start a server
+        host.service.disable()
+        self.stop_server(host)
+        return host.data.set_aside(label) if host.data.has_folders() else ""
+
+    def _load(self, copy: BackupCopy, files: dict[str, str]) -> None:
+        first = self.first
+        self.raise_if_interrupted()
+        if first.data.has_folders():
+            where = self._clear(first, f"unfinished-{self.attempt}")
+            self.say(f"{first.name}: files of an earlier attempt were moved to {where}")
+
+        epoch = first_epoch(self.begun.highest_epoch, self.clock.now())
+        self.say(f"{first.name}: install, configure, restore the data of {copy.name}")
+        self.meters.start("installing", first.name)
+        first.new_server.install()
+        first.new_server.configure(with_version(files, first.host.config_dir, epoch), self.holder)
+        first.fence.take(self.holder)
+        self.meters.start("restoring its data", first.name)
+        copy.restore(epoch - 1)
+        self._advance(restored=True, epoch=epoch)
+
+    def _start(self) -> None:
+        first = self.first
+        self._check()
+        first.fence.take(self.holder)
+        self._has_started_first = not first.service.is_active()
+        self.start_first(first)
+        self.await_first_leader(first.name)
+
+    def _write_ledger(self) -> None:
+        recovery = self.recovery
+        season_s = self.begun.season_s
+        topology = self._check().topology
+        self.meters.start("writing the ledger")
+        with self.first_session(recovery.host, recovery.founder, topology) as session:
+            live = session.live
+            mark = self.first.data.mark_disk()
+            disks = {recovery.founder.id: mark}
+            entries = FirstEntries(live=live, voting=live.voters, disks=disks, season_s=season_s, confirmed=live.voters)
+            # the first server has all data, so it is no newcomer
+            member = LedgerMember(since_ms=0, disk=mark, confirmed=live.version, seasoned=True, season_s=season_s)
+            self.write_entries(session, entries, member)
+
+    def retired_entry(self, server: Server, host: str, reason: str, *, fate: str, where: str = "") -> Retired:
+        return Retired(
+            id=server.id,
+            host=host,
+            client=client_of(server),
+            since_ms=0,
+            where=where,
+            fate=fate,
+            last_list=self.recovery.base,
+            reason=f"{reason} ({self.begun.by})",
+        )
+
+    def _end(self) -> None:
+        survey = self._check().topology.survey
+        if self.recovery.restore:
+            drop_received(self.first)
+        self._advance(fenced=False)
+        note_additions(self.runner, self.begun)
+        for note in self._release(survey):
+            self.say(note)
+
+    def _advance(self, **progress: object) -> None:
+        """Record the run, with new values for fields of `UnfinishedRecovery`."""
+        self.begun = msgspec.structs.replace(self.begun, **progress)
+        self.runner.journal.keep(UNFINISHED, self.recovery.ensemble, msgspec.json.encode(self.begun))
+
+    def _release(self, survey: Survey) -> list[str]:
+        notes = release_hosts(self.ensemble, self.begun, self.holder, survey)
+        self.runner.journal.drop(UNFINISHED, self.recovery.ensemble)
+        return notes
+
+    # The checks
+
+    def _check(self) -> Health:
+        """A fresh survey. Raises NotHealthyError if the run must wait, and ends it if it no longer fits the ensemble."""
+        health = self._survey()
+        survey = health.topology.survey
+        fences = read_fences(self.ensemble, reachable_hosts(self.recovery, survey))
+        if why := why_outdated(self.begun, health, fences):
+            raise self.end_as_outdated(why, survey)
+        self._check_hosts_answer(survey)
+        # the next record stores it, and one comes before any disk is moved
+        self.begun = msgspec.structs.replace(self.begun, epoch=max(self.begun.epoch, highest_epoch(survey)))
+        if returned := [gone.host for gone in returned_servers(self.begun, survey)]:
+            self._clear_returned(returned, survey)
+        return health
+
+    def _survey(self) -> Health:
+        return health_without_unrelated(self.recovery, self.ensemble.survey())
+
+    def _check_hosts_answer(self, survey: Survey) -> None:
+        if missing := [name for name in self.begun.needed_hosts if not was_read(survey.by_name(name))]:
+            raise NotHealthyError("its disk cannot be read", place=missing[0], remedy=suggest_reaching(missing))
+        for facts in survey.servers:
+            is_starting = self.begun.moved and facts.name == self.recovery.host
+            if facts.name in self.recovery.hosts and may_serve_unseen(facts) and not is_starting:
+                problem = f"its server runs, but does not say whether it serves: {facts.srvr}"
+                raise NotHealthyError(problem, place=facts.name, remedy=REACH_CLIENT_PORT)
+
+    def _check_source(self, survey: Survey, names: Sequence[str]) -> None:
+        if why := self.why_source_changed(survey, names):
+            raise self.end_as_outdated(why, survey)
+
+    def _clear_returned(self, names: Sequence[str], survey: Survey) -> None:
+        """Move the data of lost servers aside. They would drop their later writes, and could elect a leader among themselves."""
+        readable = [name for name in names if was_read(survey.by_name(name))]
+        if not self._may_have_served():
+            if unread := ", ".join(name for name in names if name not in readable):
+                remedy = f"let zkprov reach {unread} by SSH, or switch {unread} off"
+                raise NotHealthyError("was confirmed as lost, but is back", place=unread, remedy=remedy)
+            self._check_source(survey, readable)
+        for name in readable:
+            host = self.ensemble.host(name)
+            # the run that the lost quorum has interrupted ends with the rebuild
+            if (run := host.fence.held_by()) and not is_rebuild(run):
+                host.fence.release(FenceHolder(run, MOST_ATTEMPTS))
+            where = self._clear(host, f"{RECOVERED}{int(self.clock.now())}")
+            self.say(f"{name} was confirmed as lost, but is back: its data was moved to {where}")
+
+    def _check_restored_data(self, survey: Survey) -> None:
+        """Make sure that the first server still has its data, and a configuration that protects it."""
+        name = self.recovery.host
+        facts = survey.by_name(name)
+        if has_empty_disk(facts):
+            raise NotHealthyError("it has lost the restored data", place=name, remedy=self.again)
+        config = first_config(self.recovery, survey)
+        if config is not None and (config.version or self._has_later_writes()):
+            return
+        if self._has_later_writes():
+            raise self.end_as_outdated(f"{name} has other members now, and later writes", survey)
+        if facts is not None and not facts.serving:
+            self.begun = self.begun.without_copy()
+
+    def _may_have_served(self) -> bool:
+        """Whether clients may have written to the first server."""
+        return self.begun.restored and (self.first.service.is_active() or self._has_later_writes())
+
+    def _has_later_writes(self) -> bool:
+        first = self.first
+        return first.data.has_content() and backups.read_data_extent(first).zxid >> 32 > self.begun.kept_zxid >> 32
+
+    def end_as_outdated(self, why: str, survey: Survey | None = None) -> ZkprovError:
+        """End the run, and return the error that says so."""
+        survey = survey or self._survey().topology.survey
+        begun = self.begun
+        recovery = self.recovery
+        notes = self._withdraw_first(survey)
+        first = survey.by_name(recovery.host)
+        leads_alone = first is not None and leads(first) and begun.restored and not notes
+        others = serving_elsewhere(begun, survey)
+        if begun.moving:
+            notes.append(f"the data that the {recovery.noun} has moved aside is in folders named *.{begun.label}")
+        if begun.moving and not recovery.restore and not others:
+            notes.append(f"look for the backup {begun.backup}: it may be newer than the remaining disks")
+        notes += self._release(survey)
+
+        problem = f"the {recovery.noun} has ended: {why}"
+        remedy = [*map(manual_step, notes), Suggestion("zkprov status", "shows what to do now")]
+        if leads_alone and others and recovery.host not in others:
+            return Unsafe(f"{problem}; {recovery.host} leads too", place=recovery.ensemble, remedy=(*remedy, HEAL))
+        if not others:
+            has_source = recovery.restore or recovery.survivors
+            remedy.append(Suggestion(recovery.command, "plans again") if has_source else BACKUPS)
+        return StaleError(problem, place=recovery.ensemble, remedy=remedy)
+
+    def _withdraw_first(self, survey: Survey) -> list[str]:
+        """Move the restored copy aside, because the former members would adopt its configuration. Returns a note on that.
+
+        A first server that may have served remains if no other quorum serves. If both serve, `heal` lets the operator choose.
+        """
+        if not self.begun.moved or first_config(self.recovery, survey) is None:
+            return []
+        first = self.first
+        if first.fence.held_by() != self.recovery.run:
+            return []
+        may_have_served = self._may_have_served()
+        if may_have_served:
+            was_running = first.service.is_active() and not self._has_started_first
+            if was_running or not serving_elsewhere(self.begun, survey):
+                return []
+        where = self._clear(first, f"unfinished-{self.attempt}.u")
+        note = f"{first.name} is stopped, and the restored copy was moved to {where}"
+        return [f"{note}; clients may have written to it" if may_have_served else note]

@@ -23,6 +23,7 @@ import pytest
 from tests.pace import in_time
 from tests.real.conftest import MakeLab
 from tests.real.driver import Done, Load, Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
+from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("backup")]
@@ -244,6 +245,13 @@ def test_compressed_snapshots_are_loaded(make_lab: MakeLab, tmp_path: Path, meth
     assert checks == dict.fromkeys(("checksums", "loads", "zxid", "znodes"), True), done
     kept = [p.name for p in Path(lab.host(1).backups).glob("*/data/version-2/snapshot.*")]
     assert kept and all(name.endswith(f".{method}") for name in kept), kept
+    (folder,) = Path(lab.host(1).backups).glob("*/data")
+    copy = BackupCopy(folder.parent.name, str(folder.parent))
+    identity = copy.content(copy.about()).identity
+    assert identity is not None
+    with client(lab.host(1), lab=lab) as session:
+        created = session.exists(identity.path)
+    assert (identity.czxid, identity.ctime_ms) == (created.czxid, created.ctime)
 
 
 # -- where there is none

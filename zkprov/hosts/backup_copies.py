@@ -76,8 +76,8 @@ class BackupCopy:
         if reached.damaged:
             return BackupContent(about, folder, (reached.damaged,))
         compressed = any(path.startswith(DATA) and path.endswith(COMPRESSED) for path in paths)
-        history = None if compressed else self._perform(acts.ReadHistory(data, data))
-        identity = HistoryIdentity(history.path, history.czxid, history.ctime_ms) if history and history.path else None
+        history = self._perform(acts.ReadHistory(data, data))
+        identity = HistoryIdentity(history.path, history.czxid, history.ctime_ms) if history.path else None
         properties = self._perform(acts.ReadTtlProperties(data, data)).over(
             of_backup(self._read_manifest(), self._text)
         )

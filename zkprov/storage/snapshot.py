@@ -7,7 +7,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import BinaryIO, NamedTuple
 
-from zkprov.storage import snappy
+from zkprov.remote.files import snappy
 from zkprov.storage.damage import DamagedData
 
 FILE = struct.Struct(">4siq")
@@ -218,11 +218,18 @@ class Snapshot:
 def plain_chunks(stream: BinaryIO, name: str) -> Callable[[], bytes]:
     """A function that returns the next uncompressed bytes, empty at the end. It may raise `DamagedData`."""
     if name.endswith(".snappy"):
-        blocks = snappy.blocks(stream)
+        blocks = _snappy_blocks(stream)
         return lambda: next(blocks, b"")
     if name.endswith(".gz"):
         return _Gunzip(stream)
     return lambda: stream.read(CHUNK)
+
+
+def _snappy_blocks(stream: BinaryIO) -> Iterator[bytes]:
+    try:
+        yield from snappy.blocks(stream)
+    except snappy.DamagedBlock as error:
+        raise DamagedData(str(error), error.offset) from None
 
 
 class _Gunzip:

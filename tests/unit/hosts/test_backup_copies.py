@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support import zookeeper_files as zk
 from tests.support.backups import NAME, Server, either, host, made, server
 from zkprov.hosts import backup_copies, backups
 from zkprov.hosts.backup_copies import BackupCopy, drop_received, fetched_backups
@@ -14,6 +15,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import HistoryIdentity
 
 pytestmark = pytest.mark.programs
 
@@ -55,6 +57,25 @@ def test_a_fetched_backup_is_found_from_each_of_its_folders(part: Path) -> None:
         assert {path: about.name for path, about in fetched_backups(folder).items()} == {part: NAME}
     with pytest.raises(BadInput, match="no folder"):
         fetched_backups(part / "missing")
+
+
+@pytest.mark.parametrize("ending", ["", ".gz", ".snappy"])
+@pytest.mark.parametrize("has_torn_snapshot", [False, True])
+def test_the_ensemble_of_a_backup_is_read_however_it_is_compressed(
+    either: Host, server: Server, ending: str, has_torn_snapshot: bool
+) -> None:
+    nodes = [zk.node("/app", bytes(30_000)), zk.node("/zkprov"), zk.node("/zkprov/ensemble", czxid=3, ctime=7000)]
+    snapshot = zk.packed(zk.snapshot(nodes), ending)
+    server.drop("snapshot.0", "snapshot.100000005", "log.100000001")
+    server.snapshot(f"snapshot.100000005{ending}", snapshot)
+    if has_torn_snapshot:
+        server.snapshot(f"snapshot.100000006{ending}", snapshot[: len(snapshot) // 2])
+    failed = zk.multi(zk.delete("/zkprov/ensemble"), zk.error())
+    server.log("log.100000006", zk.log(zk.body(0x100000006, failed)))
+    made(LocalHost(either.host))
+
+    copy = BackupCopy.made_on(either, NAME)
+    assert copy.content(copy.about()).identity == HistoryIdentity("/zkprov/ensemble", 3, 7000)
 
 
 def test_a_changed_file_is_reported_before_anything_is_parsed(part: Path) -> None:

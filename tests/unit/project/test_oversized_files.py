@@ -17,6 +17,8 @@ from zkprov.model import limits
 from zkprov.model.limits import TooLarge
 from zkprov.remote.backup import files as backup_files
 from zkprov.remote.backup import folder as backup_folder
+from zkprov.remote.files.data_format import LARGEST_RECORD
+from zkprov.remote.files.jute import Fields
 from zkprov.remote.read import server_setup
 from zkprov.remote.shell import trace as shell_trace
 from zkprov.storage import snapshot, txn_log
@@ -84,19 +86,19 @@ def test_a_manifest_is_not_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 def test_a_record_of_a_backup_is_damage(tmp_path: Path) -> None:
-    most = backup_files.LARGEST_RECORD
+    most = LARGEST_RECORD
     with pytest.raises(ValueError, match=f"a length of {most + 1} bytes"):
         list(backup_files.records(str(log_beyond(tmp_path, most))))
     with pytest.raises(ValueError, match=f"a record of {most + 1} bytes"):
-        backup_files.JuteReader(io.BytesIO(zk.i(most + 1))).text()
+        Fields(io.BytesIO(zk.i(most + 1))).buffer()
 
 
 def test_a_transaction_for_salvage_is_damage(tmp_path: Path) -> None:
-    path = log_beyond(tmp_path, backup_files.LARGEST_RECORD)
+    path = log_beyond(tmp_path, LARGEST_RECORD)
     flaws: list[Flaw] = []
     with path.open("rb") as file:
         assert not list(txn_log.records(file, "log.1", flaws.append))
-    assert f"a length of {backup_files.LARGEST_RECORD + 1} bytes" in str(flaws)
+    assert f"a length of {LARGEST_RECORD + 1} bytes" in str(flaws)
 
 
 def test_an_item_of_a_snapshot_is_damage() -> None:

@@ -4,7 +4,6 @@
 """
 
 import errno
-import io
 import os
 import re
 import stat
@@ -12,7 +11,6 @@ from typing import Any, BinaryIO, Dict, Iterator, List, NamedTuple, Optional, Tu
 
 from ..files.data_format import (
     DAMAGE,
-    LARGEST_RECORD,
     LOG_HEADER_BYTES,
     LogReader,
     filled_bytes,
@@ -20,7 +18,9 @@ from ..files.data_format import (
     record_of,
 )
 from ..files.file_changes import create_file
+from ..files.jute import DELETES, PLAIN_CREATES, Transaction
 from ..files.safe_files import Refused, entries, is_same_place, is_there, may_read, open_file, status_of
+from ..files.snapshots import NO_OWNER, UNREADABLE, SnapshotReader
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Problem, refusal
 
@@ -276,50 +276,14 @@ def records(log: str) -> Iterator[Tuple[int, bytes]]:
 
 # --- to which ensemble the data belongs
 
-LASTING = ("/zkprov/ensemble", "/cluster/id")
-CREATE = 1
-CREATE2 = 15
-DELETE = 2
-MULTI = 14
+LASTING = (b"/zkprov/ensemble", b"/cluster/id")
+Creations = Dict[bytes, Tuple[int, int]]
+"""Path → (czxid, ctime in ms) of the znodes that can identify a history."""
 
 
-class JuteReader:
-    """Reads jute, the format of ZooKeeper's records. Raises ValueError for an incomplete one."""
-
-    def __init__(self, file: BinaryIO) -> None:
-        self.file = file
-
-    def take(self, size: int) -> bytes:
-        if size > LARGEST_RECORD:
-            raise ValueError(f"a record of {size} bytes")
-        content = self.file.read(size) if size > 0 else b""
-        if size > 0 and len(content) < size:
-            raise ValueError("it ends in the middle of a record")
-        return content
-
-    def int32(self) -> int:
-        return int.from_bytes(self.take(4), "big", signed=True)
-
-    def int64(self) -> int:
-        return int.from_bytes(self.take(8), "big", signed=True)
-
-    def buffer(self) -> bytes:
-        """Bytes that follow their length."""
-        return self.take(self.int32())
-
-    def text(self) -> str:
-        return self.buffer().decode("utf-8", "replace")
-
-    def skip_acls(self) -> None:
-        for _ in range(self.int32()):
-            self.int32()  # permissions
-            self.text()  # scheme
-            self.text()  # id
-
-
-def identifies_history(path: str) -> bool:
+def identifies_history(path: bytes) -> bool:
     """Whether the creation of this znode can identify a history: it is in `LASTING`, or a child of the root."""
-    return path in LASTING or (path.count("/") == 1 and path not in ("/", "/zookeeper"))
+    return path in LASTING or (path.count(b"/") == 1 and path not in (b"/", b"/zookeeper"))
 
 
 def read_history(request: Dict[str, Any]) -> Dict[str, Any]:
@@ -328,75 +292,41 @@ def read_history(request: Dict[str, Any]) -> Dict[str, Any]:
     Reads the newest complete snapshot and the logs after it. Raises ValueError if that is impossible.
     """
     snapshots, logs = data_files(request)
-    known = {}  # type: Dict[str, Tuple[int, int]]
-    if snapshots[0].endswith(COMPRESSED):
-        raise ValueError("its snapshots are compressed")
-    with opened(snapshots[0]) as file:
-        read_snapshot(JuteReader(file), known)
-    last = zxid_of(SNAPSHOT, snapshots[0])
+    known, last = creations_in_newest(snapshots)
     for log in logs:
         for zxid, body in records(log):
             last = max(last, zxid)
-            read_transaction(io.BytesIO(body), known)
+            apply_transaction(Transaction(body), zxid, known)
 
-    candidates = [path for path in (*LASTING, *sorted(known)) if path in known]
-    path = candidates[0] if candidates else ""
+    path = next((path for path in (*LASTING, *sorted(known)) if path in known), b"")
     czxid, ctime_ms = known.get(path, (0, 0))
-    return {"path": path, "czxid": czxid, "ctime_ms": ctime_ms, "zxid": last}
+    return {"path": path.decode("utf-8", "replace"), "czxid": czxid, "ctime_ms": ctime_ms, "zxid": last}
 
 
-def read_snapshot(reader: JuteReader, known: Dict[str, Tuple[int, int]]) -> None:
-    """Adds the znodes that can identify a history to `known`: path → (czxid, ctime in ms)."""
-    if reader.take(4) != b"ZKSN":
-        raise ValueError("not a ZooKeeper snapshot")
-    reader.take(12)  # version, dbid
-    reader.take(12 * reader.int32())  # id and timeout of each session
-    for _ in range(reader.int32()):
-        reader.int64()  # the key of these ACLs
-        reader.skip_acls()
-
-    while True:
-        path = reader.text()
-        if path == "/":
-            return
-        reader.buffer()  # data
-        reader.int64()  # the key of its ACLs
-        czxid = reader.int64()
-        reader.int64()  # mzxid
-        ctime = reader.int64()
-        reader.int64()  # mtime
-        reader.take(12)  # version, cversion, aversion
-        ephemeral_owner = reader.int64()
-        reader.int64()  # pzxid
-        if ephemeral_owner == 0 and identifies_history(path):
-            known[path] = (czxid, ctime)
+def creations_in_newest(snapshots: List[str]) -> Tuple[Creations, int]:
+    """Those of the first snapshot that can be read, and its zxid. A compressed one may be incomplete."""
+    problems = []
+    for snapshot in snapshots:
+        known = {}
+        with opened(snapshot) as file:
+            try:
+                for path, _, (_, czxid, ctime_ms, owner) in SnapshotReader(file, snapshot).znodes():
+                    if owner == NO_OWNER and identifies_history(path):
+                        known[path] = (czxid, ctime_ms)
+                return known, zxid_of(SNAPSHOT, snapshot)
+            except UNREADABLE as error:
+                problems.append(f"{os.path.basename(snapshot)}: {error}")
+    raise ValueError("; ".join(problems))
 
 
-def read_transaction(file: BinaryIO, known: Dict[str, Tuple[int, int]]) -> None:
-    """Updates `known` (see `read_snapshot`) with what one transaction creates or deletes."""
-    reader = JuteReader(file)
-    reader.take(12)  # session, cxid
-    zxid = reader.int64()
-    time_ms = reader.int64()
-    for kind, change in changes_of_transaction(reader):
-        if kind == DELETE:
-            known.pop(change.text(), None)
-        elif kind in (CREATE, CREATE2):
-            path = change.text()
-            change.buffer()  # data
-            change.skip_acls()
-            ephemeral = change.take(1) != b"\0"
-            if identifies_history(path) and not ephemeral:
-                known.setdefault(path, (zxid, time_ms))
-
-
-def changes_of_transaction(reader: JuteReader) -> List[Tuple[int, JuteReader]]:
-    """The kind of each change, and a reader for its record. Only a `MULTI` has several."""
-    kind = reader.int32()
-    if kind != MULTI:
-        return [(kind, reader)]
-    changes = []
-    for _ in range(reader.int32()):
-        kind = reader.int32()
-        changes.append((kind, JuteReader(io.BytesIO(reader.buffer()))))
-    return changes
+def apply_transaction(transaction: Transaction, zxid: int, known: Creations) -> None:
+    for kind, fields in transaction.changes:
+        if kind in DELETES:
+            known.pop(fields.buffer(), None)
+        elif kind in PLAIN_CREATES:
+            path = fields.buffer()
+            fields.buffer()  # its value
+            fields.acl()
+            is_ephemeral = fields.take(1) != b"\0"
+            if identifies_history(path) and not is_ephemeral:
+                known.setdefault(path, (zxid, transaction.time_ms))

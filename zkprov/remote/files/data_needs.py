@@ -3,76 +3,38 @@
 The answer has the fields of `zkprov.model.host.data_settings.DataNeeds`. No value and no identity leaves the host.
 """
 
-import gzip
-import io
 import os
-import struct
-import zlib
 
-from .data_format import LARGEST_RECORD, SNAPSHOT_END, LogReader, is_gap
+from .data_format import LogReader, is_gap
 from .history import has_log_header, list_data_files
+from .jute import CLOSE_SESSION, CREATE_SESSION, CREATE_TTL, CREATES, DELETES, SET_ACL, Fields, Transaction
 from .safe_files import entries, open_file
+from .snapshots import SEAL_BYTES, UNREADABLE, SnapshotReader
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, FrozenSet, List, Set, Tuple
+
+    from .jute import Acl
 
     Forms = FrozenSet[Tuple[str, int, str]]
 
 MOST_RECORDS = 2000000
 MOST_BYTES = 1024**3
 LONGEST_PATH = 200
-INT = struct.Struct(">i")
-STAT = struct.Struct(">8s44x8s8x")
-"""The number of a znode's ACL, and its owner."""
-HEADER = struct.Struct(">8s20xi")
-"""The session and the type of a transaction."""
-SEAL_BYTES = 8 + len(SNAPSHOT_END)
 CONTAINER = b"\x80" + bytes(7)
 TTL_MARK = b"\xff\0\0"
 TTL_OWNERS = {TTL_MARK: "ttl", b"\x80\0\0": "old-ttl"}
 """The sessions of the servers 255 and 128 begin alike, if they were started within 4.6 hours after the boot."""
 OWN_ZNODES = (b"/zkprov/", b"/zookeeper/")
 
-# ZooDefs.OpCode
-CREATE_TTL = 21
-CREATES = (1, 15, 19, CREATE_TTL)
-DELETES = (2, 20)
-SET_ACL = 7
-MULTI = 14
-ERROR = -1
-CREATE_SESSION = -10
-CLOSE_SESSION = -11
-
 
 class Incomplete(Exception):
     """Its argument says why the rest of the data is not read."""
 
 
-class Fields:
-    """Reads ZooKeeper's fields from a stream. Raises `ValueError` or `struct.error` where there is none."""
-
-    def __init__(self, stream: "Any") -> None:
-        self.read = stream.read
-
-    def number(self) -> int:
-        return int(INT.unpack(self.read(INT.size))[0])
-
-    def buffer(self) -> bytes:
-        (size,) = INT.unpack(self.read(INT.size))
-        if size > LARGEST_RECORD:
-            raise ValueError(size)
-        return self.read(size) if size > 0 else b""
-
-    def acl(self) -> "Forms":
-        forms = set()
-        for _ in range(self.number()):
-            self.number()  # the permissions
-            scheme = self.buffer()
-            identity = self.buffer()
-            if scheme not in (b"world", b"ip"):
-                forms.add(form_of(shown(scheme), identity))
-        return frozenset(forms)
+def forms_of(acl: "Acl") -> "Forms":
+    return frozenset(form_of(shown(scheme), identity) for scheme, identity in acl if scheme not in (b"world", b"ip"))
 
 
 def form_of(scheme: str, identity: bytes) -> "Tuple[str, int, str]":
@@ -113,40 +75,29 @@ class Search:
         for snapshot in reversed(snapshots):
             path = os.fsdecode(snapshot.path)
             if path.endswith(".snappy"):
-                raise Incomplete("it is compressed with snappy")
+                raise Incomplete("it is compressed with snappy")  # too slow for a check before each start
             try:
                 with open_file(path) as file:
-                    self.read_snapshot(Fields(gzip.GzipFile(fileobj=file) if path.endswith(".gz") else file), path)
+                    self.read_snapshot(SnapshotReader(file, path), path)
                 return snapshot.zxid
-            except (OSError, ValueError, struct.error, EOFError, zlib.error):
+            except UNREADABLE:
                 # what it has found stays true, unless a later transaction changes it
                 self.largest = self.records = self.size = 0
         if snapshots:
             raise Incomplete("no snapshot can be read")
         return 0
 
-    def read_snapshot(self, fields: Fields, name: str) -> None:
-        if not fields.read(16).startswith(b"ZKSN"):
-            raise ValueError(name)
-        for _ in range(fields.number()):
-            self.sessions.add(fields.read(8))
-            fields.number()  # its timeout
-        acls = {}
-        for _ in range(fields.number()):
-            number = fields.read(8)
-            acls[number] = fields.acl()
-
-        for path in iter(fields.buffer, b"/"):
-            self.count(len(fields.buffer()))
-            number, owner = STAT.unpack(fields.read(STAT.size))
+    def read_snapshot(self, snapshot: SnapshotReader, name: str) -> None:
+        self.sessions.update(snapshot.sessions)
+        acls = {number: forms_of(acl) for number, acl in snapshot.acls.items()}
+        for path, size, (number, _, _, owner) in snapshot.znodes():
+            self.count(size)
             if owner[:3] in TTL_OWNERS and owner != CONTAINER:
                 self.ttl_owners[path] = owner
             if self.with_acls and acls.get(number):
                 self.acls[path] = acls[number]
 
-        end = fields.read(1024)
-        if not end.endswith(SNAPSHOT_END):
-            raise ValueError(name)
+        end = snapshot.end()
         if len(end) > SEAL_BYTES:
             has_only_zxid = len(end) == SEAL_BYTES + 8 + SEAL_BYTES
             self.of_snapshot["only-zxid" if has_only_zxid else "digest"] = os.path.basename(name)
@@ -170,20 +121,13 @@ class Search:
                 raise Incomplete("a log is damaged")
 
     def read_transaction(self, body: bytes) -> None:
-        session, kind = HEADER.unpack_from(body)
-        if kind == CREATE_SESSION:
-            self.sessions.add(session)
-        elif kind == CLOSE_SESSION:
-            self.closed_sessions.add(session)
-
-        fields = Fields(io.BytesIO(body[HEADER.size :]))
-        if kind != MULTI:
+        transaction = Transaction(body)
+        if transaction.kind == CREATE_SESSION:
+            self.sessions.add(transaction.session)
+        elif transaction.kind == CLOSE_SESSION:
+            self.closed_sessions.add(transaction.session)
+        for kind, fields in transaction.changes:
             self.apply(kind, fields)
-            return
-        operations = [(fields.number(), fields.buffer()) for _ in range(fields.number())]
-        if all(kind != ERROR for kind, _ in operations):
-            for kind, record in operations:
-                self.apply(kind, Fields(io.BytesIO(record)))
 
     def apply(self, kind: int, fields: Fields) -> None:
         if kind in DELETES:
@@ -197,7 +141,7 @@ class Search:
             if kind != SET_ACL:
                 fields.buffer()  # its value
             if self.with_acls:
-                self.acls[path] = fields.acl()
+                self.acls[path] = forms_of(fields.acl())
 
     def examples(self) -> "Dict[str, str]":
         sessions = self.sessions | self.closed_sessions
@@ -230,6 +174,6 @@ def data_needs(snapshots: str, logs: str, with_acls: bool) -> "Dict[str, Any]":
         search.read_logs(logs, search.read_newest_snapshot(snapshots))
     except Incomplete as incomplete:
         why = str(incomplete)
-    except (OSError, ValueError, struct.error):
+    except (OSError, ValueError):
         why = "it cannot be read"
     return {"examples": search.examples(), "acls": search.acl_uses(), "largest": search.largest, "why_incomplete": why}

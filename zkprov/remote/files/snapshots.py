@@ -1,18 +1,64 @@
-"""Verifies the file of a snapshot."""
+"""Reads and verifies the file of a snapshot."""
 
 import gzip
+import io
 import os
 import struct
 import sys
 import zlib
 
 from .data_format import CHUNK, SNAPSHOT_END
+from .jute import Fields
+from .snappy import SnappyFile
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import BinaryIO
+    from typing import Any, BinaryIO, Iterator, Tuple
 
 SEAL_BYTES = 8 + len(SNAPSHOT_END)
+STAT = struct.Struct(">8sq8xq20x8s8x")
+"""The number of a znode's ACL, its czxid, its ctime in ms, and its owner."""
+NO_OWNER = bytes(8)
+UNREADABLE = (OSError, ValueError, EOFError, zlib.error)
+"""What a damaged or incomplete snapshot raises."""
+
+
+def uncompressed(file: "BinaryIO", name: str) -> "Any":
+    if name.endswith(".snappy"):
+        return io.BufferedReader(SnappyFile(file))
+    return gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file
+
+
+class SnapshotReader:
+    """Reads a snapshot once, from its beginning to its end. Raises one of `UNREADABLE`.
+
+    `sessions`: their ids
+    `acls`: number → entries
+    """
+
+    def __init__(self, file: "BinaryIO", name: str) -> None:
+        self._stream = uncompressed(file, name)
+        self._fields = fields = Fields(self._stream)
+        if not fields.take(16).startswith(b"ZKSN"):
+            raise ValueError("not a ZooKeeper snapshot")
+        self.sessions = [fields.take(12)[:8] for _ in range(fields.number())]  # each is followed by its timeout
+        self.acls = {}
+        for _ in range(fields.number()):
+            number = fields.take(8)
+            self.acls[number] = fields.acl()
+
+    def znodes(self) -> "Iterator[Tuple[bytes, int, Tuple[bytes, int, int, bytes]]]":
+        """The path of each znode, the size of its value, and its `STAT`."""
+        fields = self._fields
+        for path in iter(fields.buffer, b"/"):
+            yield path, len(fields.buffer()), STAT.unpack(fields.take(STAT.size))
+
+    def end(self) -> bytes:
+        """What follows the znodes: the seal, and perhaps a digest or a zxid with further seals."""
+        end: bytes = self._stream.read(1024)
+        if not end.endswith(SNAPSHOT_END):
+            raise ValueError("it has no seal")
+        return end
 
 
 def has_right_seal(file: "BinaryIO", name: str, most_bytes: int = sys.maxsize) -> "bool | None":
@@ -21,7 +67,7 @@ def has_right_seal(file: "BinaryIO", name: str, most_bytes: int = sys.maxsize) -
         return None
     checksum = zlib.adler32(b"")
     tail = b""
-    plain = gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file
+    plain = uncompressed(file, name)
     try:
         for chunk in iter(lambda: plain.read(CHUNK), b""):
             if plain.tell() > most_bytes:
@@ -29,6 +75,6 @@ def has_right_seal(file: "BinaryIO", name: str, most_bytes: int = sys.maxsize) -
             content = tail + chunk
             checksum = zlib.adler32(content[:-SEAL_BYTES], checksum)
             tail = content[-SEAL_BYTES:]
-    except (EOFError, zlib.error, OSError):
+    except UNREADABLE:
         return False
     return tail == struct.pack(">q", checksum) + SNAPSHOT_END

@@ -1,15 +1,14 @@
 """Uncompresses snapshots in the format of snappy-java (`snapshot.*.snappy`).
 
-It is pure Python instead of a dependency, because few servers write such snapshots.
+It is pure Python instead of a dependency, because hosts have only the standard library.
 """
 
-from __future__ import annotations
-
+import io
 import struct
-from collections.abc import Iterator
-from typing import BinaryIO
 
-from zkprov.storage.damage import DamagedData
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, BinaryIO, Iterator, Tuple
 
 MAGIC = b"\x82SNAPPY\x00"
 HEADER = len(MAGIC) + 8
@@ -24,30 +23,54 @@ _COPY_1 = 1
 _COPY_2 = 2
 
 
-def blocks(stream: BinaryIO) -> Iterator[bytes]:
-    """The uncompressed bytes, block by block. Raises `DamagedData`, with the offset within the file."""
+class DamagedBlock(ValueError):
+    def __init__(self, what: str, offset: int = 0) -> None:
+        super().__init__(what)
+        self.offset = offset
+
+
+class SnappyFile(io.RawIOBase):
+    """The uncompressed bytes as a stream."""
+
+    def __init__(self, stream: "BinaryIO") -> None:
+        self._blocks = filter(None, blocks(stream))
+        self._rest = memoryview(b"")
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: "Any") -> int:
+        block = self._rest or memoryview(next(self._blocks, b""))
+        size = min(len(block), len(buffer))
+        buffer[:size] = block[:size]
+        self._rest = block[size:]
+        return size
+
+
+def blocks(stream: "BinaryIO") -> "Iterator[bytes]":
+    """The uncompressed bytes, block by block. Raises `DamagedBlock`, with the offset within the file."""
     if stream.read(HEADER)[: len(MAGIC)] != MAGIC:
-        raise DamagedData("not a file of snappy-java")
+        raise DamagedBlock("not a file of snappy-java")
     at = HEADER
-    while head := stream.read(4):
+    for head in iter(lambda: stream.read(4), b""):
         size = INT.unpack(head)[0] if len(head) == 4 else -1
         if not 0 <= size <= MOST:
-            raise DamagedData("a Snappy block without a size", at)
+            raise DamagedBlock("a Snappy block without a size", at)
         block = stream.read(size)
         if len(block) < size:
-            raise DamagedData("ends within a Snappy block", at)
+            raise DamagedBlock("ends within a Snappy block", at)
         try:
             yield plain(block)
         except IndexError:
-            raise DamagedData("a damaged Snappy block", at) from None
+            raise DamagedBlock("a damaged Snappy block", at) from None
         at += 4 + size
 
 
 def plain(block: bytes) -> bytes:
-    """Uncompress one raw block. Raises `DamagedData` or IndexError for damaged bytes."""
+    """Uncompress one raw block. Raises `DamagedBlock` or IndexError for damaged bytes."""
     size, at = _varint(block)
     if size > MOST:
-        raise DamagedData(f"a Snappy block of {size} bytes")
+        raise DamagedBlock(f"a Snappy block of {size} bytes")
     out = bytearray()
     end = len(block)
     while at < end:
@@ -75,7 +98,7 @@ def plain(block: bytes) -> bytes:
             distance = int.from_bytes(block[at : at + width], "little")
             at += width
         if not 0 < distance <= len(out) or len(out) > size:
-            raise DamagedData("a Snappy block with a reference to before its beginning")
+            raise DamagedBlock("a Snappy block with a reference to before its beginning")
         begin = len(out) - distance
         if distance >= length:
             out += out[begin : begin + length]
@@ -84,11 +107,11 @@ def plain(block: bytes) -> bytes:
             piece = bytes(out[begin:])
             out += (piece * (length // distance + 1))[:length]
     if len(out) != size:
-        raise DamagedData("a Snappy block with a wrong size")
+        raise DamagedBlock("a Snappy block with a wrong size")
     return bytes(out)
 
 
-def _varint(block: bytes) -> tuple[int, int]:
+def _varint(block: bytes) -> "Tuple[int, int]":
     """The number at the beginning of a block, and the position after it."""
     value = 0
     for at in range(5):
@@ -96,4 +119,4 @@ def _varint(block: bytes) -> tuple[int, int]:
         value |= (byte & 0x7F) << (7 * at)
         if byte < 0x80:
             return value, at + 1
-    raise DamagedData("a Snappy block without a size")
+    raise DamagedBlock("a Snappy block without a size")

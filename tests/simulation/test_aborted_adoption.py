@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.simulation.scene import Scene
 
 
@@ -20,3 +22,16 @@ def test_the_abort_says_what_remains_and_the_next_adoption_completes_it() -> Non
     assert completed.exit_code == 0 and "zkprov can change the members" in " ".join(completed.text.split())
     assert not scene.fenced and not scene.has_unfinished_run
     assert "nothing to do" in scene.play("zkprov adopt").text
+
+
+@pytest.mark.parametrize("lost", ["zk1", "zk2", "zk3"])
+@pytest.mark.parametrize("moment", ["after step 2", "at after stop {}"])
+def test_abort_ends_an_adoption_without_a_lost_host(moment: str, lost: str) -> None:
+    scene = Scene("static 3", "zkprov adopt --soak 1s", f"{moment.format(lost)}: power off {lost}")
+    aborted = scene.play("abort")
+    assert not scene.has_unfinished_run and set(scene.fenced) <= {lost}, aborted
+
+
+def test_the_host_that_was_lost_in_the_last_restart_can_be_replaced() -> None:
+    scene = Scene("static 3", "spare zk4", "zkprov adopt --soak 1s", "at after stop zk3: power off zk3", "abort")
+    assert scene.play("replace zk3 zk4").exit_code == 0

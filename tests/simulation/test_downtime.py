@@ -127,3 +127,16 @@ def test_the_command_that_repeats_a_reboot_keeps_its_hooks(tmp_path, monkeypatch
     elect_only_with_zk3(monkeypatch)
     failed = scene.play(f"restart zk3 --reboot --playbooks {tmp_path}")
     assert f"restart --only zk3 --reboot --playbooks {tmp_path}" in failed.commands
+
+
+@pytest.mark.parametrize("needs_hooks", [False, True])
+def test_a_repair_of_zoo_cfg_runs_the_held_hooks_only_if_the_server_does_not_start_without_them(needs_hooks: bool):
+    def start() -> None:
+        if needs_hooks:
+            raise NotHealthyError("the unit is masked")
+
+    scene = Scene("healthy 3", "overwrite zk1", "bounce zk1", "wait 10s", checked=False)
+    scene.world.hooks = {"after-stop", "before-start"}
+    scene.play("zkprov adopt", "at after stop zk1: crash zk2", at={"before start zk1": start})
+    assert hooks_run(scene) == (["after-stop", "before-start"] if needs_hooks else [])
+    assert scene["zk1"].server.serves

@@ -13,6 +13,7 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.model.errors import UnreachableError
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.undo import restart_as_before
 from zkprov.plan.plan import Plan, Restarted
@@ -26,15 +27,20 @@ def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     if step.kind is StepKind.BACKUP:
         return ""
     if has_stopped_no_server(run.plan):
-        return _put_back(run, run.plan.restarted)
-    if step.kind is not StepKind.RESTART:
-        return None
+        return _put_back(run, run.plan.restarted, cause)
+    return _undo_restart(run, step, cause) if step.kind is StepKind.RESTART else None
 
+
+def _undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     was_static = not run.plan.base.version
     # as long as the configuration is static, a member may use its former settings
     restores_files = not was_static or _still_static(run)
     host = run.ensemble.host(step.host)
-    had_new_files = host.files.has_replaced(run.plan.id)
+    try:
+        had_new_files = host.files.has_replaced(run.plan.id)
+    except UnreachableError as error:
+        run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
+        return None
     undone = restart_as_before(run, step, on_abort=cause is UndoCause.ABORT, restores_files=restores_files)
     if not was_static or _has_begun_others(run.plan, step):
         return undone
@@ -44,32 +50,48 @@ def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     if not has_former_files or not _still_static(run):
         return None
     others = [member for member in run.plan.restarted if member.server.id != step.server]
-    return "; ".join(filter(None, (undone, _put_back(run, others))))
+    return "; ".join(filter(None, (undone, _put_back(run, others, cause))))
 
 
 def _has_begun_others(plan: Plan, step: Step) -> bool:
     return any(other.begun for other in plan.steps if other.number != step.number)
 
 
-def _put_back(run: ActiveRun, members: Sequence[Restarted]) -> str | None:
+def _put_back(run: ActiveRun, members: Sequence[Restarted], cause: UndoCause) -> str | None:
     """Restore zoo.cfg of running members. Returns that in words; None if the configuration has become dynamic."""
     if not run.plan.base.version and not _still_static(run):
         return None
     restored = []
+    unreached = []
     restarted_hosts = _restarted_since(run, members)
     for member in members:
-        host = run.ensemble.host(member.host)
-        if host.fence.held_by() != run.plan.id:
-            continue
-        host.fence.take(run.holder)
-        if member.host in restarted_hosts and host.files.has_replaced(run.plan.id):
-            run.hosts_to_restart.append(member.host)
-        if host.files.put_back(run.holder, running=True):
-            run.events.emit(Undoing(what=f"{member.host} has its former zoo.cfg again"))
-            restored.append(member.host)
-    if not restored:
-        return NOTHING_CHANGED
-    return _restored_text(restored, restarted=run.hosts_to_restart)
+        try:
+            if _restore_zoo_cfg(run, member.host, was_restarted=member.host in restarted_hosts):
+                restored.append(member.host)
+        except UnreachableError:
+            # a host that is lost for good must not keep the operator from ending the run
+            if cause is not UndoCause.ABORT:
+                raise
+            unreached.append(member.host)
+
+    parts = [_restored_text(restored, restarted=run.hosts_to_restart)] if restored else []
+    if unreached:
+        parts.append(f"the new lines may remain in the zoo.cfg of {', '.join(unreached)}")
+    return "; ".join(parts) or NOTHING_CHANGED
+
+
+def _restore_zoo_cfg(run: ActiveRun, name: str, *, was_restarted: bool) -> bool:
+    """Returns whether the run had changed it."""
+    host = run.ensemble.host(name)
+    if host.fence.held_by() != run.plan.id:
+        return False
+    host.fence.take(run.holder)
+    if was_restarted and host.files.has_replaced(run.plan.id):
+        run.hosts_to_restart.append(name)
+    if not host.files.put_back(run.holder, running=True):
+        return False
+    run.events.emit(Undoing(what=f"{name} has its former zoo.cfg again"))
+    return True
 
 
 def _restored_text(restored: Sequence[str], restarted: Sequence[str]) -> str:

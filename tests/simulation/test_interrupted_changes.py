@@ -49,6 +49,11 @@ def test_resume_starts_a_second_voter_that_is_still_down(second_voter_lost: Scen
     assert second_voter_lost.summary == "done; members {1,2}" and not second_voter_lost.fenced
 
 
+def test_resume_fails_if_the_second_voter_elects_no_leader(second_voter_lost: Scene) -> None:
+    failed = second_voter_lost.play("partition zk2", "resume")
+    assert failed.exit_code == 4 and "they elect no leader" in said(failed)
+
+
 def test_a_second_voter_without_the_fence_of_the_run_is_not_changed(second_voter_lost: Scene) -> None:
     scene = second_voter_lost
     run = scene.last.plan.id

@@ -138,6 +138,13 @@ def test_a_demoted_server_gets_its_vote_back_with_its_group_and_weight():
     assert live_config(scene.world).seat(4) == Seat(4, 2)
 
 
+def test_a_signal_while_the_vote_is_given_back_leaves_the_run_unfinished():
+    scene = Scene("healthy 4", "remove zk4", "at after reconfig: kill", "wait 10s")
+    interrupted = scene.play("abort", "at after reconfig: interrupt")
+    assert interrupted.exit_code == 7 and "abort" in interrupted.commands
+    assert scene.play("abort").exit_code == 0
+
+
 @pytest.mark.parametrize("had_groups", [False, True], ids=["groups were added", "groups were removed"])
 def test_a_demoted_server_gets_no_vote_after_another_client_has_changed_the_groups(had_groups):
     scene = Scene("healthy 4")

@@ -95,8 +95,14 @@ def test_no_quorum_is_started_beside_silent_hosts_that_may_have_one(lines, where
     scene = scene_of(f"{lines}|wait 20s")
     start = f"restart --only {stopped}"
     assert scene.play(f"{where}status").commands == (f"{start} --accept silent-hosts",)
+    assert start not in scene.play(f"{where}restart").commands
     assert scene.play(where + start).refusal
     assert scene.play(f"{where}{start} --accept older-data --accept next-start").refusal
+
+
+def test_a_refusal_advises_no_start_that_only_the_journal_forbids():
+    scene = scene_of(f"{TWO_OF_FIVE}|cut off zk3, zk4, zk5|absent zk5|wait 20s")
+    assert scene.play("restart").commands == ("restart --only zk1,zk2 --accept silent-hosts",)
 
 
 def test_a_plan_from_another_machine_is_compared_with_this_journal():
@@ -164,12 +170,19 @@ def test_no_wait_is_advised_for_a_server_without_an_uptime(monkeypatch):
     assert paste(scene, "remove-node").exit_code == 0
 
 
-@pytest.mark.parametrize("unread", UNREAD)
+@pytest.mark.parametrize("unread", [*UNREAD, "cut off {}"])
 @pytest.mark.parametrize("command", ["resume", "abort"])
 def test_an_unread_voter_does_not_elect_a_server_that_has_missed_writes(unread, command):
     scene = scene_of(f"static 3|{STOPPED_BY_RUN}|wait 1m|crash zk3|wipe zk1|{unread.format('zk1')}|wait 20s")
     assert scene.play(command).exit_code
     assert not scene.world.leaders
+
+
+def test_no_start_completes_a_quorum_with_a_voter_that_only_the_other_hosts_reach():
+    scene = scene_of("static 3|crash zk2|wait 1m|power off zk3|wipe zk1|cut off zk1|wait 20s")
+    outcome = scene.play("restart zk2 --accept silent-hosts")
+    assert outcome.refusal.rule is Rule.EMPTY_JOINER
+    assert outcome.commands == ("restart --only zk2 --accept older-data --accept silent-hosts",)
 
 
 def test_the_operator_can_accept_an_election_with_an_unread_voter():

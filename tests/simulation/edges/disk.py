@@ -25,6 +25,7 @@ from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import DataDirFacts, StoreFile
 from zkprov.observe.host.key_stores import STORE_NAMES
+from zkprov.remote.files.history import COMMITTED_AFTER_S
 
 FREE_BYTES = 80 << 30
 DISK_BYTES = 100 << 30
@@ -112,14 +113,22 @@ def _history(data: Data | None, *, is_in_use: bool) -> History:
     return History(
         data.accepted_epoch,
         data.current_epoch,
-        snapshots=(data.snapshot,),
+        snapshots=tuple(sorted({data.snapshot, *(zxid for zxid in data.elected_with if zxid <= data.last.zxid)})),
         logs=log_names(data),
         last=None if is_in_use else last_logged(data),
+        last_s=None if is_in_use else data.last.at,
+        committed=None if is_in_use else _committed(data),
+        epoch_s=data.epoch_at,
         oldest_s=data.created_at,
         newest_s=data.written_at,
         snapshot_bytes=SNAPSHOT_BYTES,
         was_read=True,
     )
+
+
+def _committed(data: Data) -> int | None:
+    old = (step.zxid for step in data.last.backwards() if step.at < data.last.at - COMMITTED_AFTER_S)
+    return next(old, None)
 
 
 def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
@@ -130,7 +139,10 @@ def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
         disk,
         active=True,
         history=replace(
-            disk.history, began_in_process=server.data.created_at >= server.started_at, log_bytes=machine.log_bytes
+            disk.history,
+            began_in_process=server.data.created_at >= server.started_at,
+            log_bytes=machine.log_bytes,
+            loaded_s=server.started_at,
         ),
         unit=f"{machine.host.unit}.service",
         unit_differs=machine.host.unit != host.unit,

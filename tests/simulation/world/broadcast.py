@@ -26,6 +26,7 @@ def establish(world: World, leader: Server) -> bool:
     if not leader.has_quorum({leader.id, *synced}):
         return False
     leader.data.current_epoch = leader.data.accepted_epoch
+    leader.data.epoch_at = world.now
     leader.phase = Phase.SERVING
     world.note_committed(leader.applied)
     if leader.proposed is not None:
@@ -85,7 +86,7 @@ def _propose(world: World, leader: Server, request: Request) -> None:
             tree, reply.result = request.change(tree, Stamp(zxid, world.time_ms(leader)))
     except (KazooException, RuntimeError) as refused:
         reply.error = refused.with_traceback(None)
-    transaction = last.followed_by(zxid, tree, leader.reign, config)
+    transaction = last.followed_by(zxid, tree, leader.reign, config, world.now)
     log_proposal(leader, transaction)
     leader.data.written_at = world.now
     leader.pending.append((transaction, reply))

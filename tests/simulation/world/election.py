@@ -88,5 +88,6 @@ def _begin_epoch(world: World, leader: Server, followers: list[Server]) -> None:
     leader.is_designated = False
     leader.reign = world.random.getrandbits(48) + 1
     leader.applied = leader.data.last
+    leader.data.elected_with += (leader.data.last.zxid,)
     for follower in followers:
         connect(world, leader, follower)

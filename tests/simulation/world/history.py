@@ -19,6 +19,7 @@ class Transaction:
     `reign`: a random number of its leader. Two ensembles have equal epochs, but never equal reigns.
     `config`: the new configuration, if it is a reconfig
     `digests`: (zxid, digest) of the last zxids at which servers log a digest
+    `at`: when it was made
     """
 
     zxid: int
@@ -28,6 +29,7 @@ class Transaction:
     config: Members | None = None
     digests: tuple[tuple[int, int], ...] = ()
     depth: int = 0
+    at: float = 0.0
 
     def __deepcopy__(self, memo: object) -> Transaction:
         return self
@@ -39,12 +41,14 @@ class Transaction:
     def epoch(self) -> int:
         return self.zxid >> 32
 
-    def followed_by(self, zxid: int, tree: Tree, reign: int, config: Members | None = None) -> Transaction:
+    def followed_by(
+        self, zxid: int, tree: Tree, reign: int, config: Members | None = None, at: float = 0.0
+    ) -> Transaction:
         digests = self.digests
         logged_at = zxid - zxid % DIGEST_EVERY
         if logged_at > max(self.zxid, zxid >> 32 << 32):
             digests = (*digests, (logged_at, logged_at * 31 + reign))[-KEPT_DIGESTS:]
-        return Transaction(zxid, tree, self, reign, config, digests, self.depth + 1)
+        return Transaction(zxid, tree, self, reign, config, digests, self.depth + 1, at)
 
     def backwards(self) -> Iterator[Transaction]:
         step: Transaction | None = self

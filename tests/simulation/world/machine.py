@@ -30,6 +30,8 @@ class Data:
     `last`: the last transaction in the log, which may not be committed
     `snapshot`: the zxid of the newest snapshot; None before the first one
     `divergence`: 0 if the data is what its history says; otherwise a number that is added to each digest
+    `epoch_at`: when it last began to lead
+    `elected_with`: the zxids of the snapshots that it took as a new leader; only their names are simulated
     """
 
     accepted_epoch: int = 0
@@ -39,6 +41,8 @@ class Data:
     divergence: int = 0
     created_at: float = 0.0
     written_at: float = 0.0
+    epoch_at: float = 0.0
+    elected_with: tuple[int, ...] = ()
 
     @property
     def may_vote(self) -> bool:

@@ -6,10 +6,13 @@ from collections.abc import Collection, Iterable
 from enum import StrEnum
 from functools import partial
 
+from zkprov.checks.changes.silent_quorum import SILENT_HOSTS, SilentQuorum, silent_quorum
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.copies.all_copies import copies_of
+from zkprov.checks.copies.dropped import LostByElection, lost_by_election
 from zkprov.checks.gates.own_disk import is_blank, why_not_start
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.model.cluster.members import Members
@@ -48,7 +51,7 @@ def _part_of(server: Server, facts: ServerFacts | None) -> MemberState:
     disk = facts.disk.value
     if facts.disk.outcome is FactOutcome.ABSENT or (disk is not None and is_blank(disk)):
         return MemberState.EMPTY
-    if facts.up:
+    if facts.up or facts.may_vote_unseen:
         return MemberState.WAITS
     if disk is None:
         return MemberState.UNREAD
@@ -79,7 +82,9 @@ def doubts_about_data(topology: Topology) -> dict[int, str]:
     ):
         facts = topology.member(server_id)
         disk = facts.disk.value if facts else None
-        if disk is None:
+        if facts and facts.may_vote_unseen:
+            doubts[server_id] = "zkprov cannot reach it, but it runs; it may be empty"
+        elif disk is None:
             doubts[server_id] = "it runs, but its disk was not read; it may be empty"
         elif disk.wiped:
             doubts[server_id] = "its dataDir or dataLogDir was wiped, or is not mounted"
@@ -120,23 +125,56 @@ def accepting_start(topology: Topology, ids: Iterable[int], risks: Iterable[str]
     return " --accept ".join([start_command(topology, ids), *sorted(words)])
 
 
-def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Suggestions:
+def ways_despite_doubts(topology: Topology, wanted: Iterable[int], accepted: Collection[str] = ()) -> Suggestions:
     """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
     doubtful = topology.names_of(doubts_about_data(topology))
     suggestions = [manual_step(f"make all data of {doubtful} readable; mount a disk that is missing")]
     if away := ids_with(member_states(topology), MemberState.UNREAD, MemberState.UNFIT) & topology.live_voters:
         suggestions.append(manual_step(f"or bring {topology.names_of(away)} back, with the disks that they had"))
-    accepting = accepting_start(topology, wanted, [OLDER_DATA])
+    accepting = accepting_start(topology, wanted, [*accepted, OLDER_DATA])
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
 
 
+def suggest_keeping(lost: LostByElection) -> Suggestion:
+    newer = lost.ahead[0]
+    if lost.would_win(newer):
+        return Suggestion(f"zkprov restart --only {newer.name}", "starts the newest data first")
+    purpose = f"keeps the writes of {newer.name} that {lost.winner.name} lacks"
+    return Suggestion(f"zkprov recover --data-of {newer.name}", purpose)
+
+
+def ways_to_keep_newer(
+    topology: Topology, lost: LostByElection, wanted: Collection[int], accepted: Collection[str] = ()
+) -> Suggestions:
+    """What to do if the voters would elect a leader that lacks committed writes."""
+    # the newer disks stay down, so that `heal` can save them
+    older = set(wanted) - {copy.line.id for copy in lost.ahead if copy.is_member}
+    running = ids_with(member_states(topology), MemberState.WAITS)
+    is_enough = bool(older) and topology.live is not None and topology.live.quorums.contains_quorum(older | running)
+    accepting = accepting_start(topology, older if is_enough else wanted, [*accepted, OLDER_DATA])
+    return suggest_keeping(lost), Suggestion(accepting, "instead, to serve without those writes")
+
+
+def ways_despite_silence(
+    topology: Topology, silent: SilentQuorum, wanted: Iterable[int], accepted: Collection[str] = ()
+) -> Suggestions:
+    """What to do if starting `wanted` could elect a second leader. `accepted`: the words of `--accept` so far."""
+    accepting = accepting_start(topology, wanted, [*accepted, SILENT_HOSTS])
+    condition = "only if those servers are off, and the files have the right members"
+    return *suggest_reaching(silent.names), Suggestion(accepting, condition)
+
+
 def ways_to_quorum(
-    topology: Topology, unstartable: Collection[str] = (), left_to_run: Collection[int] = ()
+    topology: Topology,
+    unstartable: Collection[str] = (),
+    left_to_run: Collection[int] = (),
+    recorded: Members | None = None,
 ) -> Suggestions:
     """What brings a quorum back. Empty if there is one, or if zkprov has no command for this state.
 
     `unstartable`: the hosts on which a start is known to fail. Like a silent host, they need the operator
     `left_to_run`: the members that an unfinished run has stopped, and that only its `resume` or `abort` starts
+    `recorded`: see `silent_quorum`
     """
     live = topology.live
     if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.members):
@@ -147,6 +185,10 @@ def ways_to_quorum(
             parts[server_id] = MemberState.UNREAD
         elif server_id in left_to_run:
             parts[server_id] = MemberState.WAITS
+    startable = ids_with(parts, MemberState.STARTABLE)
+    if startable and (silent := silent_quorum(topology, live, recorded)):
+        return manual_step(silent.summary), *ways_despite_silence(topology, silent, startable)
+
     is_quorum = partial(_can_elect, topology, live)
     if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
         return _start_a_quorum(topology, live, parts)
@@ -176,6 +218,8 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
     intact = startable - doubtful
     if not intact:
         return ()
+    if lost := lost_by_election(copies_of(topology), ready | ids_with(parts, MemberState.UNFIT)):
+        return ways_to_keep_newer(topology, lost, intact)
     if silent := [facts.name for facts in topology.members if facts.is_disk_unanswered]:
         accepting = f"{start_command(topology, intact)} --accept {NEXT_START}"
         return *suggest_reaching(silent), Suggestion(accepting, "instead, if the configuration there is unchanged")

@@ -6,34 +6,29 @@ elects a second leader. The proof cannot see that, because it knows only the con
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from typing import NamedTuple
 
-from zkprov.checks.changes.lost_quorum import accepting_start, lacks_quorum
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
-from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import GateResult, unknown_gate
+from zkprov.checks.cluster.unread_hosts import silent_outsiders
 from zkprov.model.cluster.members import Members
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
 
 SILENT_HOSTS = "silent-hosts"
 """The word for `--accept` with which a quorum is started although silent hosts may have one."""
 
 
-def silent_quorum(
-    topology: Topology, recorded: Members | None, wanted: Iterable[int], accepted: Collection[str] = ()
-) -> GateResult | None:
-    """The gate that forbids starting the members `wanted`; None if their files are not in doubt.
+class SilentQuorum(NamedTuple):
+    """`names`: the hosts that may have a leader. `summary`: why, as a sentence."""
+
+    names: list[str]
+    summary: str
+
+
+def silent_quorum(topology: Topology, live: Members, recorded: Members | None) -> SilentQuorum | None:
+    """None if the members `live`, which the files have, are not in doubt.
 
     `recorded`: the members after the last finished run on this machine. They may be outdated, so they never end a doubt
-    `accepted`: the words of `--accept`
     """
-    live = topology.live
-    if live is None or not lacks_quorum(topology) or SILENT_HOSTS in accepted:
-        return None
-
     if recorded is not None and (names := _silent_quorum_of(recorded, topology, live)):
         why = f"the last run on this machine left {recorded}"
     elif names := _silent_majority(topology):
@@ -44,11 +39,7 @@ def silent_quorum(
         return None
 
     summary = f"{', '.join(names)} may still have a leader: the files that were read have {live}, but {why}"
-    accepting = Suggestion(
-        accepting_start(topology, wanted, [*accepted, SILENT_HOSTS]),
-        "only if those servers are off, and the files have the right members",
-    )
-    return unknown_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy=(*suggest_reaching(names), accepting))
+    return SilentQuorum(names, summary)
 
 
 def _share_a_server(one: Members, other: Members) -> bool:

@@ -18,11 +18,15 @@ from zkprov.checks.changes.lost_quorum import (
     lacks_quorum,
     member_states,
     reach_of,
+    suggest_keeping,
 )
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_file, was_dynamic
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.copies.all_copies import copies_of
+from zkprov.checks.copies.dropped import lost_by_election
+from zkprov.checks.copies.table import describe_surplus
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import SettingChange
 from zkprov.checks.gates.own_disk import why_not_its_disk, why_not_start, would_lead_alone
@@ -94,8 +98,10 @@ def hidden_loss(topology: Topology, name: str, accepted: Collection[str] = ()) -
     if not unread or OLDER_DATA in accepted:
         return None
     names = ", ".join(unread)
-    what = f"it may have the only copy of acknowledged writes, if the unread data on {names} was wiped"
-    accepting = Suggestion(f"zkprov restart --only {name} --accept {OLDER_DATA}", "instead, if no data was wiped there")
+    what = f"it may have the only copy of acknowledged writes, if the unread data on {names} was wiped or restored"
+    accepting = Suggestion(
+        f"zkprov restart --only {name} --accept {OLDER_DATA}", "instead, if no data was wiped or restored there"
+    )
     return StartBlocker(Rule.EMPTY_JOINER, what, (*suggest_reaching(unread), accepting))
 
 
@@ -212,7 +218,7 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
     if own_fault:
         return StartBlocker(Rule.EMPTY_JOINER, own_fault, DO_WITHOUT)
 
-    running = {topology.member_id(facts) for facts in topology.members if facts.up}
+    running = {topology.member_id(facts) for facts in topology.members if facts.up or facts.may_vote_unseen}
     running |= {number for number, disk in disks.items() if disk.active}
     running.add(server_id)
     is_quorum = topology.live.quorums.contains_quorum
@@ -226,7 +232,20 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
     if may_lack_writes and is_quorum(running) and not is_quorum(running - wiped - unread):
         return _quorum_with_unread(topology, server_id, unread)
 
+    return _election_of_older_data(topology, topology.live, running, wiped, doubts)
+
+
+def _election_of_older_data(
+    topology: Topology, live: Members, running: set[int], wiped: set[int], doubts: dict[int, str]
+) -> StartBlocker | None:
+    """R5: the winner among the `running` voters must have every committed write."""
+    is_quorum = live.quorums.contains_quorum
     intact = running - wiped - doubts.keys()
+    if is_quorum(intact) and (lost := lost_by_election(copies_of(topology), intact)):
+        newer = lost.ahead[0]
+        first = suggest_keeping(lost)
+        return StartBlocker(Rule.EMPTY_JOINER, describe_surplus(newer, lost.winner), (first, DO_WITHOUT[-1]))
+
     # each acknowledged write is on one disk of any intact quorum, also if some of its servers are down
     known = intact | (ids_with(member_states(topology), MemberState.STARTABLE) - wiped - doubts.keys())
     has_all_writes = is_quorum(intact) or (is_quorum(known) and reach_of(topology, intact) == reach_of(topology, known))

@@ -6,6 +6,7 @@ their old end. Their history then jumps over the writes that another disk has.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -13,13 +14,18 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.model.host.disk_facts import History
+from zkprov.model.release.release import Release
 from zkprov.model.repair.backup import Backup, DataExtent
-from zkprov.model.survey.facts import HistoryIdentity, ServerFacts
+from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Srvr
+from zkprov.model.survey.server_settings import most_open_writes, sync_limit_s
+from zkprov.remote.files.history import COMMITTED_AFTER_S
 
 MOST_IN_FLIGHT = 1000
 """ZooKeeper's default of `globalOutstandingLimit`. A server that is killed can leave so many unacknowledged writes."""
 CLOCKS_APART_MS = 60_000
 """By how much the clocks of two leaders may differ."""
+CLOCK_STEP_MS = 10_000
+"""By how much a leader's clock may have been set back since its election."""
 
 
 class Writes(msgspec.Struct, frozen=True):
@@ -30,6 +36,7 @@ class Writes(msgspec.Struct, frozen=True):
     `committed`: up to this zxid, all of them are known to have been committed
     `jumps`: (zxid, next zxid) for each known change of the epoch. The copy has no write between the two
     `identity`: the znode that identifies its history; None if unknown
+    `elected_ms`: for a leader, when it began its epoch, by its own clock; otherwise 0
     """
 
     zxid: int
@@ -38,6 +45,7 @@ class Writes(msgspec.Struct, frozen=True):
     committed: int = 0
     jumps: tuple[tuple[int, int], ...] = ()
     identity: HistoryIdentity | None = None
+    elected_ms: int = 0
 
 
 class Difference(Enum):
@@ -60,6 +68,8 @@ def surplus(one: Writes, other: Writes) -> Surplus | None:
     """The writes of `one` that `other` is seen to lack; None if nothing shows any."""
     if _are_two_histories(one.identity, other.identity):
         return Surplus(Difference.OTHER_HISTORY)
+    if _is_epoch_reused(one, other):
+        return Surplus(Difference.FORKED)
     if one.zxid > other.zxid:
         may_be_in_unread_log = not other.is_exact and one.zxid >> 32 == other.zxid >> 32
         return None if may_be_in_unread_log else Surplus(Difference.FURTHER, other.zxid)
@@ -74,6 +84,12 @@ def surplus(one: Writes, other: Writes) -> Surplus | None:
     return None
 
 
+def _is_epoch_reused(one: Writes, leader: Writes) -> bool:
+    """Whether `one` ends in the leader's epoch, but before its election. Otherwise, both times would be of one clock."""
+    has_same_epoch = one.zxid >> 32 == leader.zxid >> 32
+    return has_same_epoch and 0 < one.last_ms < leader.elected_ms - CLOCK_STEP_MS
+
+
 def _are_two_histories(one: HistoryIdentity | None, other: HistoryIdentity | None) -> bool:
     return one is not None and other is not None and one.lasting and one.path == other.path and one != other
 
@@ -84,25 +100,61 @@ def _count_after(writes: Writes, zxid: int) -> int:
     return writes.zxid - zxid - skipped
 
 
+def files_of(facts: ServerFacts) -> History:
+    """What the data files of the server show; nothing if its disk was not read."""
+    return facts.disk.value.history if facts.disk.value else History()
+
+
 def writes_in_survey(facts: ServerFacts) -> Writes | None:
-    """What the server's answers and the names of its files show; None if they show no write."""
-    files = facts.disk.value.history if facts.disk.value else History()
+    """What the server's answers and its files show; None if they show no write."""
+    files = files_of(facts)
     if srvr := facts.srvr.value:
-        jumps = _jump_at_election(files, srvr.epoch) if leads(facts) else ()
-        return Writes(srvr.zxid, committed=srvr.zxid, jumps=jumps, identity=facts.identity.value)
+        served = Writes(srvr.zxid, committed=srvr.zxid, identity=facts.identity.value)
+        return _with_election(served, srvr, files) if leads(facts) else served
     if not files.end:
         return None
-    is_exact = files.last is not None or not files.logs
-    return Writes(files.end, is_exact=is_exact, committed=max(files.snapshots, default=0))
+    last_s = files.last_s if files.last == files.end else None
+    return Writes(
+        files.end,
+        is_exact=files.last is not None or not files.logs,
+        last_ms=int((last_s or 0) * 1000),
+        committed=_committed_on_disk(facts, files.end),
+        jumps=files.jumps,
+    )
 
 
-def _jump_at_election(leaders_files: History, epoch: int) -> tuple[tuple[int, int], ...]:
-    """A new leader takes a snapshot at its last zxid, unless a later log shows otherwise. A purge may have deleted it."""
-    first_of_epoch = epoch << 32
-    snapshots = [zxid for zxid in leaders_files.snapshots if zxid < first_of_epoch]
-    if not snapshots or any(snapshots[-1] < log < first_of_epoch for log in leaders_files.logs):
+def _committed_on_disk(facts: ServerFacts, end: int) -> int:
+    """Only so many writes can wait for their commit, and only for so long.
+
+    A snapshot proves nothing, because a server takes one as soon as it wins an election, even if it never gets a quorum.
+    """
+    by_time = files_of(facts).committed if sync_limit_s(facts) < COMMITTED_AFTER_S else None
+    by_number = end - most_open_writes(facts)
+    is_in_last_epoch = by_number >> 32 == end >> 32
+    return max(by_time or 0, by_number if is_in_last_epoch else 0)
+
+
+def _with_election(served: Writes, srvr: Srvr, leaders_files: History) -> Writes:
+    if leaders_files.current != srvr.epoch:
+        return served  # the files were not read, or only after another election
+    release = Release.read(srvr.release)
+    has_snapshot = release is not None and release.snapshots_as_new_leader
+    jumps = jump_after(srvr.epoch - 1, [leaders_files]) if has_snapshot else ()
+    return msgspec.structs.replace(served, jumps=jumps, elected_ms=int((leaders_files.epoch_s or 0) * 1000))
+
+
+def jump_after(epoch: int, disks: Sequence[History]) -> tuple[tuple[int, int], ...]:
+    """The jump out of `epoch`, if one of these servers was the next leader; empty if unknown.
+
+    A new leader takes a snapshot at its last zxid, unless a later log shows otherwise. A purge may have deleted it.
+    """
+    next_epoch = (epoch + 1) << 32
+    snapshots = [[zxid for zxid in files.snapshots if zxid < next_epoch] for files in disks]
+    if not snapshots or not all(snapshots):
         return ()
-    return ((snapshots[-1], first_of_epoch),)
+    left_at = max(zxids[-1] for zxids in snapshots)
+    has_later_log = any(left_at < log < next_epoch for files in disks for log in files.logs)
+    return () if has_later_log else ((left_at, next_epoch),)
 
 
 def writes_on_disk(extent: DataExtent) -> Writes:

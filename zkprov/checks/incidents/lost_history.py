@@ -11,6 +11,8 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import leads, two_histories, uptime_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.copies.dropped import dropped_under_leader, was_started_after
+from zkprov.checks.copies.writes import files_of
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Evidence, Signs
 from zkprov.model.host.disk_facts import History
@@ -115,7 +117,8 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
     It compares that member's disk with voters whose data is all younger than the last write there.
     Either the leader is such a voter, and its history begins again without the old data. Or the
     leader continued from a point before the end of that disk, and the emptied voters and the
-    stopped member are a quorum, which may have acknowledged the rest.
+    stopped member are a quorum, which may have acknowledged the rest. Without emptied voters,
+    only writes count that were certainly committed.
 
     A leader that was killed often has an end of its own. What only it had was never acknowledged to
     a client.
@@ -129,13 +132,16 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
         disk = stopped.disk.value
         if stopped.serving or stopped.name in leader.names or disk is None or not disk.has_data:
             continue
-        if disk.history.newest_s is None or _continues(_files_of(leaders_facts), disk.history):
+        if disk.history.newest_s is None or _continues(files_of(leaders_facts), disk.history):
             continue
         emptied = [facts for facts in side if _began_empty_after(facts, disk.history)]
         if leaders_facts in emptied:
             loss = _started_again(topology, leaders_facts, side, emptied, stopped)
         else:
             loss = _continued_before_end(topology, leaders_facts, emptied, stopped)
+        dropped = dropped_under_leader(topology, stopped)
+        if not loss and dropped and dropped.were_committed:
+            loss = dropped.why
         if loss:
             what = f"is down, with data up to zxid {_end_of(stopped):#x}; {loss}"
             return Evidence(stopped.name, what), *_ages_of_data(emptied, disk.history.newest_s, stopped.name)
@@ -144,11 +150,11 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
 
 def hosts_that_may_hide_loss(topology: Topology, stopped: ServerFacts) -> list[str]:
     """The serving voters whose unread disks `history_started_over` needs to clear the member `stopped`."""
-    files = _files_of(stopped)
+    files = files_of(stopped)
     if stopped.serving or files.newest_s is None:
         return []
     side = [facts for facts in topology.members if facts.serving and topology.member_id(facts) in topology.live_voters]
-    if any(_continues(_files_of(facts), files) for facts in side):
+    if any(_continues(files_of(facts), files) for facts in side):
         return []
 
     # a server that has served since that last write was not emptied after it
@@ -160,7 +166,11 @@ def hosts_that_may_hide_loss(topology: Topology, stopped: ServerFacts) -> list[s
     sources = [*filter(leads, side), *emptied]
     lacks_writes = any(_continued_before_end(topology, source, suspects, stopped) for source in sources)
     may_all_be_emptied = len(suspects) == len(side)
-    return [facts.name for facts in unread] if lacks_writes or may_all_be_emptied else []
+    # only the leader's files show from where it continued
+    may_all_be_old = any(map(leads, unread)) and all(
+        facts in unread or was_started_after(facts, files) for facts in side
+    )
+    return [facts.name for facts in unread] if lacks_writes or may_all_be_emptied or may_all_be_old else []
 
 
 def _continues(leaders: History, stopped: History) -> bool:
@@ -181,7 +191,7 @@ def _started_again(
 ) -> str:
     """Says that an emptied leader and all its followers began a history without `stopped`; empty if they did not."""
     # the first log of a server that joined by a snapshot never begins before the end of that data
-    logs = _files_of(leader).logs
+    logs = files_of(leader).logs
     if not logs or logs[0] > _end_of(stopped):
         return ""
     with_data = [facts for facts in side if facts.disk.value and facts.disk.value.has_data]
@@ -204,7 +214,7 @@ def _continued_before_end(
 ) -> str:
     """Says that the leader lacks writes which `stopped` and the emptied voters may have acknowledged; empty if not."""
     end = _end_of(stopped)
-    continued_from = _continued_from(_files_of(leader), end)
+    continued_from = _continued_from(files_of(leader), end)
     if topology.live is None or not emptied or continued_from is None or continued_from >= end:
         return ""
     emptied_voters = topology.live_voters & set(map(topology.member_id, emptied))
@@ -213,19 +223,14 @@ def _continued_before_end(
     return f"leader {leader.name} continued from {continued_from:#x}"
 
 
-def _files_of(facts: ServerFacts) -> History:
-    """What the data files of the server show; nothing if its disk was not read."""
-    return facts.disk.value.history if facts.disk.value else History()
-
-
 def _end_of(facts: ServerFacts) -> int:
     """The last zxid on the server's disk; 0 if unknown."""
-    return _files_of(facts).end or 0
+    return files_of(facts).end or 0
 
 
 def _ages_of_data(emptied: Sequence[ServerFacts], last_write_s: float, stopped: str) -> Iterator[Evidence]:
     for facts in emptied:
-        oldest_s = _files_of(facts).oldest_s
+        oldest_s = files_of(facts).oldest_s
         if oldest_s is not None:
             after = f"{oldest_s - last_write_s:.0f} s after the last write on {stopped}"
             yield Evidence(facts.name, f"was empty: its oldest data file was written {after}")
@@ -233,7 +238,7 @@ def _ages_of_data(emptied: Sequence[ServerFacts], last_write_s: float, stopped: 
 
 def _began_empty_after(facts: ServerFacts, other: History) -> bool:
     """Whether the server began with an empty disk after the last write in `other`."""
-    history = _files_of(facts)
+    history = files_of(facts)
     if history.oldest_s is None or other.newest_s is None:
         return False
     return history.oldest_s > other.newest_s and not _was_purged(history)

@@ -74,6 +74,8 @@ def make_checked_plan(
         outcome, observation = planner(change)
         if isinstance(outcome, Plan):
             outcome = _refuse_by_journal(observation, outcome) or check_plan(ensemble, observation, outcome)
+        elif isinstance(outcome, Refusal):
+            outcome = _advise_by_journal(observation, outcome)
 
     survey = observation.survey
     if isinstance(outcome, Refusal):
@@ -102,6 +104,20 @@ def _refuse_by_journal(observation: Observation, plan: Plan) -> Refusal | None:
 
     gate = gate_against_files(observation.topology, plan, runs_here(observation.status()).members)
     return refuse_by_gate(gate, f"zkprov restart --only {','.join(plan.hosts)}") if gate else None
+
+
+def _advise_by_journal(observation: Observation, refusal: Refusal) -> Refusal:
+    """Replaces the advice for a start that `_refuse_by_journal` would refuse."""
+    from msgspec.structs import replace
+
+    from zkprov.checks.changes.lost_quorum import ways_to_quorum
+    from zkprov.cli.running.runs_here import runs_here
+
+    by_files = ways_to_quorum(observation.topology)
+    if not set(by_files) & set(refusal.next):
+        return refusal
+    by_journal = ways_to_quorum(observation.topology, recorded=runs_here(observation.status()).members)
+    return refusal if by_journal == by_files else replace(refusal, next=by_journal)
 
 
 def _measured_steps(ensemble: Ensemble) -> dict[str, float]:

@@ -6,10 +6,12 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from zkprov.checks.changes.lost_quorum import lacks_quorum
-from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.gates.own_disk import is_blank
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.election_ports import open_election_ports
 from zkprov.hosts.acts.backup import ReadExtentInOutage
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
@@ -19,13 +21,27 @@ from zkprov.system.tasks import at_once
 
 
 def with_checked_data(ensemble: Ensemble, survey: Survey) -> Survey:
-    """The survey with `History.last` and `History.doubt` of each voter. It is unchanged if a leader has the data."""
+    """The survey with the complete `History` of each member, and `may_vote_unseen`. It is unchanged if a leader has the data."""
     topology = topology_of(survey)
     if not lacks_quorum(topology):
         return survey
-    voters = [facts for facts in topology.members if topology.member_id(facts) in topology.live_voters]
-    checked = {facts.name: facts for facts in at_once(ensemble.tasks, partial(checked_server, ensemble), voters)}
+    members = at_once(ensemble.tasks, partial(checked_server, ensemble), topology.members)
+    checked = {facts.name: facts for facts in members}
+    if _may_need_unseen_voter(topology):
+        for name in open_election_ports(ensemble, copies_of(topology)).keys() & checked.keys():
+            checked[name] = replace(checked[name], may_vote_unseen=True)
     return replace(survey, servers=tuple(checked.get(facts.name, facts) for facts in survey.servers))
+
+
+def _may_need_unseen_voter(topology: Topology) -> bool:
+    """Whether a voter is silent, and the next start gives no quorum without it. Trying a dead host takes seconds."""
+    states = member_states(topology)
+    live = topology.live
+    if live is None or not ids_with(states, MemberState.UNREAD) & live.voters:
+        return False
+    waiting = ids_with(states, MemberState.WAITS)
+    startable = ids_with(states, MemberState.STARTABLE)
+    return not all(live.quorums.contains_quorum(waiting | {number}) for number in startable)
 
 
 def checked_server(ensemble: Ensemble, facts: ServerFacts) -> ServerFacts:
@@ -45,7 +61,7 @@ def _read_history(host: Host, surveyed: History) -> History:
     if extent.sound_part:
         return replace(surveyed, last=extent.zxid, doubt=f"its data is damaged: {extent.damaged}", is_damaged=True)
     if not extent.damaged:
-        return replace(surveyed, last=extent.zxid)
+        return replace(surveyed, last=extent.zxid, last_s=extent.last_ms / 1000, jumps=extent.jumps)
     # it has no snapshot, as after an upgrade from 3.4; the check of its next start judges that
     logged = host.data.logged_transaction()
     return replace(surveyed, last=logged.zxid if logged else None)

@@ -70,6 +70,11 @@ class History(msgspec.Struct, frozen=True):
     `began_in_process`: whether the server that runs now found no data here at its start
     `doubt`: why a start may not load all of the data, in words; read like `last`
     `is_damaged`: whether a check of all data has confirmed that doubt
+    `last_s`: when the transaction `last` was made, by its leader's clock
+    `committed`: a transaction that is so much older than `last` that it was committed
+    `epoch_s`: when the epoch `current` began here, by the host's clock
+    `loaded_s`: when the server that runs now was started
+    `jumps`: see `DataExtent`; only after a check of all data
     """
 
     accepted: int | None = None
@@ -86,6 +91,11 @@ class History(msgspec.Struct, frozen=True):
     log_bytes: int | None = 0
     doubt: str = ""
     is_damaged: bool = False
+    last_s: float | None = None
+    committed: int | None = None
+    epoch_s: float | None = None
+    loaded_s: float | None = None
+    jumps: tuple[tuple[int, int], ...] = ()
 
     @property
     def end(self) -> int | None:
@@ -93,7 +103,9 @@ class History(msgspec.Struct, frozen=True):
 
         A log that was not read counts with its first zxid.
         """
-        known = [zxid for zxid in (self.last, *self.snapshots[-1:], *self.logs[-1:]) if zxid is not None]
+        known = [
+            zxid for zxid in (self.last, self.committed, *self.snapshots[-1:], *self.logs[-1:]) if zxid is not None
+        ]
         return max(known, default=None)
 
 

@@ -39,6 +39,8 @@ class Release(msgspec.Struct, frozen=True, order=True):
     has_admin_server = _Since(3, 5, 0)
     has_reconfig = _Since(3, 5, 0)
     """Dynamic configurations and the `reconfig` command."""
+    snapshots_as_new_leader = _Since(3, 5, 0)
+    """A server takes a snapshot when it wins an election."""
     needs_snapshot = _Since(3, 5, 5)
     """A server that has transactions, but no snapshot, does not start (ZOOKEEPER-2325)."""
     has_autocreate = _Since(3, 6, 0)

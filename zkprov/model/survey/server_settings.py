@@ -7,6 +7,7 @@ from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 UPGRADING = "localSessionsUpgradingEnabled"
 OBSERVER_DELAYS = ("observer.reconnectDelayMs", "observer.election.DelayMs")
+DEFAULT_OUTSTANDING_LIMIT = 1000
 AMPLE_CONNECTIONS = 10
 """From one address: the three sessions of a run, the four words of a survey, two passing sessions, and a pod's own probe."""
 _ADMIN_ANSWERED = frozenset({FactOutcome.OK, FactOutcome.NOT_SERVING})
@@ -52,6 +53,16 @@ def shortest_session_s(survey: Survey) -> float:
     """The session timeout that a client may get although it asks for less; 0 if no server's settings are known."""
     minimums = (_seconds(facts, "minSessionTimeout") or 2 * _seconds(facts, "tickTime") for facts in survey.servers)
     return max(minimums, default=0.0)
+
+
+def sync_limit_s(facts: ServerFacts) -> float:
+    """For how long a leader waits until a follower has logged a write; 0 if unknown."""
+    return (integer(_setting(facts, "syncLimit")) or 0) * _seconds(facts, "tickTime")
+
+
+def most_open_writes(facts: ServerFacts) -> int:
+    """How many writes can wait for their commit. The leader accepts the limit, and all followers together do too."""
+    return 2 * max(DEFAULT_OUTSTANDING_LIMIT, integer(_setting(facts, "globalOutstandingLimit")) or 0)
 
 
 def _setting(facts: ServerFacts, key: str) -> str:

@@ -97,7 +97,7 @@ def with_write_times(
     return replace(
         disk,
         stores=stores,
-        history=replace(disk.history, began_in_process=_began_after(disk.history, started_s)),
+        history=replace(disk.history, began_in_process=_began_after(disk.history, started_s), loaded_s=started_s),
         written_since=is_newer,
         written_by_server=is_newer and is_together,
     )
@@ -407,6 +407,9 @@ class _DiskReading:
             snapshots=facts.snapshots,
             logs=facts.logs,
             last=facts.last,
+            last_s=facts.last_s,
+            committed=facts.committed,
+            epoch_s=facts.epoch_s,
             oldest_s=facts.oldest,
             newest_s=facts.newest,
             snapshot_bytes=facts.snapshot_bytes,

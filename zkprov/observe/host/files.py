@@ -66,6 +66,9 @@ class DataDirFacts(msgspec.Struct, frozen=True):
     log_bytes: int | None = None
     started_empty: bool = False
     has_damaged_log: bool = False
+    last_s: float | None = None
+    committed: int | None = None
+    epoch_s: float | None = None
 
 
 class NotRead(Exception):

@@ -25,6 +25,7 @@ from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_name
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.dropped import cannot_compare, dropped_under_leader
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
@@ -226,12 +227,28 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
     roll.record()
     if is_start and (fault := first_stop([gate for gate in draft.health.gates if gate.gate not in NEEDED])):
         draft.notes.append(f"a start does not need the check `{fault.gate.label}`, which says: {fault.summary}")
+    draft.notes += _notes_on_dropped_writes(topology, asked)
     draft.differences += request.differences
     if recreations:
         _append_recreations(roll, recreations)
     else:
         _append_rounds(roll)
     return None
+
+
+def _notes_on_dropped_writes(topology: Topology, asked: Sequence[Leaver]) -> Iterator[str]:
+    for member in asked:
+        facts = topology.survey.by_name(member.name)
+        if facts and dropped_under_leader(topology, facts):
+            yield (
+                f"{member.name} drops its last writes, which the leader lacks; "
+                "they were never acknowledged, unless another voter has an old disk"
+            )
+        elif facts and cannot_compare(topology, facts):
+            yield (
+                f"cannot determine whether the leader has all writes of {member.name}; "
+                f"if the other voters got old disks, copy the data of {member.name} first"
+            )
 
 
 def _refuse_start(roll: RollingRestart) -> Refusal | None:

@@ -11,17 +11,26 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import MemberState, ids_with, member_states, ways_to_quorum
-from zkprov.checks.changes.silent_quorum import silent_quorum
+from zkprov.checks.changes.lost_quorum import (
+    OLDER_DATA,
+    MemberState,
+    ids_with,
+    lacks_quorum,
+    member_states,
+    ways_despite_silence,
+    ways_to_quorum,
+)
+from zkprov.checks.changes.silent_quorum import SILENT_HOSTS, silent_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.dropped import dropped_under_leader
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import one_quorum_for_repair
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.incident import Shape
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import GateResult, Verdict, unknown_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
@@ -89,11 +98,16 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     return msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
 
 
-def gate_against_start(health: Health, accepted: Collection[str]) -> GateResult | None:
-    """The gate that forbids starting a member: a danger, an overwritten zoo.cfg, or no proof of one quorum (R1)."""
+def gate_against_start(health: Health, accepted: Collection[str], name: str = "") -> GateResult | None:
+    """The gate that forbids starting a member: a danger, an overwritten zoo.cfg, or no proof of one quorum (R1).
+
+    `name`: the member that a run starts next
+    """
     # a server that has stopped because of a full disk must be started again
-    only_full_disks = all(incident.shape is Shape.FULL_DISK for incident in health.incidents)
-    harmless = {Gate.NO_INCIDENT} if only_full_disks else set()
+    expected = {Shape.FULL_DISK}
+    if OLDER_DATA in accepted and _are_only_others_ahead(health.topology, name):
+        expected.add(Shape.WIPED)
+    harmless = {Gate.NO_INCIDENT} if all(incident.shape in expected for incident in health.incidents) else set()
     for gate in health.gates:
         if gate.is_danger and gate.gate not in harmless:
             return gate
@@ -104,9 +118,21 @@ def gate_against_start(health: Health, accepted: Collection[str]) -> GateResult 
     return None if proof.verdict is Verdict.PASS else proof
 
 
+def _are_only_others_ahead(topology: Topology, name: str) -> bool:
+    ahead = [facts.name for facts in topology.members if dropped_under_leader(topology, facts)]
+    return bool(ahead) and name not in ahead
+
+
 def gate_against_files(topology: Topology, plan: Plan, recorded: Members | None) -> GateResult | None:
     """The gate that forbids a planned start because silent hosts may have a leader. `recorded`: see `silent_quorum`."""
-    return silent_quorum(topology, recorded, [member.server.id for member in plan.restarted], plan.options.accepted)
+    accepted = plan.options.accepted
+    if topology.live is None or not lacks_quorum(topology) or SILENT_HOSTS in accepted:
+        return None
+    silent = silent_quorum(topology, topology.live, recorded)
+    if silent is None:
+        return None
+    remedy = ways_despite_silence(topology, silent, [member.server.id for member in plan.restarted], accepted)
+    return unknown_gate(Gate.ONE_QUORUM, silent.summary, rule=Rule.ONE_QUORUM, remedy=remedy)
 
 
 def _refuse_by(gate: GateResult, command: str) -> Refusal:
@@ -189,6 +215,8 @@ def _notes(start: MembersStart) -> Iterator[str]:
         yield f"accepted: the data on {names_of(start.risky)} may be incomplete, and can win the election"
     if start.newer:
         yield f"accepted: the writes that only {names_of(start.newer)} has are lost"
+    elif lost := start.lost:
+        yield f"accepted: the writes that only {lost.ahead[0].name} has are lost"
 
 
 def _unchecked(topology: Topology, live: Members, request: StartRequest) -> Iterator[str]:

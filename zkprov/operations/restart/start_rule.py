@@ -11,15 +11,20 @@ from typing import NamedTuple
 from zkprov.checks.changes.lost_quorum import (
     OLDER_DATA,
     MemberState,
+    accepting_start,
     damaged_winners,
     doubts_about_data,
     ids_with,
     member_states,
     start_command,
     ways_despite_doubts,
+    ways_to_keep_newer,
     ways_to_quorum,
 )
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.all_copies import copies_of
+from zkprov.checks.copies.dropped import LostByElection, lost_by_election
+from zkprov.checks.copies.table import describe_surplus
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import History
 from zkprov.model.rules import Rule
@@ -85,6 +90,11 @@ class MembersStart:
         return frozenset(server_id for server_id in ahead if not self._wins_by_epoch(server_id, best))
 
     @property
+    def lost(self) -> LostByElection | None:
+        """The copies, of voters or not, whose committed writes the first leader would lack."""
+        return lost_by_election(copies_of(self.topology), self.intact)
+
+    @property
     def risky(self) -> frozenset[int]:
         """The voters with doubtful data that the quorum needs, or that would win the election with older data."""
         doubtful = self.together & frozenset(self.doubts)
@@ -120,7 +130,7 @@ def refuse_data_loss(start: MembersStart, accepted: Sequence[str]) -> Refusal | 
         return refusal
     if OLDER_DATA in accepted:
         return None
-    return _data_in_doubt(start) or _newer_stays_down(start)
+    return _data_in_doubt(start, accepted) or _newer_stays_down(start, accepted) or _newer_cannot_win(start, accepted)
 
 
 def refuse_data_loss_in_step(
@@ -173,14 +183,14 @@ def _empty_wins_election(start: MembersStart) -> Refusal | None:
     return None
 
 
-def _data_in_doubt(start: MembersStart) -> Refusal | None:
+def _data_in_doubt(start: MembersStart, accepted: Sequence[str]) -> Refusal | None:
     topology = start.topology
     risky = start.risky
     if not risky:
         return None
     doubts = tuple(f"{topology.name_of(server_id)}: {start.doubts[server_id]}" for server_id in sorted(risky))
     evidence = (*doubts, *start.extent_lines(start.together & start.live.voters))
-    suggestions = list(ways_despite_doubts(topology, start.wanted))
+    suggestions = list(ways_despite_doubts(topology, start.wanted, accepted))
     startable = ids_with(start.parts, MemberState.STARTABLE) - frozenset(start.doubts)
     if start.is_quorum(start.intact | startable):
         first = Suggestion(start_command(topology, startable), "starts the intact data") if startable else SHOW_STATUS
@@ -197,12 +207,12 @@ def _data_in_doubt(start: MembersStart) -> Refusal | None:
     )
 
 
-def _newer_stays_down(start: MembersStart) -> Refusal | None:
+def _newer_stays_down(start: MembersStart, accepted: Sequence[str]) -> Refusal | None:
     topology = start.topology
     newer = start.newer
     if not newer:
         return None
-    accepting = f"{start_command(topology, start.wanted)} --accept {OLDER_DATA}"
+    accepting = accepting_start(topology, start.wanted, [*accepted, OLDER_DATA])
     last_resort = Suggestion(accepting, "if it cannot start; what only it has is then lost")
     if unstartable := newer - ids_with(start.parts, MemberState.STARTABLE):
         first = step_then(f"bring {topology.names_of(unstartable)} back; if a server hangs, stop it", "zkprov status")
@@ -214,6 +224,19 @@ def _newer_stays_down(start: MembersStart) -> Refusal | None:
         f"newer data is on {topology.names_of(newer)}, which would stay down.",
         evidence=evidence,
         next=(*first, last_resort),
+    )
+
+
+def _newer_cannot_win(start: MembersStart, accepted: Sequence[str]) -> Refusal | None:
+    """An observer is no candidate, and old disks that have elected a leader once have the higher epoch."""
+    lost = start.lost
+    if lost is None:
+        return None
+    return Refusal(
+        Rule.EMPTY_JOINER,
+        f"{lost.winner.name} would lead, but lacks committed writes.",
+        evidence=tuple(describe_surplus(copy, lost.winner) for copy in lost.ahead),
+        next=ways_to_keep_newer(start.topology, lost, start.wanted, accepted),
     )
 
 

@@ -82,7 +82,8 @@ class StartRun(QuorumlessRun):
             start_with_members(self.ensemble, host, self.plan.server(step.server), self.plan.base)
         self._await(host, lambda facts: facts.up, since)
 
-        running = ids_with(member_states(topology), MemberState.WAITS) | {step.server}
+        unseen = {topology.member_id(facts) for facts in topology.members if facts.may_vote_unseen}
+        running = (ids_with(member_states(topology), MemberState.WAITS) - unseen) | {step.server}
         if not self.plan.base.quorums.contains_quorum(running):
             return StepReport("runs, and waits for a quorum")
         # the next server starts only after the election, so that it cannot form a quorum without the newest data
@@ -124,7 +125,7 @@ class StartRun(QuorumlessRun):
     def _check_safe(self, step: Step) -> Topology:
         """A fresh survey. Raises `GateFailed` if it forbids starting the step's server."""
         health = check_health(with_checked_data(self.ensemble, self.ensemble.survey(clients=False)))
-        if gate := gate_against_start(health, self.plan.options.accepted):
+        if gate := gate_against_start(health, self.plan.options.accepted, step.host):
             raise GateFailed(gate)
         if gate := gate_against_files(health.topology, self.plan, self.journal.last_members(self.plan.ensemble)):
             raise GateFailed(gate)

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 MOST_FILES = 200
 MOST_BYTES = 64 * 1024 * 1024
 BLOCK_BYTES = 512
+COMMITTED_AFTER_S = 60
+"""A write was committed if a leader made another one so much later. Without a quorum, it gives up after `syncLimit`."""
 
 
 class DatedFile:
@@ -35,8 +37,11 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
     Without a snapshot, `oldest` is `first_written` of the oldest log.
     `started_empty`: an epoch is -1, which a server writes if it starts without data and may not vote.
     `has_damaged_log`: a start would not load all of the newest log; only if `read_log`.
+    `last_s`, `committed`: see `read_log_end`. `epoch_s`: when `current` was written.
     """
     history = read_epochs(data)
+    if "current" in history:
+        history["epoch_s"] = written_at(data + "/currentEpoch")
     snapshots = list_data_files(data, b"snapshot.")
     log_files = list_data_files(logs, b"log.")
 
@@ -72,6 +77,13 @@ def read_epochs(folder: str) -> "dict[str, Any]":
         else:
             epochs.setdefault("damaged", []).append(file)
     return epochs
+
+
+def written_at(path: str) -> "float | None":
+    try:
+        return status_of(path, follow=False).st_mtime
+    except (OSError, ValueError):
+        return None
 
 
 def newest_snapshot_bytes(paths: "list[bytes]") -> "int | None":
@@ -151,17 +163,31 @@ def first_written(path: bytes) -> "float | None":
 
 
 def read_log_end(path: bytes) -> "dict[str, Any]":
-    """`last` and `has_damaged_log` of `history_at`, each only if there is one. Empty for a log above `MOST_BYTES`."""
+    """`last` and `has_damaged_log` of `history_at`, and two more keys, each only if there is one.
+
+    `last_s`: when its leader made `last`. `committed`: a zxid that is `COMMITTED_AFTER_S` older.
+    A log above `MOST_BYTES` gives only `committed`.
+    """
     end = {}  # type: dict[str, Any]
+    last_of_second = {}  # type: dict[int, int]
+    second = 0
     try:
         with open_file(path) as file:
             reader = LogReader(file, skipped=lambda _: end.update(has_damaged_log=True))
-            for at, zxid, _ in reader:
+            for at, zxid, transaction in reader:
                 if at >= MOST_BYTES:
-                    return {}
-                end["last"] = zxid
-            if reader.ending()[0] == DAMAGE:
-                end["has_damaged_log"] = True
+                    end.clear()
+                    break
+                second = TIME_MS.unpack_from(transaction)[0] // 1000
+                last_of_second[second] = zxid
+                end.update(last=zxid, last_s=second)
+            else:
+                if reader.ending()[0] == DAMAGE:
+                    end["has_damaged_log"] = True
     except (OSError, ValueError):
         return {}
+
+    committed = [zxid for made, zxid in last_of_second.items() if made < second - COMMITTED_AFTER_S]
+    if committed:
+        end["committed"] = max(committed)
     return end

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.lost_quorum import MemberState, ids_with, member_states, ways_to_quorum
+from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.changes.removed_servers import can_finish_removal, suggest_switching_off
-from zkprov.checks.changes.silent_quorum import silent_quorum
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
@@ -96,7 +95,7 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
         for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
         otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
         return [*for_reinstalled, *otherwise, REPAIR_ZOO_CFG]
-    if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable)):
+    if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable, recorded=here.members)):
         return _about_lost_quorum(health, here, to_quorum)
 
     steps = [step for remedy in _without_repetitions(remedies)[:MOST_OF_A_KIND] for step in remedy]
@@ -123,12 +122,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
 
 
 def _about_lost_quorum(health: Health, here: RunsHere, to_quorum: Suggestions) -> list[Suggestion]:
-    topology = health.topology
     if here.has_bootstrap_fence:
         return about_fences(health, here)  # only the bootstrap may start its first server
-    startable = ids_with(member_states(topology), MemberState.STARTABLE)
-    if startable and (doubt := silent_quorum(topology, here.members, startable)):
-        return [manual_step(doubt.summary), *doubt.next]
     of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
     return [*of_starts, *to_quorum]
 

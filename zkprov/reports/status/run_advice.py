@@ -91,7 +91,7 @@ def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[Suggest
     leader = health.gate(Gate.ONE_LEADER)
     unneeded = here.unneeded or frozenset()
     if leader.stops and (health.unstartable or not here.repairs):
-        repairs = ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else ())
+        repairs = ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else (), here.members)
         return list(repairs or leader.next), []
 
     if not not_serving(topology) - unneeded:

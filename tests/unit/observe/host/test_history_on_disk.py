@@ -25,7 +25,7 @@ def log_of(*zxids: int, tail: bytes = b"\0" * 4096, body: int = 100) -> bytes:
 def test_the_last_zxid_is_that_of_the_last_complete_transaction(tmp_path: Path) -> None:
     file = tmp_path / "log.1"
     file.write_bytes(log_of(1, 2, 0x100000007))
-    assert read_log_end(os.fsencode(file)) == {"last": 0x100000007}
+    assert read_log_end(os.fsencode(file)) == {"last": 0x100000007, "last_s": ANY}
 
 
 @pytest.mark.parametrize("cut", [1, 20, 60, 120])
@@ -33,7 +33,7 @@ def test_a_truncated_transaction_does_not_count(tmp_path: Path, cut: int) -> Non
     file = tmp_path / "log.1"
     whole = log_of(1, 2, 3, tail=b"")
     file.write_bytes(whole[:-cut])
-    assert read_log_end(os.fsencode(file)) == {"last": 2}
+    assert read_log_end(os.fsencode(file)) == {"last": 2, "last_s": ANY}
 
 
 def test_a_damaged_length_is_not_taken_for_the_end(tmp_path: Path) -> None:
@@ -127,3 +127,14 @@ def test_size_of_the_newest_complete_snapshot(tmp_path: Path) -> None:
     (tmp_path / "snapshot.1").write_bytes(b"ZKSN" + bytes(91) + b"\0\0\0\1/")
     (tmp_path / "snapshot.2").write_bytes(b"ZKSN, and still being written")
     assert history_at(str(tmp_path), str(tmp_path), False)["snapshot_bytes"] == 100
+
+
+@pytest.mark.parametrize(("seconds", "committed"), [((0, 1, 50), None), ((0, 0, 30, 70), 2), ((0, 5000), 1)])
+def test_a_transaction_long_before_the_last_one_was_committed(tmp_path, seconds, committed):
+    content = log_of(tail=b"")
+    for zxid, second in enumerate(seconds, 1):
+        body = struct.pack(">qiqqi", 1, 2, zxid, second * 1000, 1)
+        content += struct.pack(">qi", zlib.adler32(body), len(body)) + body + b"B"
+    (tmp_path / "log.1").write_bytes(content)
+    history = history_at(str(tmp_path), str(tmp_path), True)
+    assert (history.get("committed"), history["last_s"]) == (committed, seconds[-1])

@@ -232,6 +232,7 @@ class TestWhich:
         written = Journal(journal)
         written.begin(plan("4f1c001"), "hosts.yml", "you", 9e9)
         assert written.find_run("4f1c00").id == "4f1c00"
+        refused(ran(journal, "report", "4f1c"), "4f1c001", "4f1c00")
 
     def test_history_finds_a_run_by_prefix_too(self, journal: Path) -> None:
         whole_id = ran(journal, "history", "4f1c00").output

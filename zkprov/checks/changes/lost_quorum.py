@@ -250,6 +250,6 @@ def _replace_lost_data(topology: Topology, parts: dict[int, MemberState]) -> Sug
     mount = manual_step(
         f"no data on {names}: if a disk is only not mounted, mount it; start no server without its data"
     )
-    if empty == topology.live_voters:
+    if all(copy.is_empty for copy in copies_of(topology).entries):
         return mount, Suggestion("zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored")
     return mount, Suggestion("zkprov recover", "otherwise: rebuilds the ensemble; recent writes can be lost")

@@ -143,7 +143,8 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
         if not loss and dropped and dropped.were_committed:
             loss = dropped.why
         if loss:
-            what = f"is down, with data up to zxid {_end_of(stopped):#x}; {loss}"
+            reach = "at least up to" if disk.history.last is None else "up to"
+            what = f"is down, with data {reach} zxid {_end_of(stopped):#x}; {loss}"
             return Evidence(stopped.name, what), *_ages_of_data(emptied, disk.history.newest_s, stopped.name)
     return ()
 

@@ -11,14 +11,17 @@ def ways_out(scene: Scene) -> list[str]:
     return [command for command in scene.last.commands if command.endswith(" NEW") or "remove-node" in command]
 
 
-@pytest.mark.parametrize("asked", ["status", "restart zk3"])
 @pytest.mark.parametrize(
-    ("situation", "members"),
+    ("situation", "asked", "members"),
     [
-        ("healthy 3|spare zk9|crash zk2", "{1,3,9}"),
-        ("healthy 3|spare zk9|power off zk2", "{1,3,9}"),
-        ("healthy 5|spare zk9|crash zk2", "{1,3,4,5,9}"),
-        ("healthy 5|spare zk9|power off zk1, zk2", "{3,4,5}"),
+        ("healthy 3|spare zk9|crash zk2", "restart zk3", "{1,3,9}"),
+        ("healthy 3|spare zk9|crash zk2|read only zk2", "status", "{1,3,9}"),
+        ("healthy 3|spare zk9|power off zk2", "restart zk3", "{1,3,9}"),
+        ("healthy 3|spare zk9|power off zk2", "status", "{1,3,9}"),
+        ("healthy 5|spare zk9|crash zk2", "restart zk3", "{1,3,4,5,9}"),
+        ("healthy 5|spare zk9|crash zk2|lose java zk2", "status", "{1,3,4,5,9}"),
+        ("healthy 5|spare zk9|power off zk1, zk2", "restart zk3", "{3,4,5}"),
+        ("healthy 5|spare zk9|power off zk1, zk2", "status", "{3,4,5}"),
     ],
 )
 def test_offered_command_replaces_lost_hosts(situation, members, asked):

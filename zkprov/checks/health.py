@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.causes.cause import Cause
 from zkprov.checks.cluster.newcomers import Newcomer, ledger_of, newcomers_in
 from zkprov.checks.cluster.overwritten import with_repair_advice
 from zkprov.checks.cluster.properties import with_property_warnings
@@ -64,6 +65,7 @@ class Health(msgspec.Struct, frozen=True):
     `incidents`: the known scenarios of a second, lost or stuck ensemble that the survey shows
     `suspected`: whether the next survey may show one
     `readiness`: what was measured beyond the survey; None if nothing was
+    `causes`: name → why that member is out; only `status` and `check` ask for them
     """
 
     condition: Condition
@@ -75,6 +77,7 @@ class Health(msgspec.Struct, frozen=True):
     incidents: tuple[Incident, ...] = ()
     suspected: bool = False
     readiness: Readiness | None = None
+    causes: Mapping[str, Cause] = {}
 
     @property
     def overall(self) -> Overall:

@@ -35,6 +35,7 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.links import Attempt, LinkOutcome, LinkReport, LinkTest, ListenerReport, ListenerState, PortKind
 from zkprov.model.host.logins import LoginFiles
 from zkprov.model.host.server_failure import ServerFailure
+from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import jaas_path
@@ -157,6 +158,12 @@ class SimulatedMachines:
         said = self._read("log", host, lambda machine: machine.last_failure)
         return ServerFailure(said, is_recent=True) if said else None
 
+    def server_state(self, host: InventoryHost) -> Fact[ServerState]:
+        """It takes no time, because it may be part of a survey."""
+        self._process.check_alive()
+        machine = self._answering("log", host.name)
+        return _fact(f"state@{host.name}", _state_of(machine) if machine else None)
+
     def setup(self, host: InventoryHost, wanted: Wanted) -> NoReturn:
         raise NotImplementedError("discover is not simulated")
 
@@ -246,6 +253,13 @@ class SimulatedMachines:
 
     def own_files_digest(self, templates: Path | None, playbooks: Path | None) -> str:
         return own_files_digest(None, None)
+
+
+def _state_of(machine: Machine) -> ServerState:
+    server = machine.server
+    logged = ServerFailure(machine.last_failure, is_fatal=server is None) if machine.last_failure else None
+    process = ProcessState(pid=100 + machine.starts, age_s=60.0, is_suspended=server.frozen) if server else None
+    return ServerState(process, ServiceState(is_stopped=server is None), logged=logged)
 
 
 def _fact(source: str, value: T | None) -> Fact[T]:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
 from zkprov.model.text.shell import shell_command
 
@@ -60,7 +61,7 @@ def suggest_for_failure(
     `has_quorum`: whether the other members serve, so that this one can get their data
     `then`: what to type after a correction; nothing if the caller adds it
     """
-    correction = _correction(failure, host)
+    correction = correction_for(failure, host)
     steps = [correction, *then] if correction else []
     may_be_damage = failure.kind is FailureKind.TOO_LARGE and failure.while_loading
     if failure.kind in DAMAGED or may_be_damage:
@@ -70,7 +71,7 @@ def suggest_for_failure(
     return tuple(steps)
 
 
-def _correction(failure: ServerFailure, host: InventoryHost) -> Suggestion | None:
+def correction_for(failure: ServerFailure, host: InventoryHost) -> Suggestion | None:
     """What corrects the failure and keeps the server's data."""
     name = host.name
     if failure.kind is FailureKind.EMPTY_LOG:
@@ -139,6 +140,30 @@ def suggest_new_data(name: str, folders: Sequence[str]) -> Suggestions:
     if not folders:
         return (replace,)
     return (Suggestion(_move_aside(folders), f"on {name}: its data is damaged"), replace)
+
+
+def suggest_moving_data(host: InventoryHost) -> Suggestion:
+    """For damage that only the log reports. zkprov does not move such data itself."""
+    folders = [f"{folder}/version-2" for folder in _data_folders(host)]
+    return Suggestion(_move_aside(folders), f"on {host.name}: its data is damaged")
+
+
+def log_advice(host: InventoryHost, inventory_path: str = "") -> str:
+    """Where to find the log of a server that does not start."""
+    if statefulset := statefulset_of(inventory_path):
+        events = statefulset.kubectl(shell_command("describe pod {}", host.name))
+        log = statefulset.kubectl(shell_command("logs {}", host.name))
+        advice = f"see its events: {events}; if its container has started, see its log: {log}"
+    elif host.container:
+        advice = f"see its log: {host.container.log_command} on {host.access.host if host.access else host.name}"
+    elif host.has_unit:
+        journalctl = shell_command("journalctl -u {}", host.unit)
+        advice = f"see its log: {journalctl} on {host.name}"
+    else:
+        advice = f"see its log in {host.log_dir} on {host.name}"
+    if host.quorum_sasl:
+        advice += "; with SASL, the members accept it only if they know its user and password"
+    return advice
 
 
 def _move_aside(folders: Sequence[str]) -> str:

@@ -86,14 +86,20 @@ def _judge_accepted_epoch(topology: Topology, facts: ServerFacts, data: DataFact
     return _verdict_for(topology, DataFault(DataFaultKind.DAMAGED, text), facts, data)
 
 
+def correction_of_files(fault: DataFault, name: str) -> Suggestion | None:
+    """What ends the fault and keeps the data; None if the server needs new data."""
+    if fault.kind is DataFaultKind.MISPLACED:
+        return manual_step(f"correct dataDir and dataLogDir in zoo.cfg of {name}, or move the stray file away")
+    if fault.kind is DataFaultKind.EMPTY_LOG:
+        return manual_step(f"remove that empty file on {name}")
+    return None
+
+
 def _verdict_for(topology: Topology, fault: DataFault, facts: ServerFacts, data: DataFacts) -> DataVerdict:
     obstacles = (Obstacle(StartPart.HISTORY, fault.text),)
     name = facts.name
-    if fault.kind is DataFaultKind.MISPLACED:
-        correct = manual_step(f"correct dataDir and dataLogDir in zoo.cfg of {name}, or move the stray file away")
-        return DataVerdict(obstacles, next=(correct,))
-    if fault.kind is DataFaultKind.EMPTY_LOG:
-        return DataVerdict(obstacles, next=(manual_step(f"remove that empty file on {name}"),))
+    if correction := correction_of_files(fault, name):
+        return DataVerdict(obstacles, next=(correction,))
 
     steps = suggest_new_data(name, data.folders)
     wait = wait_for_newcomers(topology, newcomers_in(topology), topology.member_id(facts))

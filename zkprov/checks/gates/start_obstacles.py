@@ -20,7 +20,7 @@ from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.config.starting import integer
 from zkprov.model.host.capacity import heap_by, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.host.start_facts import JavaLimits, Obstacle, StartFacts, StartPart
+from zkprov.model.host.start_facts import JavaLimits, Listener, Obstacle, StartFacts, StartPart
 from zkprov.model.host.volatile import Emptied, VolatilePlace
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, manual_step
@@ -192,7 +192,7 @@ def judge_start(
 
     disk = facts.disk.value if facts else None
     if disk is not None and any(listener.own for listener in on_host.listeners):
-        obstacles += _taken_ports(disk, on_host)
+        obstacles += _port_obstacles(disk, on_host)
     elif facts is not None and facts.serving and not on_host.has_own_network:
         unknown.append("the sockets of the server's process cannot be seen")
 
@@ -228,9 +228,7 @@ def _other_release(on_host: StartFacts, starting: Collection[Release], expected:
     return []
 
 
-def _taken_ports(disk: Disk, on_host: StartFacts) -> Iterator[Obstacle]:
-    listeners = on_host.listeners
-    own = [listener for listener in listeners if listener.own]
+def _port_obstacles(disk: Disk, on_host: StartFacts) -> Iterator[Obstacle]:
     sockets = list(dict.fromkeys(_sockets_of(disk, on_host.ports)))
     for one, other in combinations(sockets, 2):
         overlap = one.host == other.host or not WILDCARDS.isdisjoint((one.host, other.host))
@@ -238,7 +236,16 @@ def _taken_ports(disk: Disk, on_host: StartFacts) -> Iterator[Obstacle]:
             yield Obstacle(
                 StartPart.SETTINGS, f"its {one.purpose} port and its {other.purpose} port are both {one.port}"
             )
+    for purpose, holder in taken_ports(disk, on_host.ports, on_host.listeners):
+        yield Obstacle(StartPart.PORT, f"another program listens at its {purpose} port {holder.port}")
 
+
+def taken_ports(
+    disk: Disk, ports: Mapping[str, str] | None, listeners: Collection[Listener]
+) -> Iterator[tuple[str, Listener]]:
+    """The purpose of each port of the server that another program has, with that listener. `ports`: as in `StartFacts`."""
+    own = [listener for listener in listeners if listener.own]
+    sockets = dict.fromkeys(_sockets_of(disk, ports))
     # ZooKeeper also starts without its AdminServer
     for purpose, host, port in (socket for socket in sockets if socket.purpose != "admin"):
         if any(listener.port == port for listener in own):
@@ -247,7 +254,7 @@ def _taken_ports(disk: Disk, on_host: StartFacts) -> Iterator[Obstacle]:
         addresses = {host} if _is_address(host) else {listener.address for listener in own} - WILDCARDS
         for foreign in (listener for listener in listeners if listener.port == port):
             if host in WILDCARDS or foreign.address in WILDCARDS or foreign.address in addresses:
-                yield Obstacle(StartPart.PORT, f"another program listens at its {purpose} port {port}")
+                yield purpose, foreign
                 break
 
 

@@ -13,6 +13,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations
 from typing import NamedTuple
 
+import msgspec
+
 from zkprov.checks.cluster.observer_masters import has_observer_masters
 from zkprov.checks.verdict import Unanswered, Unknown, Verdict, unknown_from
 from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
@@ -121,6 +123,24 @@ def link_tests(peers: Sequence[LinkEnd]) -> list[LinkTest]:
     return [_test_of(peer, peer.host, attempts[peer.name]) for peer in usable if peer.host is not None]
 
 
+def tests_to_join(peers: Sequence[LinkEnd], name: str) -> list[LinkTest]:
+    """Only the connections with which the server `name` would join now. They need no listener, which could disturb an election."""
+    by_name = {peer.name: peer for peer in peers}
+
+    def is_needed(source: str, attempt: Attempt) -> bool:
+        target = by_name[attempt.target]
+        if attempt.port is PortKind.QUORUM:
+            return source == name and target.leads
+        calls_back = target.name == name and by_name[source].server.id > target.server.id
+        return target.runs and (source == name or calls_back)
+
+    tests = []
+    for test in link_tests(peers):
+        attempts = tuple(attempt for attempt in test.attempts if is_needed(test.host.name, attempt))
+        tests.append(msgspec.structs.replace(test, listens={}, attempts=attempts))
+    return tests
+
+
 def _test_of(peer: LinkEnd, host: InventoryHost, attempts: Sequence[Attempt]) -> LinkTest:
     disk = peer.disk
     listens = {}
@@ -204,8 +224,9 @@ def _was_edited(peer: LinkEnd) -> bool:
 def judge_links(
     peers: Sequence[LinkEnd], tests: Sequence[LinkTest], reports: Mapping[str, LinkReport]
 ) -> tuple[Link, ...]:
-    """Each needed link. With several addresses, the best result counts."""
+    """Each needed link; one without an attempt is unknown. With several addresses, the best result counts."""
     attempts_of = {test.host.name: test.attempts for test in tests}
+    best_first = (Verdict.PASS, Verdict.UNKNOWN, Verdict.FAIL)
     links = []
     for source, target, port in needed_links(peers):
         untried = Link(source.server.id, target.server.id, port, Verdict.UNKNOWN)
@@ -220,7 +241,7 @@ def judge_links(
             for attempt, outcome in zip(attempts_of[source.name], reports[source.name].outcomes, strict=True)
             if attempt.target == target.name and attempt.port is port
         ]
-        links.append(min(results, key=lambda link: (link.verdict is not Verdict.PASS, link.verdict is Verdict.FAIL)))
+        links.append(min(results, key=lambda link: best_first.index(link.verdict), default=untried))
     return tuple(links)
 
 

@@ -314,9 +314,11 @@ def _compare_trees(watcher: Watcher, health: Health, root: str, max_znodes: int 
 
 
 def _watcher(target: TargetOptions, *, is_routine: bool) -> Watcher:
+    from zkprov.ensemble.surveys.causes import BRIEFLY_S, TO_THE_END_S
     from zkprov.ensemble.surveys.watch import Watcher
 
-    return Watcher(ensemble_of(target), readiness=True, is_routine=is_routine)
+    causes_s = BRIEFLY_S if is_routine else TO_THE_END_S
+    return Watcher(ensemble_of(target), readiness=True, is_routine=is_routine, causes_s=causes_s)
 
 
 def _document(health: Health, trees: Compared | None = None) -> StatusDocument:

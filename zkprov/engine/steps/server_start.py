@@ -8,8 +8,16 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from zkprov.checks.causes.cause import Cause, CauseKind, Cure
 from zkprov.checks.cluster.absent_members import ALLOW_LONGER_SYNC
-from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, suggest_for_failure
+from zkprov.checks.cluster.server_failure import (
+    DAMAGED,
+    evidence_of,
+    is_hopeless,
+    log_advice,
+    suggest_for_failure,
+    suggest_new_data,
+)
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.joiner import joiner_follows
@@ -17,20 +25,19 @@ from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.start_meter import StartMeter, next_question_at
 from zkprov.engine.run.time_limit import TimeLimit, time_limit
+from zkprov.ensemble.surveys.causes import Inquiry, can_ask_about
 from zkprov.ensemble.surveys.host_files import LOG_TIME_TOLERANCE_S, read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.server_failure import MOST_CRASHES, FailureKind, ServerFailure
-from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.inventory.statefulset_source import statefulset_of
-from zkprov.model.suggestion import Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
-from zkprov.model.text.shell import shell_command
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 if TYPE_CHECKING:
     from zkprov.checks.health import Health
     from zkprov.engine.run.active_run import ActiveRun, BaseRun
+    from zkprov.ensemble.ensemble import Ensemble
     from zkprov.hosts.host import Host
     from zkprov.model.host.disk_facts import ProcessFacts
     from zkprov.system.clock import Clock
@@ -47,6 +54,19 @@ PROCESS_CHECK_INTERVAL_S = 2.0
 """Shortest time between two checks of its process."""
 LOG_READ_INTERVAL_S = 5.0
 """Shortest time between two readings of the log of a server that does not serve yet."""
+CAUSE_S = 20.0
+"""How long the search for the cause of a failed start may delay its undo."""
+_NO_NEWS = frozenset(
+    {
+        CauseKind.EMPTY_DISK,
+        CauseKind.LOGGED_ERROR,
+        CauseKind.STOPPED,
+        CauseKind.STARTING,
+        CauseKind.PENDING,
+        CauseKind.UNKNOWN,
+    }
+)
+"""The causes that add nothing to the report of a failed start."""
 
 _GATE_OF_STEP = {
     StepKind.CREATE: Gate.JOINER,
@@ -73,14 +93,41 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
         raise
     except NotHealthyError as error:
         failure = read_failure(run.ensemble, step.host, began)
+        if found := _cause_beyond_log(run.ensemble, step.host, failure):
+            error.also(found.text)
+            error.next = _suggest_for_cause(found, step.host, has_quorum=True) or error.next
         # the host's own message may quote that line of the log already
-        if failure is not None and failure.said not in error.problem:
+        elif failure is not None and failure.said not in error.problem:
             host = run.ensemble.inventory_host(step.host)
             error.also("; ".join(evidence_of(failure, host)))
             if remedy := suggest_for_failure(failure, host, has_quorum=True):
                 error.next = remedy
         raise
     return began
+
+
+def _cause_beyond_log(ensemble: Ensemble, name: str, logged: ServerFailure | None) -> Cause | None:
+    """The cause as `status` finds it. None if the log has told as much; only the data can confirm a damage that it reports."""
+    if logged is not None and logged.kind not in DAMAGED and (logged.is_fatal or logged.kind is not FailureKind.OTHER):
+        return None
+    topology = topology_of(ensemble.surveys.take_once())
+    facts = topology.survey.by_name(name)
+    if facts is None or facts.serving or not can_ask_about(ensemble, topology, facts):
+        return None
+    inquiry = Inquiry(ensemble, topology, facts, is_routine=True)
+    inquiry.wait_until(ensemble.clock.monotonic() + CAUSE_S)
+    cause = inquiry.cause
+    return cause if cause is not None and cause.kind not in _NO_NEWS else None
+
+
+def _suggest_for_cause(cause: Cause, name: str, *, has_quorum: bool, then: Suggestions = ()) -> Suggestions:
+    if cause.cure is not Cure.NEW_DATA:
+        return (*cause.correction, *then) if cause.correction else ()
+    return (
+        (*cause.correction, *suggest_new_data(name, ()))
+        if has_quorum
+        else (Suggestion("zkprov status", "shows the way to a quorum"),)
+    )
 
 
 def await_serving(
@@ -252,18 +299,24 @@ class StartWatch:
         return failure if failure is not None and is_hopeless(failure) else None
 
     def _failed_gate(self, summary: str, cause: ServerFailure | None, failing_result: GateResult | None) -> GateResult:
-        """A failure with this summary and the cause from the log. It is based on `failing_result`, or else on `own_gate`."""
+        """A failure with this summary and its cause. It is based on `failing_result`, or else on `own_gate`."""
         host = self._run.ensemble.inventory_host(self._name)
         if failing_result is None:
             failed = failed_gate(self.own_gate, summary, remedy=log_advice(host, self._run.ensemble.inventory.path))
         else:
             failed = msgspec.structs.replace(failing_result, verdict=Verdict.FAIL, summary=summary)
-        if cause is None:
+
+        lines = evidence_of(cause, host) if cause else ()
+        if failing_result is None and (found := _cause_beyond_log(self._run.ensemble, self._name, cause)):
+            lines = (*lines[:1], found.text)
+            remedy = _suggest_for_cause(found, self._name, has_quorum=self.has_quorum, then=self._retry_commands)
+        elif cause is not None:
+            remedy = suggest_for_failure(cause, host, has_quorum=self.has_quorum, then=self._retry_commands)
+        else:
             return failed
 
-        from_log = [Evidence(self._name, line) for line in evidence_of(cause, host)]
-        failed = msgspec.structs.replace(failed, evidence=(*failed.evidence, *from_log))
-        remedy = suggest_for_failure(cause, host, has_quorum=self.has_quorum, then=self._retry_commands)
+        evidence = [Evidence(self._name, line) for line in lines]
+        failed = msgspec.structs.replace(failed, evidence=(*failed.evidence, *evidence))
         return failed.with_next(remedy or (manual_step("correct that cause"), *failed.next))
 
 
@@ -307,19 +360,3 @@ class ProcessWatch:
             return not is_active
         finally:
             self._next_check = next_question_at(self._clock, began, PROCESS_CHECK_INTERVAL_S)
-
-
-def log_advice(host: InventoryHost, inventory_path: str = "") -> str:
-    """Where to find the log of a server that does not start."""
-    if statefulset := statefulset_of(inventory_path):
-        advice = "see its log: " + statefulset.kubectl(shell_command("logs {}", host.name))
-    elif host.container:
-        advice = f"see its log: {host.container.log_command} on {host.access.host if host.access else host.name}"
-    elif host.has_unit:
-        journalctl = shell_command("journalctl -u {}", host.unit)
-        advice = f"see its log: {journalctl} on {host.name}"
-    else:
-        advice = f"see its log in {host.log_dir} on {host.name}"
-    if host.quorum_sasl:
-        advice += "; with SASL, the members accept it only if they know its user and password"
-    return advice

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.logins import LoginFiles
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.host.server_setup import HostSetup
+    from zkprov.model.host.server_state import ServerState
     from zkprov.model.host.start_facts import StartChange, StartFacts
     from zkprov.model.inventory.hosts import InventoryHost
     from zkprov.model.survey.facts import Fact, Reach
@@ -115,6 +116,9 @@ class Machines(Protocol):
 
     def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
         """The first cause of a failure that a server has logged within this time. It may contain secrets."""
+
+    def server_state(self, host: InventoryHost) -> Fact[ServerState]:
+        """What a host knows about its server that does not serve. The line of its log may contain secrets."""
 
     def setup(self, host: InventoryHost, wanted: Wanted) -> HostSetup:
         """How the wanted servers of a host are set up. Never raises for what the host does."""

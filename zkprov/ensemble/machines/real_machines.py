@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.logins import LoginFiles
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.host.server_setup import HostSetup
+    from zkprov.model.host.server_state import ServerState
     from zkprov.model.host.start_facts import StartChange, StartFacts
     from zkprov.model.inventory.hosts import Inventory, InventoryHost
     from zkprov.observe.host.container.reader import ContainerReader, KnownContainers
@@ -205,6 +206,9 @@ class RealMachines:
 
     def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
         return self.reader(host).first_failure(within_s)
+
+    def server_state(self, host: InventoryHost) -> Fact[ServerState]:
+        return self.reader(host).server_state()
 
     def setup(self, host: InventoryHost, wanted: Wanted) -> HostSetup:
         return self.reader(host).setup(wanted)

@@ -18,6 +18,7 @@ from zkprov.model.host.certificates import Stores, client_tls, quorum_tls, tls_s
 from zkprov.model.host.installed import Installed
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.server_failure import ServerFailure
+from zkprov.model.host.server_state import ServerState
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, Survey
 
@@ -66,8 +67,21 @@ def read_failure(ensemble: Ensemble, name: str, since: float) -> ServerFailure |
     """
     host = ensemble.inventory_host(name)
     failure = ensemble.machines.first_failure(host, ensemble.clock.monotonic() - since + LOG_TIME_TOLERANCE_S)
-    if failure is None:
-        return None
+    return failure and _without_secrets(ensemble, host, failure)
+
+
+def read_state(ensemble: Ensemble, name: str) -> Fact[ServerState]:
+    """What the host knows about its server that does not serve."""
+    host = ensemble.inventory_host(name)
+    answer = ensemble.machines.server_state(host)
+    state = answer.value
+    if state is None or state.logged is None:
+        return answer
+    public = msgspec.structs.replace(state, logged=_without_secrets(ensemble, host, state.logged))
+    return msgspec.structs.replace(answer, value=public)
+
+
+def _without_secrets(ensemble: Ensemble, host: InventoryHost, failure: ServerFailure) -> ServerFailure:
     # a log may quote a value without its name, as in `For input string: "…"`
     known_secrets = [Withheld(host.settings), *ensemble.surveys.secrets_seen()]
     message = failure.said

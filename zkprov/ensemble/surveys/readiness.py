@@ -10,7 +10,7 @@ from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.data_consistency import joining_voter
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start, unread_start
-from zkprov.checks.readiness.links import Link, LinkEnd, better_result, judge_links, link_tests
+from zkprov.checks.readiness.links import Link, LinkEnd, better_result, judge_links, link_tests, tests_to_join
 from zkprov.checks.readiness.pace import LogCounters, Pace, keeping_pace, log_counters, logging_times, pace_of
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Verdict
@@ -18,6 +18,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import is_accessible
 from zkprov.ensemble.server_files import with_kept_settings
 from zkprov.model.cluster.server import Server
+from zkprov.model.host.links import LinkTest
 from zkprov.model.host.start_facts import UNCHANGED, UNTRIED, StartChange
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.system.clock import sleep
@@ -31,10 +32,19 @@ PACE_PAUSES_S = (0.0, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5)
 
 
 def measure_readiness(
-    ensemble: Ensemble, topology: Topology, change: StartChange = UNCHANGED, why_unmeasured: str = ""
+    ensemble: Ensemble,
+    topology: Topology,
+    change: StartChange = UNCHANGED,
+    why_unmeasured: str = "",
+    without: Collection[str] = (),
 ) -> Readiness:
-    """The latent faults of all members. `why_unmeasured`: why links and pace are left out; empty to measure them."""
-    starts = judge_starts(ensemble, topology, [facts.name for facts in topology.members], change)
+    """The latent faults of all members. `why_unmeasured`: why links and pace are left out; empty to measure them.
+
+    `without`: the hosts whose next start is not read
+    """
+    starts = judge_starts(
+        ensemble, topology, [facts.name for facts in topology.members if facts.name not in without], change
+    )
     if why_unmeasured:
         return Readiness(starts, why_unmeasured=why_unmeasured)
     size = data_size(topology.survey)
@@ -80,10 +90,22 @@ def try_links(
         for name, server in {**lines, **(joiners or {})}.items()
         if server is not None
     ]
-    links = _try_once(ensemble, peers)
+    return _try_twice(ensemble, peers, link_tests(peers))
+
+
+def try_links_to_join(ensemble: Ensemble, topology: Topology, member: ServerFacts) -> tuple[Link, ...]:
+    """The links between a member that is out and those that run."""
+    ends = [facts for facts in topology.members if facts.up or facts.name == member.name]
+    lines = {facts.name: topology.live_server(topology.member_id(facts)) for facts in ends}
+    peers = [_peer(ensemble, topology, name, server) for name, server in lines.items() if server is not None]
+    return _try_twice(ensemble, peers, tests_to_join(peers, member.name))
+
+
+def _try_twice(ensemble: Ensemble, peers: Sequence[LinkEnd], tests: Sequence[LinkTest]) -> tuple[Link, ...]:
+    links = _try_once(ensemble, peers, tests)
     if any(link.verdict is Verdict.FAIL or link.is_unanswered for link in links):
         sleep(ensemble.clock, AGAIN_S)
-        links = tuple(map(better_result, links, _try_once(ensemble, peers)))
+        links = tuple(map(better_result, links, _try_once(ensemble, peers, tests)))
     return links
 
 
@@ -108,8 +130,7 @@ def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> 
     return peer._replace(host=with_kept_settings(host, topology.survey, peer.disk if runs else None))
 
 
-def _try_once(ensemble: Ensemble, peers: Sequence[LinkEnd]) -> tuple[Link, ...]:
-    tests = link_tests(peers)
+def _try_once(ensemble: Ensemble, peers: Sequence[LinkEnd], tests: Sequence[LinkTest]) -> tuple[Link, ...]:
     reports = ensemble.machines.try_links(tests) if len(tests) > 1 else {}
     return judge_links(peers, tests, reports)
 

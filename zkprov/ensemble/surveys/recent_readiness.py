@@ -35,15 +35,15 @@ class RecentReadiness:
         self._change = StartChange(is_routine=is_routine)
         self._kept: _Kept | None = None
 
-    def of(self, topology: Topology) -> Readiness:
-        """It is measured again if the members, their processes or the leader have changed."""
+    def of(self, topology: Topology, without: frozenset[str] = frozenset()) -> Readiness:
+        """It is measured again if the members, their processes or the leader have changed. `without`: see `measure_readiness`."""
         clock = self._ensemble.clock
         why_not = _why_not_now(topology)
         processes = [facts.disk.value.process if facts.disk.value else None for facts in topology.members]
         roles = [(facts.serving, leads(facts)) for facts in topology.members]
-        state = (why_not, topology.live, roles, [process.id if process else "" for process in processes])
+        state = (why_not, without, topology.live, roles, [process.id if process else "" for process in processes])
         if self._kept is None or self._kept.state != state or clock.monotonic() >= self._kept.until:
-            readiness = measure_readiness(self._ensemble, topology, self._change, why_not)
+            readiness = measure_readiness(self._ensemble, topology, self._change, why_not, without)
             self._kept = _Kept(state, clock.monotonic() + self._max_age_s(readiness), readiness)
         return self._kept.readiness
 

@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from zkprov.checks.cluster.topology import topology_of
+import msgspec
+
+from zkprov.checks.causes.cause import Cause
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import Leader, deposed_limit_s
@@ -13,8 +16,10 @@ from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.lost_history import LastHealthy
 from zkprov.checks.incidents.stuck_leader import SHUT_S, has_leader_without_sessions
+from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.causes import RecentCauses
 from zkprov.ensemble.surveys.dependents import watch_brokers
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
@@ -44,12 +49,20 @@ class Watcher:
     """Repeated surveys over the same sessions. Use it with `with`."""
 
     def __init__(
-        self, ensemble: Ensemble, *, clients: bool = True, readiness: bool = False, is_routine: bool = False
+        self,
+        ensemble: Ensemble,
+        *,
+        clients: bool = True,
+        readiness: bool = False,
+        is_routine: bool = False,
+        causes_s: float = 0.0,
     ) -> None:
         """`clients`: whether to ask for each server's clients. `readiness`: whether to measure the latent faults too.
 
         `is_routine`: see `StartChange`
+        `causes_s`: with `readiness`, how long to wait for the causes of members that are out; 0 not to ask for them
         """
+        self._causes = RecentCauses(ensemble, causes_s, is_routine=is_routine) if causes_s else None
         self._readiness = RecentReadiness(ensemble, is_routine=is_routine) if readiness else None
         self._ensemble = ensemble
         self._clients = clients
@@ -116,24 +129,37 @@ class Watcher:
         doubted = 0.0 if self._doubted_since is None else now - self._doubted_since
         # With trees, a survey is judged a second time. Compared with itself, its followers would seem to be stuck.
         earlier = self._before if survey is self._last else self._last
+        commits = self._commits(survey, now)
+        readiness, causes = self._measure(topology_of(survey))
         health = check_health(
             survey,
             Purpose.LOOK,
             earlier=earlier,
             doubted_s=doubted,
             confirmed=self._confirmed,
-            commits=self._commits(survey, now),
+            commits=commits,
             trees=trees,
             shut_s=0.0 if self._shut_since is None else now - self._shut_since,
             credentials=self._ensemble.credentials.are_configured,
-            readiness=self._readiness.of(topology_of(survey)) if self._readiness else None,
+            readiness=readiness,
         )
+        health = msgspec.structs.replace(health, causes=causes)
         log_gates(health)
         self._before = earlier
         self._last = survey
         self._note_doubts(health, survey, now)
         self._remember_if_healthy(health)
         return health
+
+    def _measure(self, topology: Topology) -> tuple[Readiness | None, dict[str, Cause]]:
+        """The latent faults, and at the same time the causes. The inquiry about a member also reads its next start."""
+        if self._readiness is None:
+            return None, {}
+        if self._causes is None:
+            return self._readiness.of(topology), {}
+        readiness = self._readiness.of(topology, without=self._causes.ask(topology))
+        causes, starts = self._causes.results(topology)
+        return readiness._replace(starts={**readiness.starts, **starts}), causes
 
     def _note_doubts(self, health: Health, survey: Survey, now: float) -> None:
         """Remember since when there are several leaders, and since when the leader seems unable to commit."""

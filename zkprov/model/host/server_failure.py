@@ -43,6 +43,7 @@ class ServerFailure(msgspec.Struct, frozen=True):
     `is_recent`: whether it is certain that it was logged in the time that was asked for
     `while_loading`: whether the server was reading its own data
     `has_exited`: whether the server has announced its end with this error
+    `is_fatal`: whether no server survives such an error
     """
 
     said: str
@@ -52,3 +53,4 @@ class ServerFailure(msgspec.Struct, frozen=True):
     is_recent: bool = False
     while_loading: bool = False
     has_exited: bool = False
+    is_fatal: bool = False

@@ -57,11 +57,12 @@ class ServerJar(msgspec.Struct, frozen=True):
 
 
 class Listener(msgspec.Struct, frozen=True):
-    """A listening socket. `own`: whether it belongs to the server."""
+    """A listening socket. `own`: whether it belongs to the server. `program`: such as `nginx (pid 7)`; empty if unknown."""
 
     address: str
     port: int
     own: bool = False
+    program: str = ""
 
 
 class DataFaultKind(StrEnum):

@@ -19,6 +19,7 @@ from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.logins import LoginFiles
 from zkprov.model.host.server_failure import ServerFailure
+from zkprov.model.host.server_state import ServerState
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.survey.facts import Fact, FactOutcome, Reach
 from zkprov.observe.host.files import NotFetched
@@ -149,13 +150,24 @@ class HostReader:
 
     def first_failure(self, within_s: float) -> ServerFailure | None:
         """Why the server fails, by what it has logged within this time; None if there is no error, or no access."""
-        host = self.host
-        logs = {"folder": host.log_dir, "within_s": within_s, "transactions": f"{host.data_log_dir}/version-2"}
         try:
-            fields = self._runner.run(host, Call("server_error", self._server_arguments() | logs))
+            fields = self._runner.run(self.host, Call("server_error", self._log_arguments() | {"within_s": within_s}))
             return msgspec.convert(fields, ServerFailure) if fields else None
         except (UnreachableError, msgspec.ValidationError):
             return None
+
+    def server_state(self) -> Fact[ServerState]:
+        """What the host knows about a server that does not serve."""
+        arguments = self._log_arguments() | {"client_port": self.host.client_port}
+        try:
+            state = self.ask(Call("server_state", arguments, NEXT_START_S), ServerState)
+        except UnreachableError as error:
+            return self._unread("state", error)
+        return Fact(f"state@{self.host.name}", FactOutcome.OK, state)
+
+    def _log_arguments(self) -> dict[str, Any]:
+        logs = {"folder": self.host.log_dir, "transactions": f"{self.host.data_log_dir}/version-2"}
+        return self._server_arguments() | logs
 
     def _server_arguments(self) -> dict[str, Any]:
         """What a program needs to find the server's process and unit."""

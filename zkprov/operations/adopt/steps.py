@@ -10,6 +10,7 @@ import msgspec
 
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -24,7 +25,6 @@ from zkprov.engine.run.texts import server_name
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, live_of
-from zkprov.engine.steps.server_start import log_advice
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.hosts.host import Host

@@ -16,6 +16,7 @@ from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.changes.start_again import second_quorum_by_start
+from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import leaders_of
@@ -35,7 +36,7 @@ from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.reconfiguration import check_one_quorum
-from zkprov.engine.steps.server_start import StartWatch, log_advice
+from zkprov.engine.steps.server_start import StartWatch
 from zkprov.ensemble.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host

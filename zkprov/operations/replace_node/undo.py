@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.member_stop import prepare_stop
-from zkprov.engine.steps.server_start import log_advice
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError

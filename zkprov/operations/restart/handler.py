@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.steps.server_start import log_advice
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import Inventory

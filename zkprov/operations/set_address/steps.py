@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Iterable
 
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
+from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_move
@@ -22,7 +23,7 @@ from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fe
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import agreement_text, live_of, members_changed, send_reconfig
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_serving, log_advice
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_serving
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.ensemble.surveys.reachability import listening_places
 from zkprov.hosts.host import Host

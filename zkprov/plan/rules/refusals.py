@@ -196,7 +196,7 @@ def start_members(health: Health, ids: Set[int] | None = None, *, options: str =
         is_wanted = ids is None or server.id in ids
         if facts is None or not is_wanted or not _is_stopped_inventory_host(facts, server):
             continue
-        if repair := _repair_before_start(health, facts, server):
+        if repair := repair_before_start(health, facts, server):
             repairs += repair
             continue
         start = health.readiness.starts.get(facts.name, StartVerdict()) if health.readiness else StartVerdict()
@@ -211,6 +211,8 @@ def start_members(health: Health, ids: Set[int] | None = None, *, options: str =
     if not startable:
         return tuple(repairs)
     purpose = "starts them, if their hosts run" if len(startable) > 1 else "starts it, if its host runs"
+    if all(topology.survey.disk(name) for name in startable):
+        purpose = "starts them" if len(startable) > 1 else "starts it"
     command = f"zkprov restart --only {','.join(startable)} {options}".rstrip()
     return (Suggestion(command, purpose), *repairs)
 
@@ -225,7 +227,7 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
     )
 
 
-def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> Suggestions:
+def repair_before_start(health: Health, facts: ServerFacts, server: Server) -> Suggestions:
     """What to do about a stopped member whose disk forbids a plain start; empty if it can simply be started."""
     has_empty_disk = not why_not_new(facts, server)
     if has_empty_disk and (manually := rebuild_static_members(health.topology, facts.name)):
@@ -241,7 +243,7 @@ def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> 
 
 
 def _correction_before_start(topology: Topology, facts: ServerFacts, server: Server) -> Suggestions:
-    """Like `_repair_before_start`, for a disk that is not empty."""
+    """Like `repair_before_start`, for a disk that is not empty."""
     disk = facts.disk.value
     if disk is None:
         return ()

@@ -109,7 +109,8 @@ def suggest_giving_up(names: Sequence[str]) -> Suggestions:
 
 
 def _replace(health: Health, names: Sequence[str]) -> Suggestions:
-    replace = Suggestion(f"zkprov replace-node {names[0]} NEW", "if its host is lost; NEW is another host")
+    fate = "cannot be repaired" if health.topology.survey.disk(names[0]) else "is lost"
+    replace = Suggestion(f"zkprov replace-node {names[0]} NEW", f"if its host {fate}; NEW is another host")
     # `replace-node` needs all other members
     remove = Suggestion(f"zkprov remove-node {' '.join(names)}", "if their hosts are lost; then add new ones")
     rules = {reason.rule for reason in ok_to_remove(health, names).reasons}

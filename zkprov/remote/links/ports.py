@@ -1,7 +1,9 @@
 """The sockets that listen on a server's host, and which of them are the server's own."""
 
+import contextlib
 import os
 
+from ..process.server_processes import list_pids
 from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, UID, readable, split_endpoint
 from .greeting import MARK
 
@@ -45,6 +47,26 @@ def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, 
         address, port = split_endpoint(row[LOCAL])
         listeners.append({"address": readable(address), "port": port, "own": row[INODE] in own})
     return listeners
+
+
+def named_listeners(pid: int) -> "List[Dict[str, Any]]":
+    """Like `listeners_beside`, with the `program` of each if we may see it. `pid`: 0 if no server runs."""
+    viewer = pid or os.getpid()
+    listeners = listeners_beside(viewer, open_by(viewer))
+    endpoints = {"socket:[%s]" % row[INODE]: split_endpoint(row[LOCAL]) for row in lasting_rows(viewer)}
+    programs = {}
+    for holder in list_pids():
+        for opened in endpoints.keys() & (open_by(holder) or set()):
+            address, port = endpoints.pop(opened)
+            programs[readable(address), port] = program_of(holder)
+    return [dict(one, program=programs.get((one["address"], one["port"]), "")) for one in listeners]
+
+
+def program_of(pid: int) -> str:
+    """Only its name and number, because its arguments may have secrets. Empty if it has ended."""
+    with contextlib.suppress(OSError), open("/proc/%d/comm" % pid, errors="replace") as file:
+        return "%s (pid %d)" % ("".join(filter(str.isprintable, file.read(100))), pid)
+    return ""
 
 
 def lasting_rows(pid: int) -> "List[List[str]]":

@@ -40,7 +40,9 @@ BESIDE_CAUSE = re.compile(
 LAST_WORDS = re.compile(r".*: (?:Main process exited, code=|(?:command )?not found$|Permission denied$)")
 """What systemd or a start script says about a program that has ended, or could not be run."""
 STOPPED = re.compile(r"status=(?:9/KILL|15/TERM|137|143)\b")
-ENDS = re.compile(r".*(?:exiting abnormally|Unable to (?:load|run|start))")
+ENDS = re.compile(r".*(?:exiting abnormally|Severe unrecoverable error|Unable to (?:load|run|start))")
+BEGINS = re.compile(r"Reading configuration from")
+SERVES = re.compile(r"Peer state changed: \w+ - broadcast|Learner received UPTODATE|Have quorum of supporters")
 FOLLOWS = re.compile(r"Exception when (?:following|observing) the leader")
 GENERAL = re.compile(
     r"Unexpected exception|Exception when|Unexpected error|Severe unrecoverable error|Unable to load database"
@@ -96,11 +98,14 @@ class LoggedError:
         self.times = 1
 
 
-def first_cause(folder: str, unit: str, within_s: float, transactions: str = "", output: str = "") -> Dict[str, Any]:
+def first_cause(  # noqa: PLR0913 - three places of a log, and two limits
+    folder: str, unit: str, within_s: float, transactions: str = "", output: str = "", *, starts: int = 0
+) -> Dict[str, Any]:
     """The fields of a `ServerFailure`; empty if no error was found.
 
     `unit`: may be empty. `within_s`: how long ago it may have been logged. `transactions`: the folder of transaction logs
     `output`: what the server's container has printed in that time
+    `starts`: how many of the last starts count, see `since_last_start`; 0 for all of that time
     """
     # these two have only lines of that time, whatever the time zone of the server is
     texts = [(text, ANY_AGE_S, True) for text in (output, read_journal(unit, within_s))]
@@ -108,7 +113,7 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "",
     cause = None  # type: Optional[LoggedError]
     is_new = False
     for text, most_age_s, is_new_text in texts:
-        candidate = cause_in(text, most_age_s)
+        candidate = cause_in(since_last_start(text, starts) if starts else text, most_age_s)
         if candidate is not None and (cause is None or candidate.rank > cause.rank):
             cause = candidate
             is_new = is_new_text
@@ -126,7 +131,16 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "",
         "is_recent": is_new or cause.is_dated,
         "while_loading": cause.while_loading,
         "has_exited": cause.has_exited,
+        "is_fatal": cause.rank >= Rank.ENDS_SERVER,
     }
+
+
+def since_last_start(text: str, starts: int) -> str:
+    """The end of a log, without the errors of earlier processes, and without those after which the server has served."""
+    begins = [0, *(match.start() for match in BEGINS.finditer(text))]
+    served = [match.start() for match in SERVES.finditer(text)]
+    at = max([begins[-starts:][0], *served])
+    return text[text.rfind("\n", 0, at) + 1 :]
 
 
 def public_line(text: str) -> str:
@@ -303,7 +317,14 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
     if request.get("container"):
         follow_no_links_in([request["folder"], os.path.dirname(request["transactions"])])
         output = read_container_output(request["container"], request["within_s"])
-    return first_cause(request["folder"], request["unit"], request["within_s"], request["transactions"], output)
+    return first_cause(
+        request["folder"],
+        request["unit"],
+        request["within_s"],
+        request["transactions"],
+        output,
+        starts=request.get("starts", 0),
+    )
 
 
 if "ARGUMENTS" in globals():

@@ -27,6 +27,9 @@ ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)(\+?)=(.*)", re.DOTALL)
 SHEBANG = re.compile(r"#!.*\b(ba|da|k|z)?sh\b")
 SHELLS = ("sh", "bash", "dash", "ksh", "zsh")
 CHANGE_USER = ("su", "runuser", "sudo", "daemon")
+NAME_USER = ("setpriv", "gosu", "chpst", "setuidgid", "daemonize", "start-stop-daemon", *CHANGE_USER)
+USER_WORDS = "the user's words"
+"""In the environment of a call: the plain arguments of the last program that may have changed the user. No script can set it."""
 WRAPPERS = (
     "exec",
     "nohup",
@@ -40,15 +43,9 @@ WRAPPERS = (
     "stdbuf",
     "timeout",
     "flock",
-    "setpriv",
-    "gosu",
-    "chpst",
-    "setuidgid",
-    "daemonize",
     "authbind",
     "systemd-cat",
-    "start-stop-daemon",
-    *CHANGE_USER,
+    *NAME_USER,
 )
 INIT_LIBRARIES = ("/lsb/init-functions", "/init/vars.sh", "/init.d/functions", "/rc.status")
 """Files that init scripts source. They do not choose Java or jars."""
@@ -345,6 +342,9 @@ class ShellTrace:
         # `runuser -u` keeps the variables, and starts no shell
         if wrapper in CHANGE_USER and (wrapper, arguments[:1]) != ("runuser", ["-u"]):
             forget_java(scope)
+        if wrapper in NAME_USER:
+            scope.values[USER_WORDS] = " ".join(words_for_user(wrapper, arguments))
+            scope.exported.add(USER_WORDS)
         if wrapper == "start-stop-daemon":
             arguments = command_of_daemon(arguments)
         for at, word in enumerate(arguments):
@@ -384,6 +384,15 @@ def apply_builtin(scope: "Scope", name: str, arguments: "List[str]") -> bool:
     else:
         return False
     return True
+
+
+def words_for_user(wrapper: str, arguments: "List[str]") -> "List[str]":
+    """The arguments that may name the new user."""
+    words = [part for word in arguments for part in (word.split("=", 1) if word.startswith("--") else [word])]
+    if wrapper == "start-stop-daemon":
+        # its --user and --name only select processes
+        words = [word for before, word in zip(["", *words], words) if before in ("-c", "--chuid")]
+    return [word for word in words if re.fullmatch(r"\w[\w.:-]*", word)]
 
 
 def command_of_daemon(arguments: "List[str]") -> "List[str]":

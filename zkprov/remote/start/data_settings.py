@@ -39,7 +39,7 @@ def read_data_settings(command: "StartCommand") -> "Dict[str, Any]":
 
     # only the data shows what an edited file had before
     may_be_edited = not server or flags != started or os.path.getmtime(command.zoo_cfg) > start_time(server)
-    may_differ = changed or wanted["release"] or (may_be_edited and not wanted["is_routine"])
+    may_differ = changed or wanted["release"] or not server or (may_be_edited and not wanted["is_routine"])
     folders = data_folders_in(lines)
     if may_differ and folders and wanted["is_tried"]:
         facts["needs"] = data_needs(folders[0], folders[1], with_acls=any(map(OF_ACLS.fullmatch, changed)))

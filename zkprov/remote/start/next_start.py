@@ -44,6 +44,7 @@ from .data_settings import read_data_settings
 from .logins import LoginFiles, account_of_user, uses_kerberos, why_unreadable
 from .options import LEFT_OUT, for_trial, limiting_options, log_places, running_options, start_time
 from .preparation import UNLESS_PREPARED
+from .stopped_user import account_of_start
 from .trial import Trial, own_folders, sandbox_of
 from .trial_inputs import (
     any_changed,
@@ -360,7 +361,9 @@ class StartSurvey(StartCommand):
             self.account = account_of_process(self.pid)
         elif self.account is None and self.wanted["java_command"]:
             self.account = account_of_user("")
-        elif self.account is None and not self.facts["unknown"]:
+        elif self.account is None:
+            self.account = account_of_start(self)
+        if self.account is None and not self.facts["unknown"]:
             self.add_unknown("its start is not tried, because the server's user is unknown")
 
     def read_access(self) -> None:

@@ -22,8 +22,8 @@ from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_s
 from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
-from zkprov.plan.rules.refusals import start_members
-from zkprov.plan.rules.ways_out import replace_members, unanswered_members
+from zkprov.plan.rules.ways_out import unanswered_members
+from zkprov.reports.status.cause_advice import corrections, is_explained, unloadable, with_ways_back
 from zkprov.reports.status.repair_advice import about_repair
 from zkprov.reports.status.run_advice import RunsHere, about_fences, about_unfinished_run
 
@@ -89,19 +89,19 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     failing = [gate for gate in health.gates if gate.verdict is not Verdict.PASS and (gate.stops or gate.unsafe)]
     if unanswered_members(health):
         failing = [gate for gate in failing if gate.gate != Gate.RELEASE]  # an upgrade would be refused
-    remedies = [gate.next for gate in failing if gate.next]
+    remedies = [gate.next for gate in failing if gate.next and not is_explained(gate, health)]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         # other advice would start servers with the wrong zoo.cfg
         for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
         otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
         return [*for_reinstalled, *otherwise, REPAIR_ZOO_CFG]
-    if not is_unsafe and (to_quorum := ways_to_quorum(topology, health.unstartable, recorded=here.members)):
+    unstartable = health.unstartable | unloadable(health)
+    if not is_unsafe and (to_quorum := ways_to_quorum(topology, unstartable, recorded=here.members)):
         return _about_lost_quorum(health, here, to_quorum)
 
     steps = [step for remedy in _without_repetitions(remedies)[:MOST_OF_A_KIND] for step in remedy]
-    if health.leaders and (health.spare >= 0 or unheard_servers(topology)):
-        steps += start_members(health)
-    steps += [step for step in replace_members(health) if step not in steps]
+    has_quorum = bool(health.leaders) and (health.spare >= 0 or bool(unheard_servers(topology)))
+    steps = with_ways_back(health, steps, has_quorum=has_quorum)
     steps += _about_warnings(health)
     if is_unsafe:
         is_latent = [gate.gate for gate in failing if gate.is_danger] == [Gate.ONE_QUORUM]
@@ -118,14 +118,27 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
             manual_step("these hosts are empty, and no server answers"),
             Suggestion("zkprov bootstrap", "creates an ensemble on them"),
         ]
-    return steps
+    return _about_emptied_disks(topology, here) or steps
+
+
+def _about_emptied_disks(topology: Topology, here: RunsHere) -> list[Suggestion]:
+    """For servers that have kept their configuration, but lost all data. Without `myid`, none is known as a member."""
+    set_up = [facts for facts in topology.survey.servers if facts.disk.value and facts.disk.value.start_config]
+    may_have_data = any(not facts.has_empty_disk and not facts.is_gone_as_wanted for facts in topology.survey.servers)
+    if topology.live is not None or here.has_bootstrap_fence or may_have_data or not set_up:
+        return []
+    names = ", ".join(facts.name for facts in set_up)
+    return [
+        manual_step(f"the disks of {names} are empty: if they are only not mounted, mount them"),
+        Suggestion("zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored"),
+    ]
 
 
 def _about_lost_quorum(health: Health, here: RunsHere, to_quorum: Suggestions) -> list[Suggestion]:
     if here.has_bootstrap_fence:
         return about_fences(health, here)  # only the bootstrap may start its first server
     of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
-    return [*of_starts, *to_quorum]
+    return list(each_once(*of_starts, *corrections(health), *to_quorum))
 
 
 def _without_repetitions(remedies: list[Suggestions]) -> list[Suggestions]:

@@ -15,6 +15,7 @@ from zkprov.checks.gates.data_consistency import zxid_of
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import GateResult, Verdict, listed
 from zkprov.model.survey.facts import ServerFacts
+from zkprov.reports.status.cause_advice import is_explained
 from zkprov.reports.status.changing import change_in_progress, explained_by_change
 from zkprov.reports.status.dependent_rows import dependent_text
 from zkprov.reports.status.document import StatusDocument
@@ -53,9 +54,9 @@ def _print_status(out: Console, document: StatusDocument, health: Health) -> Non
         _print_servers(out, document, health)
 
     gates = [gate for gate in _open_gates(document, health) if not _is_in_table(gate, health)]
-    stopping = [gate for gate in gates if gate.stops]
+    stopping = [gate for gate in gates if gate.stops and not is_explained(gate, health)]
     findings = finding_rows(stopping, health, said=health.headline)
-    rows = [*findings, *skipped_rows(gates, health), *_advice_rows(document, health)]
+    rows = [*_cause_rows(document), *findings, *skipped_rows(gates, health), *_advice_rows(document, health)]
     if rows:
         out.print()
     labelled(out, rows, repeats=True)
@@ -72,7 +73,7 @@ def show_brief_check(health: Health, document: StatusDocument) -> None:
         findings = [*finding_rows([gate for gate in gates if gate.stops], health), *skipped_rows(gates, health)]
     else:
         findings = list(finding_rows(gates, health))
-    rows = [*findings, *silent_member_rows(health), *_advice_rows(document, health)]
+    rows = [*findings, *_cause_rows(document), *silent_member_rows(health), *_advice_rows(document, health)]
     labelled(out, rows, repeats=True)
     if facts or rows:
         out.print()
@@ -219,6 +220,11 @@ def _lag(facts: ServerFacts, health: Health) -> int | None:
 
 
 # The findings
+
+
+def _cause_rows(document: StatusDocument) -> list[Row]:
+    shown = {line for incident in document.incidents for line in incident.evidence}
+    return [("cause", line) for line in document.cause_lines if line not in shown]
 
 
 def _open_gates(document: StatusDocument, health: Health) -> list[GateResult]:

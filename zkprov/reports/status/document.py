@@ -154,6 +154,10 @@ class StatusDocument(msgspec.Struct, frozen=True):
     open_run: RunRow | None = None
     format: int = 1
 
+    @property
+    def cause_lines(self) -> list[str]:
+        return [f"{server.name}: {server.cause.text}" for server in self.servers if server.cause]
+
 
 def status_document(health: Health, trees: Compared | None = None, here: RunsHere | None = None) -> StatusDocument:
     """Everything that `status` reports. The text for people has nothing that is not in here."""

@@ -43,6 +43,7 @@ def nagios(document: StatusDocument) -> tuple[str, int]:
     if document.trees is not None:
         lines.append(_plain(f"data: {equal_trees(document.trees).summary}"))
     lines += [_plain(line) for incident in document.incidents for line in incident.evidence]
+    lines += [_plain(f"cause: {line}") for line in document.cause_lines]
     lines += [_plain(f"next: {step}") for step in document.next]
     return "\n".join(lines[: MOST_LINES + 1]), severity.plugin_code
 

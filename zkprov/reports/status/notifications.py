@@ -30,7 +30,7 @@ def watch_message(notification: Notification, complete: Completion, origin: Orig
     before = f" (before: {notification.was})" if notification.was else ""
     lines = [f"{status.time}: {notification.verdict}{before}, quorum {notification.quorum}"]
     evidence = [line for incident in status.incidents for line in (incident.sentence, *incident.evidence)]
-    lines += evidence[:MOST_EVIDENCE]
+    lines += list(dict.fromkeys([*evidence, *status.cause_lines]))[:MOST_EVIDENCE]
     shown = with_their_conditions(map(parse_suggestion, status.next))[:MOST_SUGGESTIONS]
     for suggestion in complete(step for group in shown for step in group):
         lines += _suggestion_lines(suggestion)

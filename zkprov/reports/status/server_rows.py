@@ -13,8 +13,20 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, FactOutcome, ServerFacts
 from zkprov.model.text.durations import short_duration
+from zkprov.model.text.printable import printable
 
 KNOWN = (FactOutcome.OK, FactOutcome.ABSENT)
+
+
+class CauseRow(msgspec.Struct, frozen=True):
+    """Why a member does not serve. `text` is for people, and may quote its log.
+
+    `kind`: empty-disk, full-disk, damaged-data, cannot-start, configuration, later-epoch, port-taken, network, frozen,
+    hangs, logged-error, crashed, stopped, starting, pending (`check` waits for it) or unknown. More kinds may be added.
+    """
+
+    kind: str
+    text: str
 
 
 class ServerRow(msgspec.Struct, frozen=True):
@@ -25,6 +37,7 @@ class ServerRow(msgspec.Struct, frozen=True):
     `next_start`: how zkprov knows what a new container starts with: from the running one (unchanged, harmless-change),
     from the start script (predicted), from another pod with the same definition (other-pod), or from the running pod and the
     number of servers in the template (assumed). Null if it does not.
+    `cause`: null if it serves, only waits for a quorum, or its host was not asked.
     """
 
     id: int | None
@@ -46,6 +59,7 @@ class ServerRow(msgspec.Struct, frozen=True):
     observer_master: int | None = None
     outdated: bool | None = None
     next_start: str | None = None
+    cause: CauseRow | None = None
 
 
 def server_row(facts: ServerFacts, health: Health) -> ServerRow:
@@ -61,6 +75,7 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
     unseen = [f"{fact.question}: {fact.detail or fact.outcome}" for fact in asked if fact.outcome not in KNOWN]
     epoch_source = zab or srvr
     recreation = facts.disk.value.recreation if facts.disk.value else None
+    cause = health.causes.get(facts.name)
     return ServerRow(
         id=member_id if member_id >= 0 else facts.id,
         name=facts.name,
@@ -81,6 +96,7 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
         observer_master=observer_master(facts, topology.survey),
         outdated=recreation.is_outdated if recreation else None,
         next_start=recreation.evidence if recreation and recreation.config else None,
+        cause=CauseRow(cause.kind.value, printable(cause.text)) if cause else None,
     )
 
 

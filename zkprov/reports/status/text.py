@@ -60,6 +60,7 @@ def show_status(document: StatusDocument, out: Console | None = None) -> None:
         _print_servers(out, document)
     for retired in document.retired:
         paragraph(out, _retired_text(retired, document), "retired  ")
+    labelled(out, [("cause", line) for line in document.cause_lines])
     labelled(out, [("clients", dependent_text(row)) for row in document.dependents])
     out.print()
     gates = [[gate.gate, _verdict_of(gate), _evidence_of(gate)] for gate in document.gates]

@@ -10,6 +10,7 @@ from collections.abc import Callable
 import msgspec
 
 from zkprov import __version__
+from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.cluster.server_reports import is_standalone, leads
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
@@ -22,7 +23,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch, log_advice
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch
 from zkprov.hosts import backups
 from zkprov.hosts.acts.files import ForgetDynamicConfig, RestoreMyid, WriteMyid
 from zkprov.hosts.parts.service import STOP_S

@@ -1,0 +1,160 @@
+"""`status` names why a member is out, and gives one way on."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from tests.simulation.edges import host_software, machines
+from tests.simulation.edges.tasks import SequentialTasks
+from tests.simulation.parts import Parts
+from tests.simulation.scene import Scene
+from zkprov.ensemble.surveys.causes import BRIEFLY_S
+from zkprov.ensemble.surveys.watch import Watcher
+from zkprov.model.host.server_failure import FailureKind, ServerFailure
+from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
+from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener
+from zkprov.reports.status.changes import Notification
+from zkprov.reports.status.monitoring import nagios
+from zkprov.reports.status.notifications import watch_message
+from zkprov.system.notify.origin import Origin
+
+START = "restart --only zk2"
+STOPPED = ServiceState(is_stopped=True)
+DAMAGE = DataFault(DataFaultKind.DAMAGED, "currentEpoch does not contain a number")
+
+
+def causes(scene: Scene) -> dict[str, str]:
+    return {server.name: server.cause.kind for server in scene.last.status.servers if server.cause}
+
+
+def repairs(scene: Scene) -> list[str]:
+    return [command for command in scene.last.commands if not command.endswith(" NEW")]
+
+
+def give_data(monkeypatch, *faults: DataFault) -> None:
+    """All data of zk2 was read, and has these faults."""
+    read = host_software.next_start
+
+    def next_start(machine, change):
+        return replace(read(machine, change), data=DataFacts(faults if machine.name == "zk2" else (), largest=100))
+
+    monkeypatch.setattr(host_software, "next_start", next_start)
+
+
+@pytest.mark.parametrize(
+    ("fault", "kind", "commands"),
+    [
+        ("crash zk2", "stopped", [START]),
+        ("crash zk2|lose java zk2", "cannot-start", [START]),
+        ("crash zk2|read only zk2", "cannot-start", [START]),
+        ("crash zk2|wipe zk2", "empty-disk", ["replace-node zk2 --same-host"]),
+        ("crash zk2|lose myid zk2", "configuration", [START]),
+        ("freeze zk2", "frozen", []),
+        ("partition zk2", "network", []),
+    ],
+)
+def test_names_the_cause_and_does_not_guess(fault, kind, commands):
+    scene = Scene("healthy 3", *fault.split("|"), "wait 30s", "status")
+    assert (causes(scene), repairs(scene)) == ({"zk2": kind}, commands)
+    for guess in ("if its host runs", "if its host is lost", "may hang", "read the server log"):
+        assert guess not in str(scene.last.status.next)
+
+
+@pytest.mark.parametrize(
+    ("state", "kind"),
+    [
+        (ServerState(), "unknown"),
+        (ServerState(service=STOPPED, logged=ServerFailure("Cannot open channel to 3")), "stopped"),
+        (ServerState(service=STOPPED, logged=ServerFailure("never seen", is_fatal=True)), "logged-error"),
+        (ServerState(service=ServiceState(failure="was killed by SIGKILL")), "crashed"),
+        (ServerState(service=ServiceState(is_out_of_memory=True)), "crashed"),
+        (ServerState(ProcessState(7, 1.0), ServiceState(is_restarting=True)), "crashed"),
+        (ServerState(ProcessState(7, 1.0)), "starting"),
+        (ServerState(ProcessState(7, 900.0, is_reading=True)), "starting"),
+        (ServerState(ProcessState(7, 900.0)), "hangs"),
+        (ServerState(ProcessState(7, 900.0, answers=True)), "unknown"),
+        (ServerState(ProcessState(7, 900.0, serves_at="port 2181")), "network"),
+        (ServerState(listeners=(Listener("::", 2181),)), "port-taken"),
+        (ServerState(service=STOPPED, listeners=(Listener("::", 8080), Listener("::", 2888))), "stopped"),
+    ],
+)
+def test_judges_what_the_host_says(monkeypatch, state, kind):
+    monkeypatch.setattr(machines, "_state_of", lambda _: state)
+    assert causes(Scene("healthy 3", "crash zk2", "status")) == {"zk2": kind}
+
+
+@pytest.mark.parametrize("kind", FailureKind)
+def test_no_log_makes_sound_data_damaged(monkeypatch, kind):
+    logged = ServerFailure("Unable to load database", kind, while_loading=True, is_fatal=True)
+    monkeypatch.setattr(machines, "_state_of", lambda _: ServerState(logged=logged))
+    give_data(monkeypatch)
+    scene = Scene("healthy 3", "crash zk2", "status")
+    assert causes(scene) == {"zk2": "logged-error"}
+    assert "--same-host" not in str(scene.last.status.next)
+
+
+@pytest.mark.parametrize(
+    ("situation", "commands"),
+    [
+        ("crash zk2", ["replace-node zk2 --same-host"]),
+        ("crash zk2|read only zk2", [START]),
+        ("crash zk1, zk2", ["restart --only zk1"]),
+    ],
+)
+def test_new_data_needs_a_quorum_and_a_sound_host(monkeypatch, situation, commands):
+    give_data(monkeypatch, DAMAGE)
+    assert repairs(Scene("healthy 3", *situation.split("|"), "wait 30s", "status")) == commands
+
+
+def test_a_failed_start_names_the_same_cause(monkeypatch):
+    monkeypatch.setattr(machines.SimulatedMachines, "first_failure", lambda *_: None)
+    monkeypatch.setattr(machines, "_state_of", lambda _: ServerState(listeners=(Listener("::", 2181, program="nc"),)))
+    scene = Scene("healthy 3", "crash zk2", "break start zk2", "restart zk2")
+    assert "nc has its client port 2181" in " ".join(scene.last.text.split())
+
+
+def test_a_server_that_waits_for_a_quorum_has_no_cause():
+    assert causes(Scene("healthy 3", "crash zk1", "power off zk2", "wait 30s", "status")) == {"zk1": "stopped"}
+
+
+def test_emptied_disks_lead_to_a_restore():
+    scene = Scene("healthy 3", *(f"{fault} zk1, zk2, zk3" for fault in ("crash", "wipe", "lose myid")), "status")
+    assert scene.last.commands == ("backup restore --dry-run",)
+
+
+def test_each_output_has_the_cause_without_secrets():
+    scene = Scene("healthy 3", "crash zk2")
+    scene.set_variables("zk2", settings={"ssl.keyStore.password": "very-secret"})
+    scene["zk2"].last_failure = 'For input string: "very-secret" \x1b[2J'
+    status = scene.play("status").status
+    message = watch_message(Notification("verdict", "main", "", "degraded", "", [], status), tuple, Origin("", ""))
+    for output in (scene.last.text, scene.play("zkprov check").text, nagios(status)[0], repr(message)):
+        assert "zk2: its log says: For input string" in output
+        assert "very-secret" not in output
+        assert "\x1b" not in output
+
+
+def test_status_points_to_check_if_the_answer_is_late(monkeypatch):
+    scene = Scene("healthy 3", "crash zk2")
+    monkeypatch.setattr(SequentialTasks, "start", lambda _, work, name, wait_s=0: name == "cause" or work())
+    scene.play("status")
+    assert (causes(scene), scene.last.commands) == ({"zk2": "pending"}, ("check", START))
+
+
+def test_a_watch_asks_only_about_members_that_are_out_and_only_after_a_change(monkeypatch):
+    asked = []
+    read = machines._state_of
+    monkeypatch.setattr(machines, "_state_of", lambda machine: asked.append(machine.name) or read(machine))
+    scene = Scene("healthy 3")
+    watcher = Watcher(Parts(scene).ensemble, readiness=True, causes_s=BRIEFLY_S)
+    for change, kinds, questions in [
+        ("wait 2s", [], 0),
+        ("freeze zk2", ["frozen"], 1),
+        ("crash zk2", ["stopped"], 2),
+        ("wait 60s", ["stopped"], 2),
+        ("start zk2|wait 10s", [], 2),
+    ]:
+        scene.play(*change.split("|"))
+        assert [cause.kind for cause in watcher.once().causes.values()] == kinds
+        assert asked == ["zk2"] * questions

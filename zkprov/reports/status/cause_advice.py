@@ -1,0 +1,89 @@
+"""The way on for the members whose cause is known."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zkprov.checks.causes.cause import Cause, CauseKind, Cure
+from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.cluster.newcomers import wait_for_newcomers
+from zkprov.checks.cluster.server_failure import suggest_new_data
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.health import Health
+from zkprov.checks.verdict import GateResult
+from zkprov.model.suggestion import Suggestion, Suggestions, each_once
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.plan.rules.refusals import repair_before_start, start_members
+from zkprov.plan.rules.ways_out import replace_members, unanswered_members
+
+_OF_FILES = frozenset({CauseKind.CANNOT_START, CauseKind.CONFIGURATION, CauseKind.DAMAGED_DATA})
+_OF_HOST = frozenset({CauseKind.CANNOT_START, CauseKind.LOGGED_ERROR, CauseKind.HANGS})
+"""The causes that may mean a host beyond repair."""
+
+
+def with_ways_back(health: Health, of_gates: Sequence[Suggestion], *, has_quorum: bool) -> list[Suggestion]:
+    """The advice of the gates, with the steps for each member that is out. A known cause replaces their guesses."""
+    causes = [health.causes.get(facts.name) for facts in health.topology.members if not facts.serving]
+    are_known = bool(causes) and all(causes)
+    own = [*corrections(health), *(_commands(health) if has_quorum else ())]
+
+    guesses = suggest_bringing_back(health.topology)[:1] if are_known and has_quorum and own else ()
+    steps = [step for step in of_gates if step not in guesses]
+    steps += [step for step in own if step not in steps]
+    may_need_host = any(cause is None or cause.kind in _OF_HOST for cause in causes)
+    if may_need_host or not own or unanswered_members(health):
+        steps += [step for step in replace_members(health) if step not in steps]
+    return steps
+
+
+def is_explained(gate: GateResult, health: Health) -> bool:
+    """Whether the gate only repeats causes, which have their own advice."""
+    own = {name for name, cause in health.causes.items() if cause.kind in _OF_FILES and cause.cure is not Cure.BY_GATES}
+    named = {fact.server for fact in gate.evidence}
+    return gate.gate in (Gate.NEXT_START, Gate.SAME_CONFIG) and not gate.is_danger and bool(named) and named <= own
+
+
+def corrections(health: Health) -> Suggestions:
+    """What the operator does on the hosts. No data is given up here, because that needs a quorum."""
+    causes = [cause for cause in health.causes.values() if cause.cure is not Cure.NEW_DATA]
+    return each_once(*(step for cause in causes for step in cause.correction))
+
+
+def unloadable(health: Health) -> frozenset[str]:
+    """The members with a damage that the survey does not show, so that the way to a quorum would count on them."""
+    damaged = [name for name, cause in health.causes.items() if cause.kind is CauseKind.DAMAGED_DATA]
+    disks = {name: health.topology.survey.disk(name) for name in damaged}
+    return frozenset(name for name, disk in disks.items() if disk and not disk.history.doubt)
+
+
+def _commands(health: Health) -> Suggestions:
+    """The commands that follow the `corrections`, while the other members are a quorum."""
+    topology = health.topology
+    plain = {server.id for server in topology.live_servers}
+    steps: list[Suggestion] = []
+    for facts in topology.members:
+        cause = health.causes.get(facts.name)
+        if cause is not None and not _is_plain_start(cause, facts):
+            plain.discard(topology.member_id(facts))
+            steps += _cure(health, facts, cause)
+    return (*start_members(health, plain), *steps)
+
+
+def _is_plain_start(cause: Cause, facts: ServerFacts) -> bool:
+    return cause.cure is Cure.BY_GATES or (cause.cure is Cure.START and facts.is_port_closed and not cause.correction)
+
+
+def _cure(health: Health, facts: ServerFacts, cause: Cause) -> Suggestions:
+    line = health.topology.live_server(health.topology.member_id(facts))
+    if line is None or cause.cure is Cure.NOTHING:
+        return ()
+    if cause.cure is Cure.NEW_DATA:
+        wait = wait_for_newcomers(health.topology, health.newcomers, line.id)
+        return (*wait, *cause.correction, *suggest_new_data(facts.name, ()))
+    purpose = "after that" if cause.correction else "starts it again"
+    if cause.kind is CauseKind.PENDING:
+        purpose = "instead: tries to start it"
+    start = (Suggestion(f"zkprov restart --only {facts.name}", purpose),)
+    if cause.kind is CauseKind.CONFIGURATION:
+        return start  # the rules for a start can judge only the corrected files
+    return repair_before_start(health, facts, line) or start

@@ -4,9 +4,17 @@ from __future__ import annotations
 
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.returned import void_confirmations
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.text.shell import shell_command
+
+
+def is_left_behind(topology: Topology, retired: Retired) -> bool:
+    """Whether zkprov has never stopped the server, and nothing valid says that its disk is gone."""
+    is_id_free = topology.live_server(retired.id) is None
+    return retired.fate == LEFT_BEHIND or (is_id_free and retired in void_confirmations(topology))
 
 
 def can_finish_removal(topology: Topology, retired: Retired) -> bool:
@@ -14,7 +22,7 @@ def can_finish_removal(topology: Topology, retired: Retired) -> bool:
 
     With a member there, `remove-node HOST` would remove that member.
     """
-    if retired.fate != LEFT_BEHIND or topology.survey.disk(retired.host) is None:
+    if not is_left_behind(topology, retired) or topology.survey.disk(retired.host) is None:
         return False
     return not member_named(topology, retired.host).is_member
 
@@ -29,3 +37,10 @@ def was_checked_before(topology: Topology, entry: Retired | None, host: Inventor
 
 def suggest_switching_off(name: str) -> Suggestion:
     return manual_step(f"switch {name} off: it was removed, but still serves clients")
+
+
+def suggest_ending(topology: Topology, returned: Retired) -> Suggestion:
+    """What to do about a removed server that still has its disk."""
+    if can_finish_removal(topology, returned):
+        return Suggestion(shell_command("zkprov remove-node {}", returned.host), "stops it, and moves its data aside")
+    return manual_step(f"switch {returned.host} off for good, or stop ZooKeeper there and move its data aside")

@@ -23,6 +23,7 @@ from zkprov.checks.cluster.shared_addresses import doubts_behind, other_ensemble
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.cluster.unread_hosts import silent_outsiders
+from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
     NO_CONFIG,
@@ -391,7 +392,11 @@ def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
         if_failed=compare if rogues else manual_step(f"let {names_in(mixed)} lead only to members of one ensemble"),
         if_unknown=manual_step(AVOID_BALANCER) if hidden else REPEAT,
     )
-    return msgspec.structs.replace(result, warnings=_unchecked_hosts(topology))
+    returned = [
+        Evidence(entry.host, f"was confirmed as {entry.fate}, but {why}; stop it with remove-node, or switch it off")
+        for entry, why in void_confirmations(topology).items()
+    ]
+    return msgspec.structs.replace(result, warnings=(*returned, *_unchecked_hosts(topology)))
 
 
 def _unchecked_hosts(topology: Topology) -> tuple[Evidence, ...]:

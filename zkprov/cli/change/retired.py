@@ -41,6 +41,7 @@ def list_retired(args: RetiredListArguments) -> None:
     """List removed servers, and where their data is."""
     from zkprov.checks.cluster.newcomers import invalid_entries
     from zkprov.checks.cluster.topology import topology_of
+    from zkprov.checks.copies.returned import void_confirmations
     from zkprov.ensemble.surveyor import retired_in
     from zkprov.model.text.printable import printable
     from zkprov.reports.words import commented
@@ -53,11 +54,17 @@ def list_retired(args: RetiredListArguments) -> None:
             click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
             click.echo(f"next   {commented(remedy_text(completed([suggest_clearing(path)])))}", err=True)
 
+    void = void_confirmations(topology_of(survey))
+    for server, why in void.items():
+        click.echo(
+            f"warning: {printable(server.host)} was confirmed as {server.fate}, but {why}; see zkprov status", err=True
+        )
+
     if args.output == "json":
         print_json(servers)
     elif servers:
         _print_table(servers)
-        _print_next_steps(servers)
+        _print_next_steps([server for server in servers if server not in void])
     else:
         click.echo("no removed servers")
 

@@ -5,10 +5,15 @@ Only the way from zkprov to a server may be broken. Each running server listens 
 
 from __future__ import annotations
 
-from zkprov.checks.copies.all_copies import Copies
-from zkprov.checks.copies.copy import Copy, was_read
+from collections.abc import Sequence
+
+import msgspec
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
+from zkprov.checks.copies.copy import Copy, CopyKind, was_read
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.model.cluster.server import WILDCARDS, ServerAddress, loopback
+from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, loopback
 from zkprov.model.host.links import LinkOutcome
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -40,8 +45,15 @@ def open_election_ports(ensemble: Ensemble, copies: Copies) -> dict[str, str]:
     }
 
 
+def try_silent_servers(ensemble: Ensemble, topology: Topology, also: Sequence[Server] = ()) -> BeyondSurvey:
+    """What the check of a confirmation needs. `also`: the servers of other configurations than the live one."""
+    known = BeyondSurvey(hosts=ensemble.inventory.hosts, former=also)
+    return msgspec.structs.replace(known, open_ports=open_election_ports(ensemble, copies_of(topology, known)))
+
+
 def _addresses(ensemble: Ensemble, copy: Copy) -> tuple[ServerAddress, ...]:
-    if copy.server is not None:
+    """The address of a removed server may belong to others, unless the inventory still has it."""
+    if copy.server is not None and copy.kind is not CopyKind.REMOVED:
         return copy.server.addresses
     host = ensemble.inventory.host(copy.name)
     return (host.server_address,) if host else ()

@@ -9,12 +9,16 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.changes.removed_servers import is_left_behind, suggest_ending
 from zkprov.checks.cluster.newcomers import invalid_entries, is_ledger_known
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.copies.all_copies import copies_of
+from zkprov.checks.copies.returned import void_confirmations, why_not_gone
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.operator import operator_name
 from zkprov.ensemble.surveyor import retired_in
+from zkprov.ensemble.surveys.election_ports import try_silent_servers
 from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
@@ -22,7 +26,6 @@ from zkprov.model.errors import BadInput, NoDataError, NotHealthyError, Unreacha
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import (
-    LEFT_BEHIND,
     Retired,
     how_to_delete_manually,
     suggest_clearing,
@@ -35,7 +38,7 @@ from zkprov.model.text.shell import shell_command
 def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -> str:
     """Record that a disk is destroyed or wiped, and who confirmed it. Returns what zkprov itself saw of the disk, in words.
 
-    Raises `BadInput` for an unknown server, and if its data is still there.
+    Raises `BadInput` for an unknown server, and if it still runs or has its data.
     """
     topology = topology_of(ensemble.survey())
     retired = _retired_server(topology, server_id)
@@ -45,6 +48,7 @@ def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -
 
     again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
     finding = _look_for_data(ensemble, topology, retired, again)
+    _check_no_life(ensemble, topology, retired)
     with ledger_writer(ensemble, topology.survey) as ledger:
         # the former reason names the run that removed the server: if that run is resumed, it finds its entry by it
         confirmation = f"{fate}: {reason} ({operator_name()})"
@@ -70,11 +74,20 @@ def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
                 "when it is wiped; --destroyed if it no longer exists",
             ),
         )
+    if retired is not None and retired in void_confirmations(topology):
+        _check_no_life(ensemble, topology, retired)
     with ledger_writer(ensemble, topology.survey) as ledger:
         ledger.clear_retired(server_id)
         if retired is not None:
             _forget_voter(ledger, server_id)
     return retired is not None
+
+
+def _check_no_life(ensemble: Ensemble, topology: Topology, retired: Retired) -> None:
+    """Raises `BadInput` if the server answers zkprov or another host."""
+    if why := why_not_gone(copies_of(topology, try_silent_servers(ensemble, topology)), retired):
+        problem = f"server {retired.id} is not gone: {why}"
+        raise BadInput(problem, place=retired.host, remedy=suggest_ending(topology, retired))
 
 
 def _forget_voter(ledger: Ledger, server_id: int) -> None:
@@ -179,7 +192,7 @@ def _check_no_data_in_place(topology: Topology, host: InventoryHost, retired: Re
         return
 
     remedy: Suggestions
-    if retired.fate == LEFT_BEHIND and live is not None and topology.member_on(host) is None:
+    if is_left_behind(topology, retired) and live is not None and topology.member_on(host) is None:
         remedy = (Suggestion(f"zkprov remove-node {host.name}", "stops the server and moves its data aside"),)
     else:
         remedy = (

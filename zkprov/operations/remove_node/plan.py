@@ -12,6 +12,7 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.checks.changes.leader_handover import why_may_stall
+from zkprov.checks.changes.removed_servers import is_left_behind
 from zkprov.checks.changes.stop_or_remove import (
     Leaver as NamedServer,
 )
@@ -38,7 +39,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
-from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.commands import leaver_names
@@ -339,7 +340,7 @@ def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory)
     if named.is_member or host is None:
         return None
     for retired in _retired_servers(topology):
-        if retired.host == named.name and retired.fate == LEFT_BEHIND:
+        if retired.host == named.name and is_left_behind(topology, retired):
             line = Server(
                 id=retired.id, addresses=host.server_addresses, role=Role.PARTICIPANT, client=host.client_part
             )

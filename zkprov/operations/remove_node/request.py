@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from zkprov.checks.changes.removed_servers import can_finish_removal, suggest_switching_off
+from zkprov.checks.changes.removed_servers import (
+    can_finish_removal,
+    suggest_ending,
+    suggest_switching_off,
+)
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.cluster.broken_members import is_out_of_reach
+from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.observation import Decision, Observation, observe
+from zkprov.model.errors import NotHealthyError
 from zkprov.operations.member_arguments import members_leaving, named_members
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -28,6 +34,9 @@ def request_remove(
         if ensemble.inventory.host(retired.host) is not None and can_finish_removal(topology, retired):
             names += (retired.host,)
             continue
+        if why := void_confirmations(topology).get(retired):
+            problem = f"was confirmed as {retired.fate}, but {why}"
+            raise NotHealthyError(problem, place=retired.host, remedy=suggest_ending(topology, retired))
         place = f" at {retired.where}" if retired.where else ""
         tell(f"{retired.host} (id {retired.id}) was removed before; its disk: {retired.fate}{place}")
         is_member = member_named(topology, retired.host).is_member

@@ -49,6 +49,9 @@ class MemoryFiles:
     def history(self, data: Path, logs: Path) -> DataDirFacts:
         return DataDirFacts()
 
+    def paths_beside(self, zoo_cfg: str) -> list[str]:
+        return list(self._files)
+
     def exists(self, path: Path) -> bool:
         return str(path) in self._files or self.is_dir(path)
 

@@ -134,7 +134,9 @@ def may_be_running(facts: ServerFacts) -> bool:
 
 
 def newest_on(disk: Disk) -> Members | None:
-    """The newest configuration on the disk, committed or not."""
+    """The newest configuration on the disk, committed or not, even if zoo.cfg no longer names it."""
     files = [disk.start_config, disk.next] if disk.reconfig_enabled else [disk.start_config]
+    if disk.superseded and disk.my_id in disk.superseded.members.ids:
+        files.append(disk.superseded)
     candidates = [file.members for file in files if file is not None and file.members.servers]
     return max(candidates, key=lambda members: members.version, default=None)

@@ -338,6 +338,8 @@ class Disk(msgspec.Struct, frozen=True):
     """Whether the inventory does not describe the server's container, or another one."""
     planned_stores: Stores = Stores()
     """The key and trust stores as a zoo.cfg from the inventory would open them."""
+    superseded: ConfigOnDisk | None = None
+    """The newest dynamic configuration beside a static zoo.cfg, which another program may have overwritten."""
 
     @property
     def unexpected_problems(self) -> tuple[str, ...]:

@@ -36,6 +36,7 @@ from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.cache import cached
 from zkprov.observe.host.files import Files, LocalFiles, NotRead
 from zkprov.observe.host.key_stores import inventory_stores, stores_of
+from zkprov.remote.files.dynamic_files import newest_dynamic_file
 from zkprov.remote.files.safe_files import list_folder
 
 ZOO_CFG = "zoo.cfg"
@@ -76,7 +77,14 @@ def read_host(host: InventoryHost, files: Files | None = None, flags: Flags | No
     for store in (*fact.value.stores.by_field.values(), *planned.by_field.values()):
         if store.is_unanswered:
             return Fact(fact.source, FactOutcome.TIMEOUT, detail=f"{store.path}: {store.problem}")
-    return replace(fact, value=replace(fact.value, planned_stores=planned))
+    is_static = fact.value.start_config is not None and POINTER not in fact.value.settings
+    superseded = reading.superseded(zoo_cfg_places(host)) if is_static and fact.value.has_data else None
+    return replace(fact, value=replace(fact.value, planned_stores=planned, superseded=superseded))
+
+
+def zoo_cfg_places(host: InventoryHost) -> list[str]:
+    """Its zoo.cfg, and where an adoption may have moved that."""
+    return [host.zoo_cfg, f"{host.own_config_dir}/{ZOO_CFG}", f"{host.lasting_config_dir}/{ZOO_CFG}"]
 
 
 def with_write_times(
@@ -326,6 +334,13 @@ class _DiskReading:
         if cfg.list_line is not None:
             return None, uncommitted
         return self._dynamic_configuration(cfg, cfg.dynamic_config_file), uncommitted
+
+    def superseded(self, places: list[str]) -> ConfigOnDisk | None:
+        """The newest dynamic configuration beside these places of zoo.cfg. No server reads it, so its faults do not count."""
+        newest = newest_dynamic_file([path for place in places for path in self.files.paths_beside(place)], places)
+        if not newest:
+            return None
+        return self._configuration(Path(newest), newest, version_from_file_name(newest), self.config / self.zoo_cfg)
 
     def _dynamic_configuration(self, cfg: ZooCfg, file_name: str) -> ConfigOnDisk | None:
         path, place = self._dynamic_file(file_name)

@@ -13,6 +13,7 @@ from typing import Annotated, Protocol
 import msgspec
 
 from zkprov.model.host.certificates import Lock
+from zkprov.remote.files.dynamic_files import paths_beside
 from zkprov.remote.files.history import history_at
 from zkprov.remote.files.safe_files import Refused, list_folder, may_read, open_file, status_of
 from zkprov.remote.read.answer_budget import AnswerBudget
@@ -94,6 +95,9 @@ class Files(Protocol):
     def history(self, data: Path, logs: Path) -> DataDirFacts:
         """The `version-2` folders of dataDir and dataLogDir. Never raises; unreadable values are left out."""
 
+    def paths_beside(self, zoo_cfg: str) -> list[str]:
+        """Paths among which its newest dynamic file is, if that can be read. Never raises."""
+
     def exists(self, path: Path) -> bool: ...
 
     def is_dir(self, path: Path) -> bool: ...
@@ -139,6 +143,9 @@ class LocalFiles:
 
     def history(self, data: Path, logs: Path) -> DataDirFacts:
         return msgspec.convert(history_at(str(data), str(logs), self.walk), DataDirFacts)
+
+    def paths_beside(self, zoo_cfg: str) -> list[str]:
+        return paths_beside(zoo_cfg)
 
     def exists(self, path: Path) -> bool:
         try:
@@ -230,6 +237,9 @@ class FetchedFiles:
 
     def history(self, data: Path, logs: Path) -> DataDirFacts:
         return self._history
+
+    def paths_beside(self, zoo_cfg: str) -> list[str]:
+        return list(self._paths)
 
     def exists(self, path: Path) -> bool:
         entry = self._at(path)

@@ -29,7 +29,7 @@ from zkprov.model.host.disk_facts import (
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.kept_settings import kept_keys
-from zkprov.observe.host.disk import NEXT, read_host, with_write_times
+from zkprov.observe.host.disk import NEXT, read_host, with_write_times, zoo_cfg_places
 from zkprov.observe.host.files import MAX_BYTES, DataDirFacts, FetchedFiles, FetchedPath, FetchedStores
 from zkprov.observe.host.key_stores import inventory_stores
 
@@ -114,6 +114,7 @@ def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = Non
     return {
         "config": host.zoo_cfg_dir,
         "config_files": [Path(host.zoo_cfg).name + end for end in ("", NEXT)],
+        "zoo_cfg_places": zoo_cfg_places(host),
         "data": list(dict.fromkeys([host.data_dir, host.data_log_dir or host.data_dir])),
         "data_files": [
             "myid",

@@ -13,6 +13,7 @@ import sys
 import time
 
 from ..files.disk_space import disk_space_at, last_failed_write
+from ..files.dynamic_files import newest_dynamic_file, paths_beside
 from ..files.history import history_at
 from ..files.safe_files import Refused, list_folder, may_read, open_file, status_of
 from ..files.zoo_cfg import properties
@@ -149,6 +150,14 @@ class FileSurvey:
         dynamic_file = self.settings.get("dynamicConfigFile")
         if dynamic_file:
             self.add_named(self.full_path(dynamic_file))
+        elif self.settings:
+            self.read_superseded()
+
+    def read_superseded(self) -> None:
+        places = self.wanted["zoo_cfg_places"]
+        newest = newest_dynamic_file([path for place in places for path in paths_beside(place)], places)
+        if newest:
+            self.add_named(newest)
 
     def read_data_folders(self) -> None:
         named = [self.full_path(self.settings[key]) for key in ("dataDir", "dataLogDir") if self.settings.get(key)]

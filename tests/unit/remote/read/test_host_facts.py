@@ -213,6 +213,13 @@ def test_a_file_that_only_we_see_is_fetched_by_its_name(tmp_path: Path) -> None:
     assert here.rounds == 2
 
 
+@pytest.mark.parametrize("folder", ["conf", "data.config"])
+def test_the_newest_dynamic_file_beside_a_static_zoo_cfg_is_read(tmp_path: Path, folder: str) -> None:
+    lay(tmp_path, {"conf/zoo.cfg": f"dataDir={tmp_path}/data\n{THREE}", "data/version-2/currentEpoch": "2"})
+    lay(tmp_path / folder, {f"zoo.cfg.dynamic.{end}": THREE for end in ("ff", "20000000a", "next", "300000000.tmp")})
+    assert same(tmp_path).disk.value.superseded.members.version == 0x20000000A
+
+
 def test_files_beyond_the_total_limit_are_not_sent(tmp_path: Path) -> None:
     big = "#" * 990_000
     lay(tmp_path / "conf", {"zoo.cfg": f"dynamicConfigFile=a\n{big}", "zoo.cfg.dynamic.next": big, "a": big})

@@ -59,6 +59,7 @@ nav:
       - repair/incidents.md
       - repair/split.md
       - repair/quorum-loss.md
+      - repair/copies.md
       - repair/backup.md
   - Platforms:
       - platforms/containers.md

@@ -51,8 +51,5 @@ def test_a_heal_that_keeps_the_wrong_side_breaks_the_promise(scenario, monkeypat
 @pytest.mark.parametrize("scenario", RECOVERIES.values(), ids=RECOVERIES)
 def test_a_recovery_from_the_most_outdated_disk_breaks_the_promise(scenario, monkeypatch):
     assert_keeps_writes(scenario)
-    rebuild = recover_plan._RecoveryPlanner._rebuild
-    monkeypatch.setattr(
-        recover_plan._RecoveryPlanner, "_rebuild", lambda planner, ranked, gone: rebuild(planner, ranked[::-1], gone)
-    )
+    monkeypatch.setattr(recover_plan, "choose_copy", lambda copies, usable, request: usable[-1])
     assert_loses_writes(scenario)

@@ -208,7 +208,7 @@ def test_the_plan_names_newer_data_that_an_earlier_recovery_has_saved() -> None:
     scene = Scene("healthy 5", "power off zk3", "wait 30s", "crash zk1, zk2", "power off zk4, zk5", "wait 15s")
     last_write = scene["zk1"].data.last
     scene.play(RECOVER, f"at {FIRST_MOVED}: kill", "start zk3", "elsewhere abort recover-zk2", RECOVER)
-    lost = "--wiped zk1=moved --wiped zk2=moved --dead zk4=fire --dead zk5=fire -E main"
+    lost = "--dead zk4=fire --dead zk5=fire --wiped zk1=moved --wiped zk2=moved -E main"
     restore = f"zkprov backup restore {max(scene['zk1'].backups)} --data-of zk1 {lost}"
     assert restore in scene.play(f"zkprov recover {lost} --dry-run").text
     assert scene.play(restore).exit_code == 0, scene.last

@@ -27,7 +27,7 @@ SPLIT = ("healthy 3", "spare zk4, zk5, zk6, zk7", "outage zk4, zk5, zk6, zk7")
         ),
         (
             ("healthy 3", "zkprov backup create", "crash zk1, zk2, zk3"),
-            "zkprov backup restore",
+            "zkprov backup restore BACKUP",
             "zkprov backup restore",
         ),
     ],

@@ -118,7 +118,7 @@ def reached(machine: Machine, data_dir: str) -> dict[str, Any]:
         "current": data.current_epoch,
         "zxid": max(data.last.zxid, data.snapshot),
         "snapshot": data.snapshot,
-        "last_ms": int(data.written_at * 1000) if last_logged(data) else 0,
+        "last_ms": int(data.last.at * 1000) if last_logged(data) else 0,
         "jumps": _jumps(data),
     }
 

@@ -30,6 +30,8 @@ KEPT = Writes(0x300000005, last_ms=1_000_000, jumps=((FORK, 0x300000001),), iden
         (Writes(FORK + 1, committed=FORK + 1), Difference.FORKED),
         (Writes(0x200000002, jumps=((FORK, 0x200000001),)), Difference.IN_FLIGHT),
         (Writes(0x200000002, jumps=((FORK + 5000, 0x200000001),)), Difference.FORKED),
+        (Writes(0x300000002, jumps=((FORK + 9, 0x300000001),)), Difference.FORKED),
+        (Writes(0x300000002, jumps=((0x200000000, 0x300000001),)), None),
         (Writes(0x300000002, last_ms=1_050_000), None),
         (Writes(0x300000002, last_ms=2_000_000), Difference.FORKED),
         (Writes(1, identity=HistoryIdentity(OURS.path, 5, 9000)), Difference.OTHER_HISTORY),

@@ -16,17 +16,16 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import Backup, DataExtent
-from zkprov.model.survey.facts import HistoryIdentity, ServerFacts
+from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import plain_name
 
 
 class SavedData(msgspec.Struct, frozen=True):
-    """A backup, with what was read from its data."""
+    """A backup, with its history if that was read."""
 
     backup: Backup
     identity: HistoryIdentity | None = None
-    extent: DataExtent | None = None
 
 
 class BeyondSurvey(msgspec.Struct, frozen=True):
@@ -37,6 +36,7 @@ class BeyondSurvey(msgspec.Struct, frozen=True):
     `former`: the servers of other configurations, such as that of a backup or of the journal
     `retired`: the removed servers; None to take them from the ledger
     `open_ports`: name → the host from which its election port accepts connections
+    `unread_data`, `unread_backups`: host → why that could not be read, although the survey has reached the host
     """
 
     hosts: Sequence[InventoryHost] = ()
@@ -46,6 +46,8 @@ class BeyondSurvey(msgspec.Struct, frozen=True):
     former: Sequence[Server] = ()
     retired: Sequence[Retired] | None = None
     open_ports: Mapping[str, str] = {}
+    unread_data: Mapping[str, str] = {}
+    unread_backups: Mapping[str, str] = {}
 
 
 class Copies(msgspec.Struct, frozen=True):
@@ -102,10 +104,26 @@ def copies_of(topology: Topology, known: BeyondSurvey | None = None, base: Membe
     return Copies(topology, (*servers, *backups), known.open_ports)
 
 
+def newest_configuration(survey: Survey, hosts: Iterable[InventoryHost]) -> Members | None:
+    """The newest configuration on a disk of the inventory's hosts, committed or not, that names its own server."""
+    candidates = []
+    for host in hosts:
+        disk = survey.disk(host.name)
+        if disk is None:
+            continue
+        members = newest_on(disk)
+        if members is None:
+            continue
+        # a wiped host may be the only one that knows today's members
+        was_committed = members.version > 0 and len(members.servers) > 1
+        is_left_over = was_committed and not disk.has_data and any(map(host.is_server, members.servers))
+        if is_left_over or (disk.has_data and disk.my_id in members.ids):
+            candidates.append(members)
+    return max(candidates, key=lambda members: (members.version, len(members.servers)), default=None)
+
+
 def backup_copy(saved: SavedData) -> Copy:
     writes = msgspec.structs.replace(writes_in_backup(saved.backup), identity=saved.identity)
-    if saved.extent:
-        writes = msgspec.structs.replace(writes, last_ms=saved.extent.last_ms, jumps=saved.extent.jumps)
     return Copy(saved.backup.host, CopyKind.BACKUP, writes, backup=saved.backup)
 
 
@@ -113,7 +131,7 @@ def _with_writes(copy: Copy, known: BeyondSurvey) -> Copy:
     if copy.facts is None or copy.is_empty:
         return copy
     extent = known.extents.get(copy.name)
-    writes = writes_on_disk(extent) if extent else writes_in_survey(copy.facts)
+    writes = writes_on_disk(copy.facts, extent) if extent else writes_in_survey(copy.facts)
     if writes is None:
         return copy
     # an observer receives a write only after its commit
@@ -141,7 +159,7 @@ class _Finder:
                 yield copy
         for copy in (*self._removed(), *self._outside()):
             if not self._is_of_others(copy.facts):
-                yield copy
+                yield _with_own_line(copy)
 
     def _of_line(self, server: Server, kind: CopyKind) -> Copy:
         if host := host_of_member(server, self._known.hosts, self._survey):
@@ -174,12 +192,20 @@ class _Finder:
 
     def _is_of_others(self, facts: ServerFacts | None) -> bool:
         """Whether it serves another ensemble, or has a configuration without any of our members."""
-        if facts is None or self._topology.live is None:
+        if facts is None or not self._base.servers:
             return False
         if facts.serving:
             return self._topology.standing[facts.name] is ServerStanding.STRANGER
         own = own_config(facts)
         return own is not None and not our_ids_in(own, self._base)
+
+
+def _with_own_line(copy: Copy) -> Copy:
+    """A removed server that follows the leader has today's configuration, which lacks its line."""
+    my_id = copy.disk.my_id if copy.disk else None
+    if copy.host is None or my_id is None or (copy.server is not None and copy.server.id == my_id):
+        return copy
+    return msgspec.structs.replace(copy, server=Server(my_id, copy.host.server_addresses, client=copy.host.client_part))
 
 
 def facts_of_retired(entry: Retired, topology: Topology) -> ServerFacts | None:

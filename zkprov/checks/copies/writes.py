@@ -68,7 +68,7 @@ def surplus(one: Writes, other: Writes) -> Surplus | None:
     """The writes of `one` that `other` is seen to lack; None if nothing shows any."""
     if _are_two_histories(one.identity, other.identity):
         return Surplus(Difference.OTHER_HISTORY)
-    if _is_epoch_reused(one, other):
+    if _is_epoch_reused(one, other) or _is_epoch_begun_twice(one, other):
         return Surplus(Difference.FORKED)
     if one.zxid > other.zxid:
         may_be_in_unread_log = not other.is_exact and one.zxid >> 32 == other.zxid >> 32
@@ -88,6 +88,13 @@ def _is_epoch_reused(one: Writes, leader: Writes) -> bool:
     """Whether `one` ends in the leader's epoch, but before its election. Otherwise, both times would be of one clock."""
     has_same_epoch = one.zxid >> 32 == leader.zxid >> 32
     return has_same_epoch and 0 < one.last_ms < leader.elected_ms - CLOCK_STEP_MS
+
+
+def _is_epoch_begun_twice(one: Writes, other: Writes) -> bool:
+    """Whether both have the first write of an epoch, but after different writes. Old disks can elect the same epoch again."""
+    # a snapshot from a leader without any write is named by its epoch alone
+    jumps = {jump for jump in (*one.jumps, *other.jumps) if all(zxid & 0xFFFFFFFF for zxid in jump)}
+    return len({continued_at for _, continued_at in jumps}) < len(jumps)
 
 
 def _are_two_histories(one: HistoryIdentity | None, other: HistoryIdentity | None) -> bool:
@@ -157,8 +164,9 @@ def jump_after(epoch: int, disks: Sequence[History]) -> tuple[tuple[int, int], .
     return () if has_later_log else ((left_at, next_epoch),)
 
 
-def writes_on_disk(extent: DataExtent) -> Writes:
-    return Writes(extent.zxid, last_ms=extent.last_ms, committed=extent.snapshot, jumps=extent.jumps)
+def writes_on_disk(facts: ServerFacts, extent: DataExtent) -> Writes:
+    committed = _committed_on_disk(facts, extent.zxid)
+    return Writes(extent.zxid, last_ms=extent.last_ms, committed=committed, jumps=extent.jumps)
 
 
 def writes_in_backup(backup: Backup) -> Writes:

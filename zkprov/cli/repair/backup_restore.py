@@ -14,7 +14,7 @@ from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import season_option
 from zkprov.cli.options.target import target_options
 from zkprov.cli.repair.continuation import check_fences, continue_additions
-from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_steps
+from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_copies, show_steps
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
 from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
@@ -72,7 +72,7 @@ def restore(args: RestoreArguments) -> None:
     zkprov stops every member and moves its data aside; it deletes nothing. It starts one server with the data of the
     backup, then adds today's other members with empty disks. All writes since the backup are lost.
 
-    Without NAME, zkprov takes the newest backup that has data. While the ensemble serves, --yes needs NAME.
+    Without NAME, zkprov takes the newest backup that has data. If the ensemble serves or is only down, --yes needs NAME.
 
     If it is interrupted, run the same command again. Add --dead for a host that has died since. While no server
     serves, a restore of another backup replaces the unfinished one.
@@ -105,7 +105,8 @@ def _continue_or_replace(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, begun: UnfinishedRecovery
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
-    from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead, with_new_losses
+    from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead
+    from zkprov.operations.rebuild.later_losses import reconsider
     from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.source import is_other_source
     from zkprov.terminal.line import working
@@ -122,10 +123,10 @@ def _continue_or_replace(
         same_source = BackupChoice(name=restore.backup.name, fetched=folder, data_of=restore.backup.host)
         return _plan(ensemble, args._replace(source=same_source), attested, replaces=begun)
 
-    if restore.served and not begun.moving and _is_unnamed_yes(args):
+    if restore.needs_name and not begun.moving and _is_unnamed_yes(args):
         return refuse_without_name(recovery.command, recovery)
     with working("checking the hosts"):
-        return with_new_losses(begun, ensemble.inventory, ensemble.survey(), attested)
+        return reconsider(ensemble, begun, attested)
 
 
 def _plan(
@@ -150,7 +151,7 @@ def _plan(
     )
     with working("checking the hosts"):
         plan = request_restore(ensemble, request)
-    if isinstance(plan, Recovery) and plan.restored_from.served and _is_unnamed_yes(args):
+    if isinstance(plan, Recovery) and plan.restored_from.needs_name and _is_unnamed_yes(args):
         return refuse_without_name(request.command, plan)
     return plan
 
@@ -181,8 +182,7 @@ def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
         say(f"  OUTAGE    the ensemble serves; all clients lose it until {first} has started")
     loss, *notes = recovery.notes
     say(f"  LOSS      {loss}")
-    for gone in recovery.gone:
-        say(f"  lost      {gone}")
+    show_copies(recovery, is_begun=begun is not None)
     if begun is not None and not begun.restored:
         notes += lacking_notes(ensemble.inventory_host(first), restore.taken)
     for note in notes:

@@ -77,6 +77,22 @@ def begun_here(ensemble: Ensemble) -> UnfinishedRecovery | None:
         return unfinished_recovery(journal, ensemble.inventory.ensemble)
 
 
+def show_copies(recovery: Recovery, *, is_begun: bool) -> None:
+    """Print the copies of the data, and the confirmations. Once the rebuild has begun, its table is out of date."""
+    if is_begun:
+        for survivor in recovery.survivors:
+            say(f"  has data  {survivor}")
+    else:
+        say("")
+        for line in recovery.copies:
+            say(f"  {line}")
+        say("")
+    for gone in recovery.gone:
+        say(f"  lost      {gone}")
+    for name, why in recovery.dead_others.items():
+        say(f"  lost      {name}: {why}")
+
+
 def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *, wait: bool) -> None:
     """Print the steps up to the start of the first server, those that add the others, and the proof."""
     from zkprov.operations.recover.plan import joins_of

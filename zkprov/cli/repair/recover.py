@@ -15,10 +15,12 @@ from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import season_option
 from zkprov.cli.options.target import target_options
 from zkprov.cli.repair.continuation import check_fences, continue_additions
-from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_steps
+from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_copies, show_steps
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
+from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
+from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.shell import shell_command
 from zkprov.reports.terminal import say
@@ -34,11 +36,15 @@ if TYPE_CHECKING:
 class RecoverArguments(NamedTuple):
     founding: FoundingArguments
     lost: LostServerOptions
+    data_of: str
 
 
 @click.command()
 @target_options()
 @lost_server_options
+@click.option(
+    "--data-of", default="", metavar="HOST", help="Keep the data of this host. [default: the newest of a member]"
+)
 @season_option()
 @click.option(
     "--wait", is_flag=True, help="Wait for newcomer periods (R2), so that this command adds all other servers."
@@ -46,7 +52,7 @@ class RecoverArguments(NamedTuple):
 @click.option(
     "--reason", default="", callback=real_reason, help="Reason for a shorter --season, recorded with the run."
 )
-@founding_options("30s")
+@founding_options("30s", "older-data")
 @pass_arguments(RecoverArguments)
 def recover(args: RecoverArguments) -> None:
     """Rebuild an ensemble that lost its quorum for good.
@@ -54,8 +60,10 @@ def recover(args: RecoverArguments) -> None:
     Use it only if so many voters lost their data that the others are not a quorum. If their disks still exist, start those
     servers instead.
 
-    zkprov backs up the remaining data and moves it aside; it deletes nothing. It restarts the ensemble from the most recent
-    data, then adds the other servers one at a time. Writes that only the lost servers had are lost.
+    zkprov backs up the remaining data and moves it aside; it deletes nothing. It restarts the ensemble from the newest data
+    of a voter or an observer, then adds the other servers one at a time. Writes that only the lost servers had are lost.
+
+    If a backup or another disk has writes that this data lacks, zkprov refuses, and shows your choices.
 
     If it is interrupted, run the same command again. Add --dead for a host that has died since.
     """
@@ -65,7 +73,7 @@ def recover(args: RecoverArguments) -> None:
     attested = args.lost.attested()
     with ensemble_of(args.founding.target) as ensemble:
         continue_additions(ensemble, args.founding, lambda begun: begun.restore is None)
-        recovery = _plan_or_continue(ensemble, attested)
+        recovery = _plan_or_continue(ensemble, args, attested)
         if recovery is None:
             _exit_nothing_to_recover(ensemble)
         if isinstance(recovery, Refusal):
@@ -74,19 +82,35 @@ def recover(args: RecoverArguments) -> None:
         confirm_and_found(ensemble, args.founding, recovery, show=show, carry_out=carry_out)
 
 
-def _plan_or_continue(ensemble: Ensemble, attested: Attested) -> Recovery | UnfinishedRecovery | Refusal | None:
+def _plan_or_continue(
+    ensemble: Ensemble, args: RecoverArguments, attested: Attested
+) -> Recovery | UnfinishedRecovery | Refusal | None:
     """The recovery that this machine has begun, otherwise a new one; None if a quorum serves."""
-    from zkprov.operations.rebuild.dead_hosts import with_new_losses
+    from zkprov.checks.changes.lost_quorum import OLDER_DATA
+    from zkprov.operations.rebuild.later_losses import reconsider
+    from zkprov.operations.recover.arguments import RecoverRequest
     from zkprov.operations.recover.request import request_recovery
     from zkprov.terminal.line import working
 
     begun = begun_here(ensemble)
     if begun is not None and not begun.recovery.restore:
-        return with_new_losses(begun, ensemble.inventory, ensemble.survey(clients=False), attested)
+        _check_same_source(begun.recovery, args.data_of)
+        return reconsider(ensemble, begun, attested)
     check_journal(ensemble)
     check_fences(ensemble)
+    with open_journal() as journal:
+        recorded = journal.last_members(ensemble.inventory.ensemble)
+    request = RecoverRequest(attested, args.data_of, OLDER_DATA in args.founding.steps.accepted, recorded)
     with working("checking the hosts"):
-        return request_recovery(ensemble, attested, typed_target())
+        return request_recovery(ensemble, request)
+
+
+def _check_same_source(begun: Recovery, data_of: str) -> None:
+    if data_of not in ("", begun.host):
+        problem = f"the unfinished recovery keeps the data of {begun.host}"
+        raise BadInput(
+            problem, place="--data-of", remedy="leave this option out, or end the recovery with zkprov abort"
+        )
 
 
 def _exit_nothing_to_recover(ensemble: Ensemble) -> NoReturn:
@@ -109,10 +133,7 @@ def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
     remark = f" (continues the recovery by {begun.by})" if begun else ""
     say(f"Recovery of {recovery.ensemble}, which lost its quorum{remark}")
     say(f"  newest configuration found: {recovery.base}, config {recovery.base.version_hex}")
-    for survivor in recovery.survivors:
-        say(f"  has data  {survivor}")
-    for gone in recovery.gone:
-        say(f"  lost      {gone}")
+    show_copies(recovery, is_begun=begun is not None)
     if not recovery.survivors:
         say("   1  end this recovery, because all hosts with data have died")
         return

@@ -13,17 +13,12 @@ from zkprov.model.text.shell import shell_command
 
 
 class Survivor(msgspec.Struct, frozen=True):
-    """A voter whose disk has data. `members`: the newest configuration there, committed or not."""
+    """A server whose disk has data. `members`: the newest configuration there, committed or not."""
 
     id: int
     host: str
     members: Members
     reached: DataExtent
-
-    @property
-    def rank(self) -> tuple[int, int, int]:
-        """ZooKeeper's own order of preference for histories: epoch, zxid, then the id."""
-        return self.reached.current or 0, self.reached.zxid, self.id
 
     def __str__(self) -> str:
         last = f", last written {utc(self.reached.last_ms)}" if self.reached.last_ms else ""
@@ -32,7 +27,7 @@ class Survivor(msgspec.Struct, frozen=True):
 
 
 class LostVoter(msgspec.Struct, frozen=True):
-    """A voter without data that could be used.
+    """A server without data that could be used.
 
     `fate`: `wiped` (its host answers, its disk is empty) or `destroyed`
     `why`: the operator's reason
@@ -74,6 +69,7 @@ class Restore(msgspec.Struct, frozen=True):
     `unrelated`: the servers of other ensembles that ran then
     `fence`: the name in its fences. A plan has one only if it replaces an unfinished restore, whose fences it keeps
     `emptied`: host → the label with which a replaced restore has moved its data aside
+    `could_start`: whether the ensemble was only down when the restore was planned
     """
 
     backup: Backup
@@ -87,6 +83,12 @@ class Restore(msgspec.Struct, frozen=True):
     unrelated: tuple[str, ...] = ()
     fence: str = ""
     emptied: dict[str, str] = {}
+    could_start: bool = False
+
+    @property
+    def needs_name(self) -> bool:
+        """Whether `--yes` needs the name of the backup, because the ensemble can do without a restore."""
+        return self.served or self.could_start
 
 
 class Recovery(msgspec.Struct, frozen=True):
@@ -102,6 +104,8 @@ class Recovery(msgspec.Struct, frozen=True):
     `restore`: set if the data comes from a backup. Then there are no survivors
     `for_data`: the former settings that the first server keeps, because its data may need them
     `fence`: the name in the fences of a recovery whose first server has changed; otherwise empty
+    `dead_others`: host → the operator's reason, for lost hosts that no known configuration names
+    `copies`: the lines of the plan's table
     """
 
     ensemble: str
@@ -119,6 +123,8 @@ class Recovery(msgspec.Struct, frozen=True):
     restore: Restore | None = None
     for_data: TakenSettings = msgspec.field(default_factory=TakenSettings)
     fence: str = ""
+    dead_others: dict[str, str] = {}
+    copies: tuple[str, ...] = ()
 
     @property
     def restored_from(self) -> Restore:

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
-from zkprov.checks.copies.copy import has_empty_disk
-from zkprov.model.cluster.server import Server
+from zkprov.checks.copies.copy import Copy, CopyKind, has_empty_disk
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery, Survivor
@@ -20,7 +20,7 @@ from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.confirmations import (
     REPLACE_WHY,
     Attested,
-    WithoutData,
+    confirmed_as_lost,
     confirming_options,
     match_confirmations,
 )
@@ -102,7 +102,7 @@ def _with_first(recovery: Recovery, first: Survivor) -> Recovery:
     server = next(server for server in recovery.base.servers if server.id == first.id)
     return msgspec.structs.replace(
         recovery,
-        founder=server,
+        founder=server.with_role(Role.PARTICIPANT),
         host=first.host,
         hosts=tuple(dict.fromkeys((first.host, *recovery.hosts))),
         others=tuple(name for name in recovery.others if name != first.host),
@@ -114,7 +114,7 @@ def _servers_by_host(recovery: Recovery, inventory: Inventory) -> dict[str, Serv
     """Host → its server, for the former members."""
     members = {server.id: server for server in recovery.base.servers}
     servers = {host.name: server for host in inventory.hosts for server in members.values() if host.is_server(server)}
-    servers |= {survivor.host: members[survivor.id] for survivor in recovery.survivors}
+    servers |= {survivor.host: members.get(survivor.id, recovery.founder) for survivor in recovery.survivors}
     return servers | {gone.host: gone.server for gone in recovery.gone}
 
 
@@ -127,17 +127,23 @@ def with_newly_dead(
 
     Raises BadInput for a host whose disk can be read, or whose server runs.
     """
-    candidates = [WithoutData(server, name, survey.by_name(name)) for name, server in servers]
+    lines = dict(servers)
+    candidates = [
+        Copy(name, CopyKind.FORMER, server=lines.get(name), facts=survey.by_name(name))
+        for name in dict.fromkeys((*lines, *recovery.hosts))
+    ]
     silent = [one for one in candidates if is_silent(one.facts)]
     newly_dead = Attested(dead=new_confirmations(recovery, attested.dead, "destroyed"))
-    dead = match_confirmations(silent, newly_dead, "answers, or is no member").confirmed
+    reasons = match_confirmations(silent, newly_dead, "answers, or is no member")
+    dead = [confirmed_as_lost(copy, reasons[copy.name]) for copy in silent if copy.server and copy.name in reasons]
 
-    names = {gone.host for gone in dead}
+    names = reasons.keys()
     earlier = [gone for gone in recovery.gone if gone.host not in names]
     return msgspec.structs.replace(
         recovery,
         survivors=tuple(survivor for survivor in recovery.survivors if survivor.host not in names),
         gone=(*earlier, *dead),
+        dead_others=recovery.dead_others | {name: why for name, why in reasons.items() if name not in lines},
         hosts=tuple(name for name in recovery.hosts if name not in names),
         others=tuple(name for name in recovery.others if name not in names),
     )
@@ -145,7 +151,7 @@ def with_newly_dead(
 
 def new_confirmations(recovery: Recovery, reasons: Mapping[str, str], fate: str) -> dict[str, str]:
     """Those of the `reasons`, by host or id, that the recovery does not have yet."""
-    known = set()
+    known = set(recovery.dead_others)
     for gone in recovery.gone:
         if gone.fate == fate:
             known |= {gone.host, str(gone.server.id)}
@@ -155,7 +161,8 @@ def new_confirmations(recovery: Recovery, reasons: Mapping[str, str], fate: str)
 def suggest_giving_up(recovery: Recovery, name: str) -> Suggestions:
     """The command that confirms this host as dead. It repeats the other confirmations, which may not be recorded yet."""
     others = [gone for gone in recovery.gone if gone.host != name]
-    command = recovery.command + confirming_options(others, ()) + shell_command(" --dead {}=WHY", name)
+    confirmed = confirming_options(others) + Attested(dead=recovery.dead_others).options
+    command = recovery.command + confirmed + shell_command(" --dead {}=WHY", name)
     return only_if(f"you give up {name} and its data, switch it off for good, then", command)
 
 

@@ -34,6 +34,7 @@ from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import RECOVERED, LedgerMember, Retired
 from zkprov.operations.rebuild.additions import HEAL, note_additions
+from zkprov.operations.rebuild.clearing import REACH_CLIENT_PORT
 from zkprov.operations.rebuild.fences import read_fences, release_hosts
 from zkprov.operations.rebuild.first_epoch import first_epoch, highest_epoch, with_version
 from zkprov.operations.rebuild.first_host import apply_kept_setup
@@ -47,8 +48,8 @@ from zkprov.operations.rebuild.progress import (
     why_outdated,
 )
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery, continuation
-from zkprov.operations.recover.plan import BACKUPS
-from zkprov.operations.restore.data_holders import REACH_CLIENT_PORT, serves
+from zkprov.operations.recover.unusable_disks import BACKUPS
+from zkprov.operations.restore.data_holders import serves
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.run_state import OPEN_STATES
 

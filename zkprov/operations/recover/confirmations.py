@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.copies.copy import has_empty_disk
+from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.copies.copy import Copy, CopyKind
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 
 DEAD = "--dead"
@@ -26,83 +25,81 @@ class Attested(msgspec.Struct, frozen=True):
     dead: Mapping[str, str] = {}
     wiped: Mapping[str, str] = {}
 
-
-class WithoutData(NamedTuple):
-    """A server whose disk is empty, or was not read. `name`: its host in the inventory, otherwise its address."""
-
-    server: Server
-    name: str
-    facts: ServerFacts | None
-
     @property
-    def option(self) -> str:
-        """The option that confirms it."""
-        return WIPED if has_empty_disk(self.facts) else DEAD
-
-    def confirmed(self, why: str) -> LostVoter:
-        fate = "wiped" if self.option == WIPED else "destroyed"
-        return LostVoter(server=self.server, host=self.name, fate=fate, why=why)
-
-    def __str__(self) -> str:
-        if self.option == WIPED:
-            return f"{self.name}: its host answers, but its disk is empty: wiped, or not mounted"
-        if self.facts is None:
-            return f"{self.name}: not in the inventory, and not seen"
-        return f"{self.name}: its disk was not read ({self.facts.disk})"
+    def options(self) -> str:
+        """The end of a command that confirms the same."""
+        dead = [_option(DEAD, key, why) for key, why in self.dead.items()]
+        wiped = [_option(WIPED, key, why) for key, why in self.wiped.items()]
+        return "".join(dead + wiped)
 
 
-class Confirmations(NamedTuple):
-    """The servers without data that the operator has confirmed, and those that still lack a confirmation."""
+def match_confirmations(servers: Sequence[Copy], attested: Attested, otherwise: str) -> dict[str, str]:
+    """Name → the operator's reason, for those of the `servers` that are confirmed.
 
-    confirmed: list[LostVoter]
-    missing: list[WithoutData]
-
-
-def match_confirmations(servers: Sequence[WithoutData], attested: Attested, otherwise: str) -> Confirmations:
-    """Raises BadInput for the wrong option, and for another server. `otherwise` follows its name in that message."""
-    reasons = {DEAD: attested.dead, WIPED: attested.wiped}
-    used_keys = set()
-    confirmed = []
-    missing = []
-    for one in servers:
-        other_option = DEAD if one.option == WIPED else WIPED
-        if (wrong_key := _key_for(one, reasons[other_option])) is not None:
-            remedy = f"{one.option} {one.name}=WHY, if that is so"
-            raise BadInput(_why_wrong_option(one), place=f"{other_option} {wrong_key}", remedy=remedy)
-
-        key = _key_for(one, reasons[one.option])
-        if key is None:
-            missing.append(one)
-            continue
-        why = reasons[one.option][key].strip()
-        if not why:
-            raise BadInput("no reason", place=f"{one.option} {key}", remedy=f"{one.option} {key}=WHY: how it is known")
-        used_keys.add(key)
-        confirmed.append(one.confirmed(why))
-
-    if unknown := sorted({*attested.dead, *attested.wiped} - used_keys):
-        status = Suggestion("zkprov status", "shows all servers")
-        raise BadInput(f"{unknown[0]} {otherwise}", place=f"{DEAD}, {WIPED}", remedy=status)
-    return Confirmations(confirmed, missing)
+    Raises BadInput for the wrong option, and for another server. `otherwise` follows its name in that message.
+    """
+    reasons = {}
+    for option, given in ((DEAD, attested.dead), (WIPED, attested.wiped)):
+        for key, why in given.items():
+            copy = _named_by(key, servers)
+            if copy is None:
+                status = Suggestion("zkprov status", "shows all servers")
+                raise BadInput(f"{key} {otherwise}", place=option, remedy=status)
+            if option != _fitting_option(copy):
+                remedy = f"{_fitting_option(copy)} {copy.name}=WHY, if that is so"
+                raise BadInput(_why_wrong_option(copy), place=f"{option} {key}", remedy=remedy)
+            if not why.strip():
+                raise BadInput("no reason", place=f"{option} {key}", remedy=f"{option} {key}=WHY: how it is known")
+            reasons[copy.name] = why.strip()
+    return reasons
 
 
-def _key_for(one: WithoutData, reasons: Mapping[str, str]) -> str | None:
-    """The name or the id by which the operator has named the server; None if by neither."""
-    return next((key for key in (one.name, str(one.server.id)) if key in reasons), None)
+def _named_by(key: str, servers: Sequence[Copy]) -> Copy | None:
+    by_name = [copy for copy in servers if copy.name == key]
+    by_line = [copy for copy in servers if copy.server and key in _keys_of(copy.server)]
+    return next(iter(by_name + by_line), None)
 
 
-def _why_wrong_option(one: WithoutData) -> str:
-    if one.option == WIPED:
+def _keys_of(server: Server) -> tuple[str, str]:
+    return str(server.id), str(client_of(server) or server.address.host)
+
+
+def _fitting_option(copy: Copy) -> str:
+    return WIPED if copy.is_empty else DEAD
+
+
+def _why_wrong_option(copy: Copy) -> str:
+    if copy.is_empty:
         return "its host answers, and its disk is empty"
-    if one.facts is None:
+    if copy.facts is None:
         return "its disk was not seen to be empty"
-    return f"its disk was not seen to be empty ({one.facts.disk})"
+    return f"its disk was not seen to be empty ({copy.facts.disk})"
 
 
-def confirming_options(confirmed: Iterable[LostVoter], missing: Iterable[WithoutData]) -> str:
-    """The end of a command that confirms all these servers, with the placeholder WHY for the missing ones."""
-    options = ""
-    for lost in (*confirmed, *(one.confirmed("WHY") for one in missing)):
-        option = WIPED if lost.fate == "wiped" else DEAD
-        options += shell_command(" {:text} {}={:text}", option, lost.host, lost.why)
-    return options
+def confirmed_as_lost(copy: Copy, why: str) -> LostVoter:
+    return LostVoter(server=copy.line, host=copy.name, fate="wiped" if copy.is_empty else "destroyed", why=why)
+
+
+def describe_missing(copy: Copy) -> str:
+    """Why the server needs a confirmation, as a line of evidence."""
+    if copy.is_empty:
+        return f"{copy.name}: its host answers, but its disk is empty: wiped, or not mounted"
+    if copy.kind is CopyKind.OUTSIDE:
+        return f"{copy.name}: cannot be reached, and may have become a member"
+    if copy.host is None or copy.facts is None:
+        return f"{copy.name}: not in the inventory, and not seen"
+    return f"{copy.name}: its disk was not read ({copy.facts.disk})"
+
+
+def options_for(servers: Iterable[Copy], reasons: Mapping[str, str]) -> str:
+    """The end of a command that confirms all these servers, with the placeholder WHY for a missing reason."""
+    return "".join(_option(_fitting_option(copy), copy.name, reasons.get(copy.name, "WHY")) for copy in servers)
+
+
+def confirming_options(confirmed: Iterable[LostVoter]) -> str:
+    """The end of a command that repeats these confirmations."""
+    return "".join(_option(WIPED if lost.fate == "wiped" else DEAD, lost.host, lost.why) for lost in confirmed)
+
+
+def _option(option: str, key: str, why: str) -> str:
+    return shell_command(" {:text} {}={:text}", option, key, why)

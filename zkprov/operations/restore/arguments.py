@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 import msgspec
 
+from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.model.repair.backup import BackupContent
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity
@@ -37,6 +38,7 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     histories: Mapping[str, HistoryIdentity] = {}
     releases: Mapping[str, str] = {}
     free: Mapping[str, int] = {}
+    known: BeyondSurvey = msgspec.field(default_factory=BeyondSurvey)
 
     @property
     def unconfirmed_command(self) -> str:
@@ -53,12 +55,7 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     @property
     def command(self) -> str:
         """The command that asks for this restore."""
-        command = self.unconfirmed_command
-        for server, why in self.attested.dead.items():
-            command += shell_command(" --dead {}={:text}", server, why)
-        for server, why in self.attested.wiped.items():
-            command += shell_command(" --wiped {}={:text}", server, why)
-        return command
+        return self.unconfirmed_command + self.attested.options
 
     @property
     def again(self) -> Suggestion:

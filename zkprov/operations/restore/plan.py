@@ -1,24 +1,23 @@
 """Decides whether and how an ensemble can start again from a backup.
 
-A disk with other data must never meet the restored server: it could take that server over, or elect a second leader.
-So each server of today's configuration, and of the one in the backup, is either cleared (stopped, with its data moved
-aside) or confirmed as dead or wiped. The voter with the lowest id starts first, because with quorum SASL a joiner needs
-a higher id than the members.
+Each server is cleared or confirmed as lost (`rebuild/clearing.py`), also those of the configuration in the backup. The
+voter with the lowest id starts first.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import msgspec
 
 from zkprov.checks.changes.upgrade_path import may_step
-from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import config_on_disk
+from zkprov.checks.copies.all_copies import SavedData, backup_copy, copies_of, newest_configuration, newest_first
+from zkprov.checks.copies.copy import Copy, CopyKind
+from zkprov.checks.copies.table import copies_table
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
@@ -29,28 +28,17 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
+from zkprov.operations.rebuild.clearing import is_unrelated, order_of_start, plan_clearing
 from zkprov.operations.rebuild.first_epoch import highest_epoch
-from zkprov.operations.recover.plan import absent_notes, first_server_under_proof, proof_text, refuse_second_leader
+from zkprov.operations.rebuild.one_quorum import prove_one_quorum
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import (
-    DataHolder,
-    former_holders,
-    holder_of,
-    is_confirmed,
-    is_unrelated,
-    lost_servers,
+    former_members,
     newest_known_config,
-    refuse_other_ensemble_on_host,
-    refuse_unknown_members,
-    refuse_unstoppable,
-    refuse_wrong_files,
     serves,
     surveyed_config,
 )
 from zkprov.plan.plan import Refusal
-from zkprov.plan.rules.server_lines import lost_address_notes
-from zkprov.proof import prove
-from zkprov.proof.possible_configs import ServerUnderProof
 
 RESERVE = 100_000_000
 """Bytes that must stay free, because a full disk can cause a split (ZOOKEEPER-3701)."""
@@ -65,7 +53,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     if refusal := _refuse_backup(health, request, foreign_signs):
         return refusal
 
-    base = newest_known_config(health, request, is_foreign=is_foreign)
+    base = newest_known_config(health, inventory, request, is_foreign=is_foreign)
     if base is None:
         return Refusal(
             Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", next=(STATUS, OTHER_BACKUPS)
@@ -110,11 +98,7 @@ def _refuse_backup(health: Health, request: RestoreRequest, foreign_signs: tuple
 
 
 class _RestorePlanner:
-    """Plans the restore for today's configuration `base`. `is_foreign`: whether the backup is of another ensemble.
-
-    `members`, `former`: today's members, and those of older configurations
-    `cleared`: the servers whose data is moved aside
-    """
+    """Plans the restore for today's configuration `base`. `is_foreign`: whether the backup is of another ensemble."""
 
     def __init__(
         self, health: Health, inventory: Inventory, request: RestoreRequest, base: Members, *, is_foreign: bool
@@ -125,24 +109,27 @@ class _RestorePlanner:
         self.base = base
         self.is_foreign = is_foreign
 
-        self.members = [holder_of(server, inventory, health.topology.survey) for server in base.servers]
-        member_names = {holder.name for holder in self.members}
-        former = former_holders(health, inventory, base, request, is_foreign=is_foreign)
-        self.former = [holder for holder in former if holder.name not in member_names]
-        self.holders = self.members + self.former
-        self.cleared = [holder for holder in self.holders if holder.is_reachable]
+        former = former_members(health, base, request, is_foreign=is_foreign)
+        source = SavedData(request.content.backup, request.content.identity)
+        backups = [saved for saved in request.known.backups if saved.backup != source.backup]
+        known = msgspec.structs.replace(request.known, hosts=inventory.hosts, former=former, backups=backups)
+        self.copies = copies_of(health.topology, known, base)
+        self.kept = backup_copy(source)
 
     def plan(self) -> Recovery | Refusal:
-        gone = self._why_cannot_clear() or lost_servers(self.holders, self.request)
-        if isinstance(gone, Refusal):
-            return gone
+        request = self.request
+        clearing = plan_clearing(
+            self.copies, self.base, request.attested, request.unconfirmed_command, request.replaces
+        )
+        if isinstance(clearing, Refusal):
+            return clearing
 
-        returning = sorted((holder for holder in self.members if holder.is_reachable), key=_order_of_start)
-        if not returning or not returning[0].server.votes:
+        returning = sorted((copy for copy in clearing.cleared if copy.is_member), key=order_of_start)
+        if not returning or not returning[0].line.votes:
             return Refusal(
                 Rule.ASK_EVERY_SERVER,
                 "no voter is left that could load the backup.",
-                evidence=tuple(map(str, gone)),
+                evidence=tuple(map(str, clearing.gone)),
                 next=(
                     manual_step(
                         'create a new ensemble, and restore into it: docs/repair/quorum-loss.md, "All hosts are gone"'
@@ -153,59 +140,46 @@ class _RestorePlanner:
         if refusal := _refuse_unreadable(first, self.request) or _refuse_without_space(returning, self.request):
             return refusal
 
-        founder = msgspec.structs.replace(first.server, role=Role.PARTICIPANT)
-        proof = prove.prove(self._state_after(founder))
-        if not proof.safe:
-            stop = manual_step("stop these servers, and move their configuration and data aside")
-            return refuse_second_leader(proof, stop, self.request.again)
-        present = {host.name for host in self.inventory.present_hosts}
-        absent = [holder.name for holder in returning[1:] if holder.name not in present]
+        proof = prove_one_quorum(self.health.topology, first.line, clearing, request.again)
+        if isinstance(proof, Refusal):
+            return proof
+        unmeasured = [copy.name for copy in returning if copy.name not in request.free]
+        notes = [*self._backup_notes(), *self._better_ways(), *clearing.notes(first, self.base)]
+        notes += [f"the free disk space of {name} is unknown" for name in unmeasured]
+        restore = _restore(request, self.health, self.base, clearing.cleared)
         return Recovery(
             ensemble=self.inventory.ensemble,
             base=self.base,
-            founder=founder,
+            founder=first.line,
             host=first.name,
             survivors=(),
-            gone=tuple(gone),
-            hosts=tuple(holder.name for holder in self.cleared),
-            others=tuple(holder.name for holder in returning[1:] if holder.name not in absent),
-            proof=proof_text(proof.servers, proof.lists),
-            notes=(*self._backup_notes(), *self._host_notes(), *absent_notes(absent)),
-            restore=_restore(self.request, self.health, self.base, self.cleared),
+            gone=clearing.gone,
+            dead_others=clearing.dead_others,
+            hosts=tuple(copy.name for copy in clearing.cleared),
+            others=clearing.joiners(first),
+            proof=proof,
+            copies=copies_table(self.copies, self.kept),
+            notes=tuple(notes),
+            restore=msgspec.structs.replace(restore, could_start=self._could_start()),
         )
 
-    def _why_cannot_clear(self) -> Refusal | None:
-        topology = self.health.topology
-        request = self.request
-        are_members_certain = request.replaces is not None or is_confirmed(self.base, topology)
-        doubtful = self.former if are_members_certain else self.holders
-        refusal = (
-            refuse_other_ensemble_on_host(doubtful, self.base, topology, request)
-            or refuse_wrong_files(self.holders, request)
-            or refuse_unstoppable(self.holders, request)
-        )
-        if refusal or are_members_certain:
-            return refusal
-        return refuse_unknown_members(self.holders, self.inventory, topology.survey, request)
+    def _sound_disks(self) -> list[Copy]:
+        """Those of the members, if the ensemble is down."""
+        if serves(self.health) or self.request.replaces:
+            return []
+        sound = {name for name, extent in self.request.known.extents.items() if not extent.damaged}
+        return newest_first(copy for copy in self.copies.members if copy.name in sound)
 
-    def _state_after(self, founder: Server) -> tuple[ServerUnderProof, ...]:
-        """The first server alone, and every other known server that is neither cleared nor dead."""
-        holder_names = {holder.name for holder in self.holders}
-        holder_ids = {holder.server.id for holder in self.holders}
+    def _could_start(self) -> bool:
+        disks = self._sound_disks()
+        is_quorum = self.base.quorums.contains_quorum(frozenset(copy.line.id for copy in disks))
+        return is_quorum and not self.kept.is_ahead_of(disks[0])
 
-        def remains(server: ServerUnderProof) -> bool:
-            is_unseen_holder = not server.seen and server.id in holder_ids
-            return not (server.gone or server.name in holder_names or is_unseen_holder)
-
-        known = servers_of(self.health.topology)
-        others = [server for server in known if remains(server)]
-        versions = [config.members.version for server in others for config in server.lists]
-        servers = [first_server_under_proof(founder, [self.base.version, *versions]), *others]
-
-        without_data = holder_ids | {server.id for server in known if server.gone}
-        without_data -= {server.id for server in servers}
-        gone = [ServerUnderProof(f"server {gone_id} (no data)", gone_id, gone=True) for gone_id in sorted(without_data)]
-        return (*servers, *gone)
+    def _better_ways(self) -> Iterator[str]:
+        if self._could_start():
+            yield "a quorum still has its data, so a start would lose nothing; see zkprov status"
+        elif newer := [copy.name for copy in self._sound_disks() if copy.is_ahead_of(self.kept)]:
+            yield f"zkprov recover would keep the newer data of {newer[0]}"
 
     def _backup_notes(self) -> Iterator[str]:
         """The first note says what is lost."""
@@ -222,22 +196,15 @@ class _RestorePlanner:
         present = surveyed_config(self.health)
         if request.replaces:
             yield f"this replaces the unfinished restore of {request.replaces.recovery.restored_from.backup.name}"
+        elif self.base == newest_configuration(self.health.topology.survey, self.inventory.hosts):
+            return
         elif present is None:
             yield "no disk has a configuration, so the members are those of the backup"
         elif present != self.base:
             yield "the disks have an older configuration, so the members are those of the backup"
 
-    def _host_notes(self) -> Iterator[str]:
-        for holder in self.cleared:
-            if holder.server not in self.base.servers:
-                yield f"{holder.name} was a member, but is none today; it is not added"
-            elif holder.name not in self.request.free:
-                yield f"the free disk space of {holder.name} is unknown"
-            if holder.host:
-                yield from lost_address_notes(holder.host, self.base)
 
-
-def _restore(request: RestoreRequest, health: Health, base: Members, cleared: list[DataHolder]) -> Restore:
+def _restore(request: RestoreRequest, health: Health, base: Members, cleared: Sequence[Copy]) -> Restore:
     """What must be remembered, because the servers cannot tell it once their data is moved."""
     content = request.content
     topology = health.topology
@@ -248,7 +215,7 @@ def _restore(request: RestoreRequest, health: Health, base: Members, cleared: li
         folder=content.folder,
         served=serves(health),
         epoch=max(content.epoch, highest_epoch(topology.survey), base.version >> 32),
-        cleared=tuple((holder.name, holder.server) for holder in cleared),
+        cleared=tuple((copy.name, copy.line) for copy in cleared if not _is_clone(copy, base)),
         retired=ledger.retired if ledger else None,
         on_disks=tuple(dict.fromkeys(members for members in configurations if members is not None)),
         unrelated=tuple(facts.name for facts in topology.survey.servers if is_unrelated(facts, topology)),
@@ -268,18 +235,20 @@ def _restore(request: RestoreRequest, health: Health, base: Members, cleared: li
 
 
 def refuse_without_name(request_command: str, recovery: Recovery) -> Refusal:
-    """The refusal for `--yes` without NAME while the ensemble serves."""
+    """The refusal for `--yes` without NAME while the ensemble serves, or could be started."""
+    state = "the ensemble serves" if recovery.restored_from.served else "a start would lose nothing"
     return Refusal(
         Rule.NONE,
-        "the ensemble serves, so --yes needs the name of the backup.",
+        f"{state}, so --yes needs the name of the backup.",
         evidence=recovery.notes[:1],
-        next=(Suggestion(f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS),
+        next=(Suggestion(f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS, STATUS),
         exit_code=ExitCode.WRONG_USAGE,
     )
 
 
-def _order_of_start(holder: DataHolder) -> tuple[bool, int]:
-    return not holder.server.votes, holder.server.id
+def _is_clone(copy: Copy, base: Members) -> bool:
+    """The ledger has one entry for each id, and that belongs to the member."""
+    return copy.kind in (CopyKind.OUTSIDE, CopyKind.REMOVED) and copy.line.id in base.ids
 
 
 def _comparable_histories(request: RestoreRequest) -> dict[str, HistoryIdentity]:
@@ -304,7 +273,7 @@ def _signs_of_other_ensemble(request: RestoreRequest, inventory: Inventory) -> t
     return ()
 
 
-def _refuse_unreadable(first: DataHolder, request: RestoreRequest) -> Refusal | None:
+def _refuse_unreadable(first: Copy, request: RestoreRequest) -> Refusal | None:
     """Refuse a release that may be unable to load the backup, or to add the other members."""
     content = request.content
     listed = first.host.release if first.host else ""
@@ -338,7 +307,7 @@ def needs_sending(restore: BackupContent | Restore, first: str) -> bool:
     return bool(restore.folder) or restore.backup.host != first
 
 
-def _refuse_without_space(returning: list[DataHolder], request: RestoreRequest) -> Refusal | None:
+def _refuse_without_space(returning: list[Copy], request: RestoreRequest) -> Refusal | None:
     """The present data stays. The first server needs space for the backup's data, and for a snapshot of its own."""
     evidence = []
     for holder in returning:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.copies.copy import was_read
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.admission.open_run import open_run_error
@@ -17,8 +16,7 @@ from zkprov.ensemble.surveys.host_files import read_capacities
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.ensemble.write.write_session import acting_session
-from zkprov.hosts import backups
-from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
+from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity, Survey
@@ -27,6 +25,7 @@ from zkprov.operations.rebuild.data_settings import overridden, with_data_settin
 from zkprov.operations.rebuild.fences import read_fences
 from zkprov.operations.rebuild.first_host import complete_first_host
 from zkprov.operations.rebuild.progress import health_without_unrelated, reachable_hosts, why_outdated
+from zkprov.operations.rebuild.reading import read_beyond_survey
 from zkprov.operations.rebuild.release import with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.request import release_on
@@ -74,9 +73,12 @@ def _with_host_facts(asked: RestoreRequest, ensemble: Ensemble, survey: Survey, 
     reachable = [host.name for host in ensemble.inventory.hosts if was_read(survey.by_name(host.name))]
     capacities = read_capacities(ensemble, survey, reachable)
     earlier_release = asked.replaces.recovery.release if asked.replaces else ""
+    configs = (asked.content.members, asked.replaces.recovery.base if asked.replaces else None)
+    known = read_beyond_survey(ensemble, health.topology, [line for one in configs if one for line in one.servers])
     return msgspec.structs.replace(
         asked,
-        histories=_read_histories(ensemble, health),
+        known=known,
+        histories=_members_histories(health, known),
         releases={name: release_on(ensemble, name) or earlier_release for name in reachable},
         free={name: capacity.free for name, capacity in capacities.items() if capacity.free is not None},
     )
@@ -95,20 +97,12 @@ def check_replaceable(begun: UnfinishedRecovery, health: Health, fences: dict[st
         raise BusyError("its restore is unfinished, and the ensemble serves", place=recovery.ensemble, remedy=remedy)
 
 
-def _read_histories(ensemble: Ensemble, health: Health) -> dict[str, HistoryIdentity]:
+def _members_histories(health: Health, known: BeyondSurvey) -> dict[str, HistoryIdentity]:
     """The identity of each member's data: what it reports while the ensemble serves, otherwise what its disk has."""
     members = health.topology.members
     if serves(health):
         return {facts.name: facts.identity.value for facts in members if facts.identity.value}
-    identities = {}
-    for facts in members:
-        if facts.disk.value is None or not facts.disk.value.has_data:
-            continue
-        # damaged data is the reason for many restores; the plan says if nothing could be compared
-        with contextlib.suppress(ZkprovError):
-            history = backups.history(ensemble.host(facts.name))
-            identities[facts.name] = HistoryIdentity(history.path, history.czxid, history.ctime_ms)
-    return identities
+    return {facts.name: known.identities[facts.name] for facts in members if facts.name in known.identities}
 
 
 def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) -> None:

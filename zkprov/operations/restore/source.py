@@ -10,9 +10,9 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.repair.backup import Backup, BackupContent
-from zkprov.model.repair.recovery import Recovery
+from zkprov.model.repair.recovery import FENCE, Recovery
 from zkprov.model.suggestion import Remedy, Suggestion, manual_step
-from zkprov.model.text.shell import plain_name
+from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.operations.backup.manage import find
 
 LIST_BACKUPS = Suggestion("zkprov backup list", "shows the backups")
@@ -42,7 +42,10 @@ def _read_parts_on_hosts(ensemble: Ensemble, name: str | None, data_of: str) -> 
     remedy = (LIST_BACKUPS, manual_step("add --from DIR for a backup that was fetched to this machine"))
     parts = _parts_with_data(listing.backups, name, data_of, where=unread, remedy=remedy)
     if name is None and unread:
-        add_name = manual_step(f"add NAME; the newest backup on the other hosts is {parts[0].name}")
+        command = shell_command("zkprov backup restore {}", parts[0].name)
+        if data_of:
+            command += shell_command(" --data-of {}", data_of)
+        add_name = Suggestion(command, "restores the newest backup on the other hosts")
         raise BadInput(f"cannot determine the newest backup{unread}", remedy=(add_name, LIST_BACKUPS))
     return [BackupCopy.made_on(ensemble.host(part.host), part.name).content(part) for part in parts]
 
@@ -66,17 +69,28 @@ def _parts_with_data(
         problem = "no backup with data" if name is None else f"no complete part of {name} has data"
         raise NotHealthyError(problem + where, remedy=remedy)
     newest = [part for part in with_data if part.name == with_data[0].name]
+    if not data_of and _may_be_of_split(newest):
+        problem = f"{newest[0].name} may have data that its run has given up, such as a side of a split"
+        raise BadInput(problem, remedy=f"add --data-of HOST, with a server that was kept: {_listed(newest)}")
     if wanted := [part for part in newest if data_of in ("", part.host)]:
         return wanted
     problem = f"{newest[0].name} has no data of {data_of!r}{where}"
     raise BadInput(problem, place="--data-of", remedy=f"choose one of these: {_listed(newest)}")
 
 
+def _may_be_of_split(parts: Sequence[Backup]) -> bool:
+    """`heal` saves all sides, and a damaged one can have the same identity, epoch and members as the others.
+
+    Its parts are told from those of other runs by their lack of `looks`, because only one part may be left.
+    """
+    run = parts[0].run
+    return bool(run) and not run.startswith(FENCE) and not any(part.looks for part in parts)
+
+
 def _furthest(contents: Sequence[BackupContent]) -> BackupContent:
     """The part with the highest zxid, if it has all writes of the others. Otherwise raises BadInput.
 
-    `heal` and `recover` save the data of several servers. The sides of a split may have the same identity, but they
-    differ in their epoch or their members.
+    `recover` saves the data of several servers. One with a higher epoch may have continued from an old disk.
     """
     best = max(contents, key=lambda content: content.backup.zxid)
     histories = {(content.identity, content.backup.zxid >> 32, content.members) for content in contents}

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.lost_quorum import ways_to_quorum
-from zkprov.checks.changes.removed_servers import can_finish_removal, suggest_switching_off
+from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum
+from zkprov.checks.changes.removed_servers import (
+    can_finish_removal,
+    suggest_ending,
+    suggest_switching_off,
+)
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
@@ -12,6 +16,7 @@ from zkprov.checks.cluster.server_reports import is_at
 from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
+from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
@@ -98,6 +103,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     unstartable = health.unstartable | unloadable(health)
     if not is_unsafe and (to_quorum := ways_to_quorum(topology, unstartable, recorded=here.members)):
         return _about_lost_quorum(health, here, to_quorum)
+    if not is_unsafe and (to_quorum := _about_superseded_members(topology)):
+        return list(to_quorum)
 
     steps = [step for remedy in _without_repetitions(remedies)[:MOST_OF_A_KIND] for step in remedy]
     has_quorum = bool(health.leaders) and (health.spare >= 0 or bool(unheard_servers(topology)))
@@ -141,6 +148,23 @@ def _about_lost_quorum(health: Health, here: RunsHere, to_quorum: Suggestions) -
     return list(each_once(*of_starts, *corrections(health), *to_quorum))
 
 
+def _about_superseded_members(topology: Topology) -> Suggestions:
+    """For running servers that seem to be a quorum, but only by a zoo.cfg that was overwritten since their start."""
+    if not lacks_quorum(topology):
+        return ()
+    running = frozenset(facts.id for facts in topology.survey.servers if facts.up and facts.id is not None)
+    for facts in topology.members:
+        disk = facts.disk.value
+        in_use = disk.superseded.members if disk and disk.superseded and disk.written_since else None
+        if in_use is not None and not in_use.quorums.contains_quorum(running):
+            return (
+                manual_step(f"the zoo.cfg of {facts.name} was overwritten; its server still has the members {in_use}"),
+                manual_step("bring the missing members back, with the disks and the configuration that they had"),
+                Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost"),
+            )
+    return ()
+
+
 def _without_repetitions(remedies: list[Suggestions]) -> list[Suggestions]:
     """Leaves out each remedy that another one contains."""
     distinct = list(dict.fromkeys(remedies))
@@ -179,7 +203,8 @@ def _about_unfinished_removals(topology: Topology) -> list[Suggestion]:
     if not ledger:
         return []
     left_behind = [retired for retired in ledger.retired if retired.fate == LEFT_BEHIND]
-    return [step for retired in left_behind[:MOST_OF_A_KIND] for step in _open_work(retired, topology)]
+    steps = [suggest_ending(topology, returned) for returned in list(void_confirmations(topology))[:MOST_OF_A_KIND]]
+    return steps + [step for retired in left_behind[:MOST_OF_A_KIND] for step in _open_work(retired, topology)]
 
 
 def _open_work(left: Retired, topology: Topology) -> list[Suggestion]:

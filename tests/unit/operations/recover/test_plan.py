@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import msgspec
 import pytest
 
 from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, inventory, members, outage
+from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import check_health
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.backup import DataExtent, SoundPart
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.operations.recover.confirmations import Attested
-from zkprov.operations.recover.plan import BACKUPS, RECOVER, plan_recovery
+from zkprov.operations.recover.plan import plan_recovery
+from zkprov.operations.recover.unusable_disks import BACKUPS, RECOVER
 from zkprov.plan.plan import Refusal
 
 FIVE = members(range(1, 6))
 FAR = DataExtent(7, 7, 0x700000100, 0, 1_772_323_200_000)
 FARTHER = DataExtent(7, 7, 0x700000200, 0, 1_772_323_260_000)
+stopped_disk = partial(disk_of, active=False)
 
 
 def lost(*left: int, wiped: tuple[int, ...] = (), of: int = 5, made: FakeSurvey | None = None) -> FakeSurvey:
@@ -27,6 +33,8 @@ def lost(*left: int, wiped: tuple[int, ...] = (), of: int = 5, made: FakeSurvey 
     every = tuple(s.expected_id or 0 for s in made.servers)
     made = made.down(*(i for i in every if i not in left and i not in wiped))
     made = made.down(*left, *wiped, disk=True)
+    for i in left:
+        made = made.having(i, disk=stopped_disk(i, made.live))
     for i in wiped:
         made = made.having(i, disk=FactOutcome.ABSENT)
     return made
@@ -35,8 +43,11 @@ def lost(*left: int, wiped: tuple[int, ...] = (), of: int = 5, made: FakeSurvey 
 def planned(
     made: FakeSurvey, reached: dict[int, DataExtent | str], attested: Attested | None = None
 ) -> Recovery | Refusal | None:
-    far = {f"zk{i}": r for i, r in reached.items()}
-    return plan_recovery(check_health(made.survey), far, inventory(5), attested or Attested())
+    known = BeyondSurvey(
+        extents={f"zk{i}": extent for i, extent in reached.items() if isinstance(extent, DataExtent)},
+        unread_data={f"zk{i}": why for i, why in reached.items() if isinstance(why, str)},
+    )
+    return plan_recovery(check_health(made.survey), known, inventory(5), RecoverRequest(attested or Attested()))
 
 
 ALL_DEAD = Attested(dead={"zk3": "burnt", "4": "burnt", "zk5": "the disk is scrap"})
@@ -53,13 +64,13 @@ def test_the_survivor_with_the_newest_data_starts_first() -> None:
     ]
     assert found.hosts == ("zk1", "zk2") and found.others == ("zk2",)
     assert found.proof.startswith("only one quorum can exist") and found.base.same_list(FIVE)
-    assert "after zxid 0x700000200" in found.notes[0] and "zk2 has older data (up to 0x700000100)" in found.notes[1]
+    assert "after zxid 0x700000200" in found.notes[0] and found.copies[2].endswith("0x700000100  older")
 
 
-def test_a_higher_epoch_wins_over_a_higher_zxid() -> None:
+def test_a_higher_epoch_without_writes_is_not_newer_data() -> None:
     later = DataExtent(8, 8, 0x700000001, 0, 0)
     found = planned(lost(1, 2), {1: FARTHER, 2: later}, ALL_DEAD)
-    assert isinstance(found, Recovery) and found.host == "zk2"
+    assert isinstance(found, Recovery) and found.host == "zk1"
 
 
 def test_wiped_and_dead_servers_are_treated_differently() -> None:
@@ -79,7 +90,7 @@ def test_wiped_and_dead_servers_are_treated_differently() -> None:
 def test_every_lost_voter_must_be_confirmed() -> None:
     refused = planned(lost(1, 2, wiped=(3,)), {1: FAR, 2: FAR}, Attested(dead={"zk5": "scrap"}))
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R1", 3)
-    assert refused.next[0][0] == "zkprov recover --dead zk5=scrap --wiped zk3=WHY --dead zk4=WHY"
+    assert refused.next[-1][0] == "zkprov recover --dead zk5=scrap --wiped zk3=WHY --dead zk4=WHY"
     assert any(line.startswith("zk3: its host answers, but its disk is empty") for line in refused.evidence)
 
 
@@ -104,7 +115,7 @@ def test_a_server_that_still_serves_is_refused() -> None:
 
 
 def test_the_newest_data_with_an_older_configuration_is_refused() -> None:
-    made = lost(1, 2).having(2, disk=disk_of(2, members(range(1, 6), version=0x700000099)))
+    made = lost(1, 2).having(2, disk=stopped_disk(2, members(range(1, 6), version=0x700000099)))
     refused = planned(made, {1: FARTHER, 2: FAR}, ALL_DEAD)
     assert isinstance(refused, Refusal) and refused.rule == "R8"
     assert refused.headline.startswith("zk1 has the newest data, but an older configuration than zk2")
@@ -112,8 +123,8 @@ def test_the_newest_data_with_an_older_configuration_is_refused() -> None:
 
 def test_an_uncommitted_configuration_counts() -> None:
     coming = members(range(1, 5), version=0x700000099)
-    made = lost(1, 2).having(1, disk=disk_of(1, FIVE, coming))
-    found = planned(made, {1: FARTHER, 2: FAR}, Attested(dead={"zk3": "burnt", "zk4": "burnt"}))
+    made = lost(1, 2).having(1, disk=stopped_disk(1, FIVE, coming))
+    found = planned(made, {1: FARTHER, 2: FAR}, ALL_DEAD)
     assert isinstance(found, Recovery) and found.base.same_list(coming)
 
 
@@ -172,8 +183,8 @@ def test_refuses_if_no_voter_has_data() -> None:
 @pytest.mark.parametrize(
     ("attested", "what"),
     [
-        (Attested(dead={**ALL_DEAD.dead, "zk1": "x"}), "zk1 is not a voter without data"),
-        (Attested(dead={**ALL_DEAD.dead, "zk77": "x"}), "zk77 is not a voter without data"),
+        (Attested(dead={**ALL_DEAD.dead, "zk1": "x"}), "zk1 is not a server whose data is missing"),
+        (Attested(dead={**ALL_DEAD.dead, "zk77": "x"}), "zk77 is not a server whose data is missing"),
         (Attested(dead={**ALL_DEAD.dead, "zk3": " "}), "no reason"),
     ],
 )
@@ -184,7 +195,7 @@ def test_a_confirmation_must_fit_the_survey(attested: Attested, what: str) -> No
 
 def test_quorum_groups_must_be_rebuilt_manually() -> None:
     grouped = msgspec.structs.replace(FIVE, groups=((1, (1, 2)), (2, (3, 4)), (3, (5,))))
-    made = lost(1, 2).having(1, disk=disk_of(1, grouped)).having(2, disk=disk_of(2, grouped))
+    made = lost(1, 2).having(1, disk=stopped_disk(1, grouped)).having(2, disk=stopped_disk(2, grouped))
     refused = planned(made, {1: FAR, 2: FAR}, ALL_DEAD)
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R12", 3)
     assert refused.evidence[0].startswith("has data: zk2") or refused.evidence[0].startswith("has data: zk1")
@@ -197,7 +208,7 @@ def test_quorum_groups_that_still_have_a_quorum_are_only_started() -> None:
     grouped = msgspec.structs.replace(FIVE, groups=((1, (1, 2)), (2, (3, 4)), (3, (5,))))
     made = lost(1, 2, 5)
     for i in (1, 2, 5):
-        made = made.having(i, disk=disk_of(i, grouped))
+        made = made.having(i, disk=stopped_disk(i, grouped))
     refused = planned(made, dict.fromkeys((1, 2, 5), FAR), Attested())
     assert isinstance(refused, Refusal) and refused.headline.startswith("a quorum still has its data: zk1, zk2, zk5")
 
@@ -212,8 +223,8 @@ def test_an_unsafe_ensemble_is_refused() -> None:
 def test_survivors_that_could_elect_another_leader_are_noticed() -> None:
     """A survivor whose own list is shorter than the newest: with its disk put back it would elect beside the founder."""
     short = members((2,), version=FIVE.version)
-    made = lost(1, 2).having(2, disk=disk_of(2, short, FIVE.at_version(FIVE.version + 1)))
-    made = made.having(2, disk=disk_of(2, short, settings={**SETTINGS}))
+    made = lost(1, 2).having(2, disk=stopped_disk(2, short, FIVE.at_version(FIVE.version + 1)))
+    made = made.having(2, disk=stopped_disk(2, short, settings={**SETTINGS}))
     found = planned(made, {1: FARTHER, 2: FAR}, ALL_DEAD)
     assert isinstance(found, Refusal) and found.rule == "R1" and found.evidence
 
@@ -221,19 +232,19 @@ def test_survivors_that_could_elect_another_leader_are_noticed() -> None:
 def test_the_hosts_are_those_of_the_inventory() -> None:
     """A voter that no host of the inventory is can be dead only by its address."""
     six = members(range(1, 7))
-    made = lost(1, 2, of=6)
+    made = lost(1, 2, of=6).without(6)
     for i in (1, 2):
-        made = made.having(i, disk=disk_of(i, six))
+        made = made.having(i, disk=stopped_disk(i, six))
     refused = planned(made, {1: FAR, 2: FAR}, ALL_DEAD)
-    assert isinstance(refused, Refusal) and "--dead 10.0.0.6:2181=WHY" in refused.next[0][0]
+    assert isinstance(refused, Refusal) and "--dead 10.0.0.6:2181=WHY" in refused.next[-1][0]
     found = planned(made, {1: FAR, 2: FAR}, Attested(dead={**ALL_DEAD.dead, "6": "burnt"}))
     assert isinstance(found, Recovery) and found.gone[-1].host == "10.0.0.6:2181"
 
 
 def test_the_epoch_of_a_partly_wiped_disk_does_not_count() -> None:
-    made = lost(1, 2).having(2, disk=disk_of(2, FIVE, active=False, wiped=True))
+    made = lost(1, 2).having(2, disk=stopped_disk(2, FIVE, wiped=True))
     found = planned(made, {1: FARTHER, 2: DataExtent(8, 8, 0x700000001, 0, 0)}, ALL_DEAD)
-    assert isinstance(found, Recovery) and found.host == "zk1" and "zk2 has older data" in found.notes[1]
+    assert isinstance(found, Recovery) and found.host == "zk1" and found.copies[2].endswith("older")
 
 
 BEGUN = UnfinishedRecovery(planned(lost(1, 2), {1: FAR, 2: FAR}, ALL_DEAD), "20260301T000000Z-recover-4f1c00", "you")

@@ -8,8 +8,7 @@ import msgspec
 import pytest
 
 from tests.support.surveys import OTHERS, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage, serving
-from tests.unit.operations.recover import test_plan as recover_tests
-from tests.unit.operations.recover.test_plan import BEGUN
+from tests.unit.operations.recover.test_plan import BEGUN, lost
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import History
@@ -30,14 +29,6 @@ OTHER = HistoryIdentity("/zkprov/ensemble", 5, 9000)
 BACKUP = Backup(NAME, 50_000_000, zxid=0x200000009, ensemble="kafka-zk", host="zk2", release="3.9.5", data=True)
 CONTENT = BackupContent(BACKUP, members=members((1, 2, 3), version=0x100000000), identity=OURS, epoch=2)
 NAMES = [f"zk{n}" for n in range(1, 6)]
-
-
-def lost(*left: int, wiped: tuple[int, ...] = (), of: int = 5) -> FakeSurvey:
-    """No server runs. The disks of `left` have data, those of `wiped` are empty, and the others cannot be read."""
-    made = recover_tests.lost(*left, wiped=wiped, of=of)
-    for n in left:
-        made = made.having(n, disk=disk_of(n, made.live, active=False))
-    return made
 
 
 def wiped(*ids: int) -> dict[str, str]:
@@ -94,11 +85,13 @@ def test_without_any_configuration_the_members_are_those_of_the_backup() -> None
     made = accepted(planned(empty, histories={}, wiped=wiped(1, 2, 3)))
     assert made.others == ("zk2", "zk3")
     assert "only its name shows that the backup is of this ensemble" in made.notes
-    refused(planned(empty, hosts=4), "cannot determine today's members")
+    assert "--dead zk4=WHY" in refused(planned(empty, hosts=4), "could come back").next[-1].command
 
 
 def test_an_unreachable_member_must_be_confirmed_as_dead() -> None:
     now = healthy(3, leader=2).down(1)
+    assert "2 servers follow the leader" in refused(planned(now), "zkprov cannot stop").evidence[0]
+    now = now.having(2, mntr={**now.servers[1].mntr.value, "zk_synced_followers": "1"})
     ways = refused(planned(now), "could come back").next
     assert ways[-1][0] == f"zkprov backup restore {NAME} --dead zk1=WHY"
     made = accepted(planned(now, dead={"1": "burnt"}))
@@ -190,7 +183,8 @@ def test_an_empty_disk_must_be_confirmed_as_wiped() -> None:
 
 
 def test_only_a_quorum_of_disks_confirms_the_members() -> None:
-    refused(planned(lost(1, wiped=(2, 3), of=3), hosts=5, wiped=wiped(2, 3)), "cannot determine today's members")
+    refusal = refused(planned(lost(1, wiped=(2, 3), of=3), hosts=5, wiped=wiped(2, 3)), "could come back")
+    assert refusal.evidence[0] == "zk4: cannot be reached, and may have become a member"
     accepted(planned(lost(1, 2, wiped=(3,), of=3), hosts=5, wiped=wiped(3)))
 
 

@@ -136,6 +136,11 @@ CASES: dict[str, tuple[dict[str, bytes], str]] = {
 }
 
 
+def test_the_extent_says_from_where_a_new_epoch_continued(host: InventoryHost, server: Server) -> None:
+    server.log("log.100000006", log(Z, Z + 1, E2 + 1, E2 + 2))
+    assert backups.read_data_extent(LocalHost(host)).jumps == ((Z + 1, E2 + 1),)
+
+
 @pytest.mark.parametrize("case", CASES)
 def test_a_backup_and_a_recovery_find_the_same(host: InventoryHost, server: Server, case: str) -> None:
     files, damage = CASES[case]

@@ -1,0 +1,28 @@
+"""Checks a `--dead` that is added to an unfinished recovery or restore, as the plan has checked the first ones."""
+
+from __future__ import annotations
+
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.copies.all_copies import copies_of
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.election_ports import try_silent_servers
+from zkprov.operations.rebuild.clearing import refuse_alive
+from zkprov.operations.rebuild.dead_hosts import with_new_losses
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+from zkprov.operations.recover.confirmations import Attested
+from zkprov.plan.plan import Refusal
+
+
+def reconsider(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> UnfinishedRecovery | Refusal:
+    """The rebuild as it continues (`with_new_losses`). Raises BadInput."""
+    survey = ensemble.survey(clients=False)
+    continued = with_new_losses(begun, ensemble.inventory, survey, attested)
+    if isinstance(continued, Refusal):
+        return continued
+    names = {lost.host for lost in continued.recovery.gone if lost not in begun.recovery.gone}
+    if not names:
+        return continued
+    topology = topology_of(survey)
+    copies = copies_of(topology, try_silent_servers(ensemble, topology, begun.recovery.base.servers))
+    newly_dead = [copy for copy in copies.not_read if copy.name in names]
+    return refuse_alive(copies, newly_dead, begun.recovery.command) or continued

@@ -1,0 +1,43 @@
+"""What the operator asks of a recovery."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.checks.changes.lost_quorum import OLDER_DATA
+from zkprov.model.cluster.members import Members
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.text.shell import shell_command
+from zkprov.operations.recover.confirmations import Attested
+from zkprov.plan.rules.refusals import AGAIN
+
+
+class RecoverRequest(msgspec.Struct, frozen=True):
+    """`data_of`: the host whose data is kept; empty for the newest.
+
+    `older_data`: whether newer copies may be given up
+    `recorded`: the members after the last finished run on this machine
+    """
+
+    attested: Attested = Attested()
+    data_of: str = ""
+    older_data: bool = False
+    recorded: Members | None = None
+
+    @property
+    def unconfirmed_command(self) -> str:
+        """The command that asks for this recovery, without `--dead` and `--wiped`."""
+        command = "zkprov recover"
+        if self.data_of:
+            command += shell_command(" --data-of {}", self.data_of)
+        if self.older_data:
+            command += f" --accept {OLDER_DATA}"
+        return command
+
+    @property
+    def command(self) -> str:
+        return self.unconfirmed_command + self.attested.options
+
+    @property
+    def again(self) -> Suggestion:
+        return Suggestion(self.command, AGAIN)

@@ -1,0 +1,95 @@
+"""Chooses the disk from which `recover` rebuilds the ensemble, and refuses to give up a newer copy without being told."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zkprov.checks.copies.all_copies import Copies, newest_first
+from zkprov.checks.copies.copy import Copy, newest_on
+from zkprov.checks.copies.table import describe_surplus
+from zkprov.model.errors import BadInput
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.text.durations import utc
+from zkprov.model.text.shell import shell_command
+from zkprov.operations.recover.arguments import RecoverRequest
+from zkprov.plan.plan import Refusal
+
+
+def choose_copy(copies: Copies, usable: Sequence[Copy], request: RecoverRequest) -> Copy | Refusal:
+    """The one that the operator names, otherwise the newest disk of a member. Raises BadInput for another host.
+
+    `usable`: the disks with which a server can start; at least one
+    """
+    ranked = newest_first(usable)
+    newest = next((copy for copy in ranked if copy.is_member), ranked[0])
+    kept = _named(ranked, request.data_of) if request.data_of else newest
+
+    if not request.older_data and copies.ahead_of(kept):
+        return _refuse_loss(copies, kept, usable, request)
+    if request.data_of:
+        return kept
+    if not kept.is_member:
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"no member has any data left, but {kept.name} has.",
+            evidence=(f"{kept.name} is no member today; {_last_write(kept)}",),
+            next=(_suggest_keeping(copies, kept, request),),
+        )
+    newer = next((copy for copy in ranked if copy.is_member and _version(copy) > _version(kept)), None)
+    if newer is None:
+        return kept
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"{kept.name} has the newest data, but an older configuration than {newer.name}.",
+        evidence=tuple(f"{copy.name}: config {_version(copy):x}; {_last_write(copy)}" for copy in (kept, newer)),
+        next=tuple(_suggest_keeping(copies, copy, request) for copy in (kept, newer)),
+    )
+
+
+def _named(usable: Sequence[Copy], name: str) -> Copy:
+    for copy in usable:
+        if copy.name == name:
+            return copy
+    choices = ", ".join(f"{copy.name} (zxid {copy.zxid:#x})" for copy in usable)
+    raise BadInput(f"{name!r} has no usable data", place="--data-of", remedy=f"choose one of these: {choices}")
+
+
+def _version(copy: Copy) -> int:
+    members = newest_on(copy.disk) if copy.disk else None
+    return members.version if members else 0
+
+
+def _refuse_loss(copies: Copies, kept: Copy, usable: Sequence[Copy], request: RecoverRequest) -> Refusal:
+    ahead = copies.ahead_of(kept)
+    backups = [copy for copy in ahead if copy.backup]
+    shown = [copy for copy in ahead if copy not in backups[1:]]
+    evidence = [describe_surplus(copy, kept) for copy in shown]
+    evidence += [f"{copy.name}: {_last_write(copy)}" for copy in (*shown, kept) if not copy.backup]
+    choices = [copy for copy in shown if copy.backup or copy in usable]
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"{kept.name} lacks writes that another copy has.",
+        evidence=tuple(evidence),
+        next=tuple(_suggest_keeping(copies, copy, request) for copy in (*choices, kept)),
+    )
+
+
+def _last_write(copy: Copy) -> str:
+    time = f", from {utc(copy.writes.last_ms)}" if copy.writes and copy.writes.last_ms else ""
+    return f"its last write is {copy.zxid:#x}{time}"
+
+
+def _suggest_keeping(copies: Copies, kept: Copy, request: RecoverRequest) -> Suggestion:
+    ahead = [copy for copy in copies.entries if copy.is_ahead_of(kept) or _was_written_after_backup(copy, kept)]
+    names = dict.fromkeys("a backup" if copy.backup else copy.name for copy in ahead)
+    purpose = f"gives up writes of {', '.join(names)}" if names else "keeps the newest data"
+    if kept.backup:
+        command = shell_command("zkprov backup restore {} --data-of {}", kept.backup.name, kept.name)
+        return Suggestion(command + request.attested.options, purpose)
+    return Suggestion(RecoverRequest(request.attested, kept.name, older_data=bool(ahead)).command, purpose)
+
+
+def _was_written_after_backup(copy: Copy, saved: Copy) -> bool:
+    """The backup of a former ensemble, or of the losing side of a split, may have a higher zxid than today's data."""
+    return saved.backup is not None and copy.writes is not None and copy.writes.last_ms > saved.backup.made_at * 1000

@@ -28,6 +28,7 @@ class Check(msgspec.Struct, frozen=True):
 class _SourceRank(NamedTuple):
     """What decides between members as the source of a backup, in this order. The highest rank wins."""
 
+    is_in_reach: bool
     has_snapshot: bool
     stays: bool
     follows: bool
@@ -52,6 +53,7 @@ def data_source(
     def rank(facts: ServerFacts) -> _SourceRank:
         server_id = topology.member_id(facts)
         return _SourceRank(
+            is_in_reach=not facts.disk.is_unanswered,
             has_snapshot=not lacks_snapshot(topology, facts.name),
             stays=server_id not in leaving,
             follows=not leads(facts),

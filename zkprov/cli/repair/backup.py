@@ -61,8 +61,8 @@ class BackupCreateArguments(NamedTuple):
 def create(args: BackupCreateArguments) -> None:
     """Back up now.
 
-    No server is stopped or changed. Exit codes: 3 if the ensemble is unsafe and --data-of is missing, 4 if a host has too
-    little disk space, or if no server serves clients: then configs and epochs are saved, and no data.
+    No server is stopped or changed. Exit codes: 3 if the ensemble is unsafe and --data-of is missing, 4 if no data was saved.
+    A member whose host fails is named and left out. If no server serves clients, only configs and epochs are saved.
     """
     from zkprov.ensemble.operator import operator_name
     from zkprov.ensemble.surveys.watch import Watcher

@@ -20,9 +20,10 @@ from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.repair.backup import Backup, LoadResult
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
-from zkprov.operations.backup.steps import make_backup
+from zkprov.operations.backup.steps import from_first_sound_source, make_backup
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.backup import refuse_without_snapshot
 
@@ -83,7 +84,15 @@ def create(
     if data_of is None and source is not None and (refusal := refuse_without_snapshot(health.topology, source.name)):
         return refusal
 
-    backup = make_backup(ensemble, health, by=by, now=ensemble.clock.now(), source=source, meters=meters)
+    def back_up_from(member: ServerFacts | None, now: float) -> MadeBackup:
+        return make_backup(ensemble, health, by=by, now=now, source=member, meters=meters)
+
+    if data_of is None:
+        backup, errors = from_first_sound_source(ensemble, partial(data_source, health), back_up_from, NotHealthyError)
+        passed_over = {error.place: f"its data was not saved: {error.problem}" for error in errors}
+        backup = msgspec.structs.replace(backup, missing=tuple((passed_over | dict(backup.missing)).items()))
+    else:
+        backup = back_up_from(source, ensemble.clock.now())
     if not backup.backups:
         reasons = [f"{member}: {reason}" for member, reason in backup.missing]
         if not health.topology.members:

@@ -17,7 +17,7 @@ ones, and the digests in the log differ. So a copy with mismatches and such tran
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping, Set
+from collections.abc import Callable, Mapping, Set
 from functools import partial
 
 import msgspec
@@ -76,40 +76,52 @@ def back_up(run: ActiveRun, step: Step) -> str:
 
 
 def _back_up_intact_data(run: ActiveRun, health: Health, planned: str) -> tuple[MadeBackup, list[ZkprovError]]:
-    """Try one serving member after another as the source, so that a damaged one does not block the repair of another.
+    leaving = run.whole_plan.leaving
+
+    def back_up_from(source: ServerFacts | None, now: float) -> MadeBackup:
+        run.raise_if_interrupted()
+        return make_backup(
+            run.ensemble,
+            health,
+            by=run.who,
+            now=now,
+            run=run.plan.id,
+            leaving=leaving,
+            source=source,
+            meters=run.meters,
+        )
+
+    choose = partial(data_source, health, leaving=leaving, planned=planned)
+    return from_first_sound_source(run.ensemble, choose, back_up_from, UnusableDataError)
+
+
+def from_first_sound_source(
+    ensemble: Ensemble,
+    choose: Callable[[Set[str]], ServerFacts | None],
+    back_up_from: Callable[[ServerFacts | None, float], MadeBackup],
+    passes_over: type[ZkprovError],
+) -> tuple[MadeBackup, list[ZkprovError]]:
+    """Try one serving member after another as the source, while they fail with an error of the type `passes_over`.
 
     Also returns the errors of those that were passed over. Raises that of the last one.
     """
-    candidates = {host.name for host in run.ensemble.inventory.hosts}
-    leaving = run.whole_plan.leaving
-    source = data_source(health, candidates, leaving, planned)
-    unusable: list[ZkprovError] = []
-    now = run.clock.now()
+    candidates = {host.name for host in ensemble.inventory.hosts}
+    source = choose(candidates)
+    errors: list[ZkprovError] = []
+    now = ensemble.clock.now()
     while True:
         try:
-            backup = make_backup(
-                run.ensemble,
-                health,
-                by=run.who,
-                now=now,
-                run=run.plan.id,
-                leaving=leaving,
-                source=source,
-                meters=run.meters,
-            )
-        except UnusableDataError as error:
+            return back_up_from(source, now), errors
+        except passes_over as error:
             if source is None or error.place != source.name:
                 raise
             candidates.remove(source.name)
-            source = data_source(health, candidates, leaving)
-            if source is None:
+            source = choose(candidates)
+            if source is None or source.disk.is_unanswered:
                 raise
-            unusable.append(error)
-        else:
-            return backup, unusable
-        run.raise_if_interrupted()
+            errors.append(error)
         # the name contains the second, and a host refuses a name that was given up
-        now = max(run.clock.now(), now + 1)
+        now = max(ensemble.clock.now(), now + 1)
 
 
 def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defaults
@@ -128,8 +140,8 @@ def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defa
     `source`: the server whose data is saved; by default a follower in sync that stays
     `run`: the run that it belongs to, with the operator's hooks; plays call these hooks themselves
 
-    A member that is down or `leaving`, and cannot be reached, is listed as missing. Raises the ZkprovError of any other host. Then
-    all copies are removed, and the error says where any remain.
+    Raises the ZkprovError of the source, and in a run that of any member that is up and stays. Then all copies are removed, and
+    the error says where any remain. Any other member whose part fails is listed as missing.
     """
     topology = health.topology
     members = {facts.name: facts for facts in topology.members if ensemble.inventory.host(facts.name) is not None}
@@ -137,7 +149,8 @@ def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defa
     if source is not None:
         members.setdefault(source.name, source)
 
-    needed = {name for name, facts in members.items() if facts.up and topology.member_id(facts) not in leaving}
+    staying = {name for name, facts in members.items() if facts.up and topology.member_id(facts) not in leaving}
+    needed = staying if run else set()
     backup = _NewBackup(ensemble, members, source, needed=needed, run=run, now=now)
     backup.run_hooks("before")
     try:
@@ -211,10 +224,14 @@ class _NewBackup:
         if self._data_of in errors:
             raise errors[self._data_of]
         for name, error in errors.items():
-            if name in self._needed:
-                raise error
-            del self.hosts[name]
-            self.missing[name] = error.problem
+            self._do_without(name, error)
+
+    def _do_without(self, name: str, error: ZkprovError) -> None:
+        """Raises the error of a member whose part is needed."""
+        if name in self._needed or name == self._data_of:
+            raise error
+        del self.hosts[name]
+        self.missing[name] = error.problem
 
     def _copy_data(self, source: ServerFacts) -> Saved:
         """Raises NotHealthyError if the disk lacks writes that the server has reported, as after the deletion of a log."""
@@ -267,10 +284,11 @@ class _NewBackup:
         results = on_all(calls, self._ensemble.stop, SEALED_S, tasks=self._ensemble.tasks)
 
         parts = []
-        for result in results.values():
+        for name, result in results.items():
             if isinstance(result, ZkprovError):
-                raise result
-            parts.append(result)
+                self._do_without(name, result)
+            else:
+                parts.append(result)
         if len(parts) < len(self.hosts):
             self._check_no_signal()
         return tuple(parts)

@@ -368,7 +368,9 @@ class Executor(ActiveRun):
     def _undone(self, failure: _Failure) -> RunOutcome:
         """For a run that has left the ensemble as it was before the failed step."""
         remainder = self._read_remainder()
-        suggestions = each_once(*failure.advice, *remainder.commands, *self._without_lost_hosts())
+        # the run is over, so nothing is left to abort
+        advice = [suggestion for suggestion in failure.advice if suggestion != ABORT]
+        suggestions = each_once(*advice, *remainder.commands, *self._without_lost_hosts())
         outcome = self._describe(failure, remainder.members, suggestions)
         return outcome._replace(exit_code=failure.exit_code)
 

@@ -54,7 +54,9 @@ def owning_step(plan: Plan, step: Step) -> Step:
 def has_restarted_others(plan: Plan, step: Step) -> bool:
     """Whether other members were restarted before `step`, so that undoing it does not restore the former state."""
     earlier = plan.steps_before(owning_step(plan, step).number)
-    return any(other.kind is StepKind.RESTART for other in earlier)
+    only_started = {member.host for member in plan.restarted if not member.up}
+    restarts = [other for other in earlier if other.kind is StepKind.RESTART]
+    return any(other.host not in only_started or other.files or other.release for other in restarts)
 
 
 def has_stopped_no_server(plan: Plan) -> bool:

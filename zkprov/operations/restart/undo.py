@@ -36,10 +36,31 @@ from zkprov.plan.step import Step
 def undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Like `restart_as_before`, but None if the host was rebooted, unless the operator aborts the run."""
     on_abort = cause is UndoCause.ABORT
+    if not on_abort and _only_starts(run, step):
+        return _leave_as_it_is(run, step)
     undone = restart_as_before(run, step, on_abort=on_abort)
     if undone and step.reboots and not on_abort and may_have_rebooted(run, step):
         return None
     return undone
+
+
+def _was_down(run: ActiveRun, step: Step) -> bool:
+    """Whether the member did not serve before the run, so that no undo must make it serve."""
+    return any(member.host == step.host and not member.up for member in run.plan.restarted)
+
+
+def _only_starts(run: ActiveRun, step: Step) -> bool:
+    changes_host = step.files or step.settings or step.release or step.reboots or step.definition
+    return _was_down(run, step) and not changes_host
+
+
+def _leave_as_it_is(run: ActiveRun, step: Step) -> str:
+    """After a failed start of a member that was down. Another start would only fail again."""
+    if not run.plan.begun_step(step.number):
+        return NOTHING_CHANGED
+    if run.ensemble.probes.ask(step.host).serving:
+        return f"{step.host} serves"
+    return f"{step.host} does not serve, as before"
 
 
 def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True) -> str | None:
@@ -154,7 +175,8 @@ def _undo_changes(
     since = run.clock.monotonic()
     runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
     if not runs or not _serves_again(run, host, step, since):
-        return None
+        is_as_before = _was_down(run, step) and not on_abort
+        return f"{step.host} " + " and ".join([*restored, "does not serve, as before"]) if is_as_before else None
     done = f"{step.host} " + " and ".join([*restored, "serves again"])
     run.server_state = done
     with contextlib.suppress(ZkprovError):

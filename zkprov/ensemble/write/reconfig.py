@@ -167,12 +167,12 @@ class Reconfigurer:
         return reply
 
 
-def find_acl_blocker(client: KazooClient) -> ReconfigBlocker | None:
-    """Why this client may not write the configuration, whether reconfig is enabled or not; None if it may."""
+def find_acl_blocker(client: KazooClient, path: str = acls.CONFIG) -> ReconfigBlocker | None:
+    """Why this client may not write the znode, whether reconfig is enabled or not; None if it may."""
     from kazoo.exceptions import BadVersionError, NoAuthError
 
     try:
-        client.set_async(acls.CONFIG, b"", version=acls.IMPOSSIBLE_ZNODE_VERSION).get(timeout=RIGHTS_TEST_S)
+        client.set_async(path, b"", version=acls.IMPOSSIBLE_ZNODE_VERSION).get(timeout=RIGHTS_TEST_S)
     except BadVersionError:
         return None
     except NoAuthError:

@@ -100,10 +100,10 @@ def _judge_before_hosts_are_read(servers: Sequence[str], options: Options, obser
     if topology.live is None or options.configure:  # only the files tell which members restart
         return observation.judge()
     asked = [member_named(topology, name) for name in _names_to_restart(observation, servers, options)]
-    return _judge(observation, asked, options)
+    return judge_for_restart(observation, asked, options)
 
 
-def _judge(observation: Observation, asked: Sequence[Leaver], options: Options) -> Health:
+def judge_for_restart(observation: Observation, asked: Sequence[Leaver], options: Options) -> Health:
     ids = [member.id for member in in_restart_order(asked) if member.id is not None]
     return observation.judge(
         excused_in_restart(observation.topology, asked, options),
@@ -159,7 +159,7 @@ def _plan(
     asked = [member_named(topology, name) for name in request.names]
     request = with_missing_rights(ensemble, topology, request, restarts_leader=leader_among(asked) is not None)
 
-    return plan_restart(_judge(observation, asked, options), ensemble.inventory, request)
+    return plan_restart(judge_for_restart(observation, asked, options), ensemble.inventory, request)
 
 
 def _awaited(ensemble: Ensemble, topology: Topology) -> str:
@@ -268,7 +268,7 @@ def with_missing_rights(
         return request
 
     with acting_session(ensemble, topology.survey, for_plan=True) as client:
-        acl_blocker = find_acl_blocker(client) if has_protected_ledger else None
+        acl_blocker = find_acl_blocker(client, RUN) if has_protected_ledger else None
         reconfigurer = Reconfigurer(client, clock=ensemble.clock)
         reconfig_blocker = reconfigurer.find_blocker(live.servers[0]) if reconfigures else None
 

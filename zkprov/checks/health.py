@@ -180,11 +180,12 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         excused = excused | topology.change.locked_out
 
     excused_hosts = excused | leaving
+    excused = excused | restarts.without_sessions(topology)
     config = same_config(topology, purpose, excused_hosts, may_change=may_change, restarts=restarts)
     # in the order in which they are shown
     results = [
         one_leader(topology, purpose, doubted_s=doubted_s, earlier=earlier),
-        no_rogue(topology, purpose),
+        no_rogue(topology, purpose, leaving),
         no_standalone(topology, purpose),
         members_answer(topology, purpose, excused),
         with_property_warnings(config, topology) if purpose is Purpose.LOOK else config,

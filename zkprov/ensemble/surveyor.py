@@ -87,11 +87,13 @@ class Surveys:
         return survey
 
     def repeat_answered(self, last: Survey) -> Survey:
-        """A survey of the servers that ran in `last`, without the AdminServers and the disks that were silent there."""
+        """A survey of the servers that ran in `last`, without the AdminServers, the sessions and the disks that were silent there."""
         running = {facts.name: facts for facts in last.servers if facts.up}
         questions = self.questions(list(running), clients=False)
         targets = [_without_silent_parts(target, running.get(target.name)) for target in questions.targets]
-        return self.targets.identify(self._ask(questions._replace(targets=targets)))
+        survey = self._ask(questions._replace(targets=targets))
+        servers = tuple(_with_lost_session(facts, running.get(facts.name)) for facts in survey.servers)
+        return self.targets.identify(replace(survey, servers=servers))
 
     def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
         """What `take` asks with these arguments."""
@@ -148,7 +150,20 @@ def _without_silent_parts(target: Target, facts: ServerFacts | None) -> Target:
         return target
     if all(fact.is_lost for fact in (facts.zabstate, facts.leader, facts.hash)):
         target = replace(target, admin=None)
+    if _has_lost_session(facts):
+        target = replace(target, gets_session=False)
     return replace(target, disk=None) if facts.disk.is_unanswered else target
+
+
+def _has_lost_session(facts: ServerFacts) -> bool:
+    return facts.ledger in facts.lost_answers
+
+
+def _with_lost_session(facts: ServerFacts, before: ServerFacts | None) -> ServerFacts:
+    """The questions that were not repeated keep their results."""
+    if before is None or not _has_lost_session(before):
+        return facts
+    return replace(facts, config=before.config, identity=before.identity, ledger=before.ledger)
 
 
 def should_ask_again(taken: Sequence[Survey]) -> bool:

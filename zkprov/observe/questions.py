@@ -171,7 +171,7 @@ class SurveyRound:
 
     async def _read_znodes(self, number: int) -> None:
         at = self._targets[number].client
-        if not at or not self._want_sessions:
+        if not at or not self._want_sessions or not self._targets[number].gets_session:
             return
         facts = self._facts[number]
         if refused := await self._refused(number):

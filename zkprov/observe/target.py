@@ -53,6 +53,8 @@ class Target(msgspec.Struct, frozen=True):
     """Whether it has a network of its own, as a pod has. A loopback address in its answers then means only itself."""
     is_dead: bool = False
     """Whether it showed no life in the last survey, and the gates passed without it (`absent_hosts.py`)."""
+    gets_session: bool = True
+    """False if it has just opened none, and the survey has no time to wait for that again."""
 
     def __post_init__(self) -> None:
         # Names come from configurations and the ledger, and become parts of suggested commands.

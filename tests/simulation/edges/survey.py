@@ -74,7 +74,13 @@ class Surveyor:
         disks = {target.name: target.disk() for target in asked if target.disk}
         self._world.surveys += bool(disks)
         servers = tuple(
-            self._facts(target, disks.get(target.name), words, want_sessions, target.client in in_session)
+            self._facts(
+                target,
+                disks.get(target.name),
+                words,
+                want_sessions and target.gets_session,
+                target.client in in_session,
+            )
             for target in asked
         )
         took_s = _duration_s(servers, timeout_s, {target.name for target in asked if target.is_dead})
@@ -160,7 +166,9 @@ class Surveyor:
                 facts["new_mismatches"] = Fact(f"mismatches@{at}", FactOutcome.OK, 1)
         if by_admin:
             facts |= _facts_of(by_admin, _admin_answers(server))
-        facts |= self._withheld(facts, server.name, is_for_pace=not want_sessions and "mntr" in words)
+        facts |= self._withheld(
+            facts, server.name, is_for_pace=not want_sessions and target.gets_session and "mntr" in words
+        )
         return server_of(target, facts, self._expected_id(target))
 
     def _withheld(self, facts: dict[str, Any], name: str, *, is_for_pace: bool) -> dict[str, Any]:

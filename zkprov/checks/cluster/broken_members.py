@@ -12,6 +12,13 @@ def is_out_of_reach(facts: ServerFacts | None) -> bool:
     return facts is not None and facts.serving and facts.is_disk_unanswered
 
 
+def opens_no_session(facts: ServerFacts | None) -> bool:
+    """Whether the server reports that it serves, but has answered nothing that needs a session."""
+    return facts is not None and all(
+        fact in facts.lost_answers for fact in (facts.config, facts.identity, facts.ledger)
+    )
+
+
 def has_all_hosts(topology: Topology) -> bool:
     """Whether each member serves, and no host is out of reach."""
     members = (topology.member(server.id) for server in topology.live_servers)

@@ -90,7 +90,8 @@ def same_config(
             continue
         in_memory = config_in_force(facts)
         gets_newer = server.id == restarts.stopping and in_memory is not None and 0 < in_memory.version < live.version
-        objections.add(_check_memory(facts, _expected(in_memory, live, change)), is_cured=gets_newer)
+        is_unread = in_memory is None and server.id in restarts.without_sessions(topology)
+        objections.add(_check_memory(facts, _expected(in_memory, live, change)), is_cured=gets_newer or is_unread)
 
         disk = facts.disk.value
         if disk is None:

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
+from zkprov.checks.cluster.broken_members import opens_no_session
 from zkprov.checks.cluster.digest_comparison import Agreement, compare_digests
 from zkprov.checks.cluster.server_reports import had_reached, leads, two_histories
 from zkprov.checks.cluster.time_limits import tick_s
@@ -250,7 +251,8 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
     """
     members = members_to_check(topology, excused)
     servers = [facts for _, facts in members if facts is not None]
-    servers += topology.with_standing(ServerStanding.JOINER)
+    joiners = topology.with_standing(ServerStanding.JOINER)
+    servers += [facts for facts in joiners if not (facts.id in excused and opens_no_session(facts))]
     holders: dict[HistoryIdentity, list[ServerFacts]] = defaultdict(list)
     for facts in servers:
         if facts.identity.value is not None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.cluster.newcomers import invalid_entries, members_ledgers
+from zkprov.checks.cluster.newcomers import invalid_entries, ledger_in, members_ledgers
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Purpose, Unknown, gate_result
@@ -27,7 +27,9 @@ def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
     """
     holders = [facts for facts in topology.members if facts.ledger.value is not None and facts.ledger.value.uuid]
     unknown: list[Unknown]
-    if holders:
+    if _is_read_on_quorum(topology):
+        unknown = []
+    elif holders:
         unknown = [OutOfReach(facts.name, facts.ledger.detail) for facts in holders if facts.ledger.detail]
     else:
         unknown = _doubts_about_absence(topology.members)
@@ -39,6 +41,19 @@ def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
         sources=("/zkprov",),
         if_unknown=_how_to_read(topology, has_first_entry=bool(holders)),
     )
+
+
+def _is_read_on_quorum(topology: Topology) -> bool:
+    """Whether a quorum has shown the ledger that zkprov uses, or that there is none, and the others only gave no answer."""
+    used = ledger_in(topology)
+    agreeing = set()
+    for facts in topology.members:
+        is_same = facts.ledger.value == used and not facts.ledger.detail if used else _is_empty(facts.ledger)
+        if is_same:
+            agreeing.add(topology.member_id(facts))
+        elif used is None and facts.serving and not facts.ledger.is_lost:
+            return False
+    return topology.live is not None and topology.live.quorums.contains_quorum(agreeing)
 
 
 def _doubts_about_absence(members: Sequence[ServerFacts]) -> list[Unknown]:

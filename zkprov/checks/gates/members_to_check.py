@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Set
 from typing import Any, NamedTuple
 
+from zkprov.checks.cluster.broken_members import opens_no_session
 from zkprov.checks.cluster.server_reports import is_at
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.verdict import Evidence, OutOfReach, Undecided, Unknown, unknown_from
@@ -32,6 +33,11 @@ class Restarts(NamedTuple):
     pending: frozenset[int] = frozenset()
     stopping: int | None = None
     new_zoo_cfg: frozenset[int] = frozenset()
+
+    def without_sessions(self, topology: Topology) -> frozenset[int]:
+        """The one server of the plan, if it opens no session. Its restart needs its host, but not its answers."""
+        is_only_one = self.stopping is not None and self.pending == {self.stopping}
+        return frozenset(one for one in self.pending if is_only_one and opens_no_session(topology.member(one)))
 
 
 NO_RESTARTS = Restarts()

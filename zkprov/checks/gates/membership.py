@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Set
 import msgspec
 
 from zkprov.checks.cluster.absent_members import suggest_asking_all, suggest_bringing_back
-from zkprov.checks.cluster.broken_members import has_all_hosts, releases_for_repair
+from zkprov.checks.cluster.broken_members import has_all_hosts, opens_no_session, releases_for_repair
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
 from zkprov.checks.cluster.server_reports import (
@@ -16,6 +16,7 @@ from zkprov.checks.cluster.server_reports import (
     config_in_force,
     is_at_client_port,
     is_standalone,
+    leads,
     reported_release,
     reports_mode,
 )
@@ -371,10 +372,13 @@ def _upgrade_target(running: Iterable[str]) -> Release:
     return newest if newest.allows_membership_changes else TABLE.best
 
 
-def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
+def no_rogue(topology: Topology, purpose: Purpose, leaving: Set[int] = frozenset()) -> GateResult:
     """Whether no server outside the configuration has our identity, names our members, or shares an address with them."""
     rogues = [Evidence(facts.name, topology.why[facts.name]) for facts in topology.with_standing(ServerStanding.ROGUE)]
-    unclear: list[Unknown] = [Undecided(name, topology.why[name]) for name in sorted(topology.unclear)]
+    # the run has just removed these and stops them next, so it must not wait for a session that they never open
+    leavers = [facts for facts in topology.survey.servers if facts.id in leaving and not leads(facts)]
+    to_stop = {facts.name for facts in leavers if opens_no_session(facts)}
+    unclear: list[Unknown] = [Undecided(name, topology.why[name]) for name in sorted(topology.unclear - to_stop)]
     mixed = other_ensembles_behind(topology)
     hidden = doubts_behind(topology.survey)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Set
 
+from zkprov.checks.cluster.broken_members import opens_no_session
 from zkprov.checks.cluster.server_reports import client_of, leads, own_config
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.model.cluster.members import Members
@@ -21,6 +22,7 @@ def endpoints_of(survey: Survey, without: Set[int] = frozenset()) -> tuple[HostP
     left_out = {*without, *_observers_without_lock(topology, topology.live), *_on_other_side(topology, topology.live)}
     # a client tries its endpoints in a random order, and would wait for seconds at a silent one
     left_out |= {topology.member_id(facts) for facts in topology.members if facts.is_silent}
+    left_out |= _without_sessions(topology, left_out)
     members = [facts for facts in topology.members if topology.member_id(facts) not in left_out]
     serving = [facts.client for facts in members if facts.client is not None and facts.serving]
     if not serving:
@@ -32,6 +34,13 @@ def endpoints_of(survey: Survey, without: Set[int] = frozenset()) -> tuple[HostP
     if all(facts.address is None for facts in topology.members):
         endpoints += [client_of(server) for server in topology.live.servers if server.id not in left_out]
     return tuple(dict.fromkeys(at for at in endpoints if at is not None))
+
+
+def _without_sessions(topology: Topology, left_out: Set[int]) -> set[int]:
+    """The ids of the members that open no session, unless no other one is left to try."""
+    serving = {topology.member_id(facts) for facts in topology.members if facts.serving} - left_out
+    without = {server_id for server_id in serving if opens_no_session(topology.member(server_id))}
+    return without if serving - without else set()
 
 
 def _observers_without_lock(topology: Topology, live: Members) -> set[int]:

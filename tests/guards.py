@@ -39,7 +39,8 @@ EXEMPT = {
     "operations/rebuild/first_server.py:start_first": "it is the only member, and no other quorum serves",
     "operations/rebuild/run.py:stop_server": "the plan announces that all servers stop",
     "operations/remove_node/steps.py:_stop_for_good": "its server is no member any more",
-    "operations/replace_node/": "it stops only a server on a new disk that has not joined",
+    "operations/replace_node/new_disk_steps.py:_configure_and_start": "its server has a new disk, and has not joined",
+    "operations/replace_node/refill_steps.py:_stop_failing_server": "its server does not serve, and the others are a quorum",
     "operations/restart/new_member_steps.py": "its server is no member yet",
     "operations/set_address/undo.py": "it returns to a state that the proof of its step has covered",
 }

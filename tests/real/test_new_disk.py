@@ -4,23 +4,25 @@ newcomer.
 
 from __future__ import annotations
 
-import re
 import shutil
-import subprocess
+import socket
+import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.real.driver import Load, Sampler, Zkprov, epoch, lists_on_disk, mode, wait_for
+from tests.real.driver import Load, Sampler, Zkprov, epoch, lists_on_disk, mode, wait_for, word
 from tests.real.test_remove_node import leader_of, ledger, members
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import await_end, end
+from zkprov.lab.spec import DEFAULT_RELEASE
 from zkprov.model.host.disk_mark import DISK
 from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--no-backup")
+ELECTION_S = 8
 
 
 def killed(host: InventoryHost) -> None:
@@ -91,10 +93,42 @@ def test_a_member_with_damaged_data_syncs_from_the_others(make_lab: Any, tmp_pat
         content = bytearray(log.read_bytes())
         content[len(content.rstrip(b"\0")) // 2] ^= 0xFF
         log.write_bytes(content)
-        refused = zkprov(*restart).expect(7, "its data is damaged")
-        aside = re.search(r"mv /.+?(?= # )", refused.said)
-        assert aside, refused
-        zkprov("abort").expect(4)
-        subprocess.run(aside[0], shell=True, check=True)
+        zkprov(*restart).expect(4, f"replace-node {host.name} --same-host")
         zkprov("replace-node", host.name, "--same-host", *QUICK).expect(0, "a newcomer")
     assert not load.missing(host)
+    (aside,) = Path(host.data_log_dir).glob(f"zkprov-aside.*/version-2/{log.name}")
+    assert aside.read_bytes() == content
+
+
+@pytest.mark.parametrize("release", ["3.6.4", DEFAULT_RELEASE])
+def test_an_emptied_static_member_elects_no_leader(make_lab: Any, tmp_path: Path, release: str) -> None:
+    """The step fails, because the client port is taken. Then the leader is lost, and the server is started manually."""
+    lab = make_lab(3, spares=0, static=True, release=release, settings={"db.autocreate": None})
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    leader = leader_of(list(lab.founders))
+    host, other = (member for member in lab.founders if member != leader)
+    with Load(lab.founders) as load:
+        wait_for(lambda: len(load.acknowledged) > 20)
+    wiped(host, data_alone=True)
+    with socket.socket() as taken:
+        taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        taken.bind((host.address, host.client_port))
+        taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 0)
+        zkprov("replace-node", host.name, "--same-host", *QUICK).expect(4, "keeps db.autocreate=false")
+    killed(leader)
+    wait_for(lambda: not mode(other))
+
+    # the second start finds the epochs of the first
+    for _ in range(2):
+        killed(host)
+        LocalHost(host).service.start()
+        wait_for(lambda: "not currently serving" in word(host), 120)
+        time.sleep(ELECTION_S)
+        assert not mode(host) and not mode(other)
+
+    killed(host)
+    zoo_cfg = Path(host.zoo_cfg)
+    zoo_cfg.write_text(zoo_cfg.read_text().replace("db.autocreate=false", ""))
+    shutil.rmtree(Path(host.data_dir, "version-2"))
+    LocalHost(host).service.start()
+    wait_for(lambda: mode(other) == "leader", 120, "the election that the line has prevented")

@@ -21,6 +21,7 @@ from zkprov.operations.leave.run import LeaveRun
 from zkprov.operations.remove_node import steps as remove_node
 from zkprov.operations.remove_node.plan import REMOVE
 from zkprov.operations.replace_node import new_disk_steps as new_disk
+from zkprov.operations.replace_node import refill_steps as refill
 from zkprov.operations.replace_node.handler import ReplaceHandler
 from zkprov.operations.replace_node.plan import NEW_DISK, REPLACE
 from zkprov.operations.restart import handler as restart
@@ -53,7 +54,7 @@ _SINGLE_CHANGES: Mapping[str, Handler] = {
     PlanKind.ADD: add_node.AddHandler(EVERY | NEWCOMERS | add_node.STEPS, ADD),
     PlanKind.REMOVE: remove_node.RemoveHandler(EVERY | remove_node.STEPS, REMOVE),
     PlanKind.REPLACE: ReplaceHandler(EVERY | NEWCOMERS | add_node.STEPS | remove_node.STEPS, REPLACE),
-    PlanKind.NEW_DISK: new_disk.NewDiskHandler(EVERY | new_disk.STEPS, NEW_DISK),
+    PlanKind.NEW_DISK: new_disk.NewDiskHandler(EVERY | new_disk.STEPS | refill.STEPS, NEW_DISK),
     PlanKind.SET_ROLE: set_role.RoleHandler(EVERY | NEWCOMERS | set_role.STEPS, SET_ROLE),
     PlanKind.SET_ADDRESS: set_address.AddressHandler(EVERY | set_address.STEPS, SET_ADDRESS),
     PlanKind.RESTART: restart.RestartHandler(EVERY | restart.STEPS | restart.NEW_MEMBER, RESTART),

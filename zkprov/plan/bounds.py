@@ -173,6 +173,7 @@ def _names_wrong_host(step: Step, plan: Plan) -> bool:
         StepKind.START: plan.joiners,
         StepKind.CREATE: plan.joiners,
         StepKind.RESTART: plan.restarted,
+        StepKind.REFILL: plan.restarted,
         StepKind.RETIRE: plan.leavers,
         StepKind.MOVE: plan.moved,
     }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.changes.refill import UNNEEDED_FOR_REFILL
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import NO_RESTARTS, Restarts
 from zkprov.checks.needs import UNNEEDED_FOR_START, Needs
@@ -49,6 +50,8 @@ def _needs_from(whole: Plan, step: Step, number: int, traits: Traits) -> Needs:
     unneeded = traits.unneeded_gates(plan)
     if plan.only_starts:
         unneeded |= {Gate.DIGESTS, Gate.SPARE}  # they need the answers of the others
+    if any(other.kind is StepKind.REFILL for other in plan.steps):
+        unneeded |= UNNEEDED_FOR_REFILL
     return Needs(
         excused=excused_ids(plan, number),
         leaving=whole.only_removed,

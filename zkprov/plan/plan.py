@@ -22,12 +22,13 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import RECONFIGURING, TAKING_VOTE, StepKind
 
-FORMAT = 11
+FORMAT = 12
 """The highest format of plan documents.
 
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
 run all of it:
 
+12: it replaces only the data of a member
 11: it creates the container of a new static member
 10: it removes zkprov from the ensemble and its hosts
 9: it switches SASL between servers on or off
@@ -40,6 +41,7 @@ run all of it:
 2: it reboots hosts
 1: any other plan
 """
+REFILLING_FORMAT = 12
 CREATING_FORMAT = 11
 LEAVING_FORMAT = 10
 SASL_FORMAT = 9

@@ -23,6 +23,7 @@ class StepKind(StrEnum):
     CREATE = "create"  # create the container of a new static member, which has its members from its definition
     REVIVE = "revive"  # start a member that is down, with its own data, while there is no quorum
     RETURN = "return"  # start a member without data with the live configuration; in sync, it is a newcomer
+    REFILL = "refill"  # the same with its own software and configuration; damaged data is moved aside first
     MOVE = "move"  # change a member's ports or host name
     LAY_OUT = "lay-out"  # install a release on hosts, next to the one that runs there
     BACKUP = "backup"  # copy the configuration and epochs of all members and the data of one, on their hosts
@@ -68,9 +69,11 @@ PASSIVE = WAITS | {StepKind.BACKUP}
 """Change no server, so they need neither an undo nor a wait for clients."""
 STOPPING = frozenset({StepKind.RESTART, StepKind.RETIRE, StepKind.MOVE})
 """Stop a server, so that its clients must find another one."""
-BRINGING_BACK = frozenset({StepKind.RESTART, StepKind.RETURN, StepKind.SEED, StepKind.MOVE})
+BRINGING_BACK = frozenset({StepKind.RESTART, StepKind.RETURN, StepKind.REFILL, StepKind.SEED, StepKind.MOVE})
 """Start a member, which need not answer meanwhile."""
-SYNCING = frozenset({StepKind.START, StepKind.CREATE, StepKind.RETURN, StepKind.RESTART, StepKind.MOVE})
+STARTING_EMPTY = frozenset({StepKind.START, StepKind.CREATE, StepKind.RETURN, StepKind.REFILL})
+"""Start a server that needs a whole snapshot from the leader."""
+SYNCING = STARTING_EMPTY | {StepKind.RESTART, StepKind.MOVE}
 """Start a server that must then get the data from the leader within initLimit."""
 INSTALLING = frozenset({StepKind.FOUND, StepKind.START, StepKind.RETURN, StepKind.SEED})
 """Set up a server on a host that has none."""
@@ -108,6 +111,7 @@ VERBS: dict[str, str] = {
     StepKind.REVIVE: "start",
     StepKind.FOUND: "start",
     StepKind.RETURN: "bring back",
+    StepKind.REFILL: "bring back",
     StepKind.LAY_OUT: "install",
     StepKind.BACKUP: "back up",
     StepKind.FLAG: "configure",
@@ -129,6 +133,7 @@ TITLES = {
     StepKind.CREATE: "create {name}, and wait until it is in sync",
     StepKind.REVIVE: "start {name} with its data",
     StepKind.RETURN: "bring {name} back with an empty disk",
+    StepKind.REFILL: "bring {name} back with the data of the leader",
     StepKind.FENCE: "fence {name}: stop, disable, move data aside",
     StepKind.ALONE: "prove that only the kept side can elect a leader",
     StepKind.SEED: "bring {name} back empty, and let it vote",

@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import shlex
 
-from tests.simulation.edges.host_state import check_stopped
+from tests.simulation.edges.host_state import check_fence, check_stopped
 from tests.simulation.world.history import Transaction
 from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.paths import paths_to_move_aside, place_aside
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host import disk_mark
 from zkprov.remote.problem import Problem
-from zkprov.remote.server.data_folders import conflict
+from zkprov.remote.server.data_folders import conflict, folder_within
 
 
 def has_files_in(machine: Machine, folder: str) -> bool:
@@ -103,3 +104,20 @@ def logged_transaction(machine: Machine, zxid: int | None) -> tuple[int, int] | 
     # one `Transaction` may stand for several writes
     covering = [step for step in data.last.backwards() if step.zxid >= wanted and step.epoch == wanted >> 32]
     return (wanted, covering[-1].reign) if covering else None
+
+
+def empty_data(machine: Machine, holder: FenceHolder, label: str, server: int) -> list[str]:
+    check_fence(machine, holder)
+    check_stopped(machine)
+    host = machine.host
+    machine.files.setdefault(f"{host.data_dir}/myid", f"{server}\n")
+    if machine.data is None:
+        return []
+    place = folder_within(host.data_dir, label)
+    if place in machine.data_aside:
+        raise conflict(f"{host.data_dir}/version-2", place)
+    machine.data_aside[place] = machine.data
+    machine.data = None
+    for folder in (host.data_dir, host.data_log_dir):
+        machine.files.pop(f"{folder}/version-2/{disk_mark.COPY}", None)
+    return [place]

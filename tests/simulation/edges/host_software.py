@@ -14,7 +14,17 @@ from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.data_settings import Content, DataNeeds, DataSettings
 from zkprov.model.host.installed import Installed, InstalledUnit
 from zkprov.model.host.jvm import Jvm
-from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartChange, StartFacts, StartPart
+from zkprov.model.host.start_facts import (
+    DataFacts,
+    DataFault,
+    DataFaultKind,
+    Listener,
+    Obstacle,
+    ServerJar,
+    StartChange,
+    StartFacts,
+    StartPart,
+)
 from zkprov.model.security.login_names import is_login_flag
 from zkprov.observe.host.installed import NAMES
 from zkprov.remote.files.data_properties import relevant
@@ -104,7 +114,16 @@ def next_start(machine: Machine, change: StartChange) -> StartFacts:
         same_jar=server is not None and server.release == release,
         listeners=listeners,
         settings=_data_settings(machine, change),
+        data=_data_facts(machine),
     )
+
+
+def _data_facts(machine: Machine) -> DataFacts:
+    if machine.data is None or not machine.data.is_damaged:
+        return DataFacts()
+    logs = f"{machine.host.data_log_dir}/version-2"
+    fault = DataFault(DataFaultKind.DAMAGED, f"{logs}/log.1 has a damaged transaction at byte 16")
+    return DataFacts((fault,), folders=tuple(dict.fromkeys((f"{machine.host.data_dir}/version-2", logs))))
 
 
 def _data_settings(machine: Machine, change: StartChange) -> DataSettings:

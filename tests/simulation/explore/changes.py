@@ -29,6 +29,7 @@ _ON_OWN_LAYOUT = (
     _change("remove-dead", "healthy 5; power off zk1; wait 15s", "remove zk1", "zk2 zk5"),
     _change("replace", "healthy 3; spare zk4", "replace zk1 zk4", "zk1 zk2 zk3 zk4"),
     _change("replace-disk", "healthy 3; crash zk1; wipe zk1; wait 5s", "replace zk1 --same-host", "zk1 zk2 zk3"),
+    _change("replace-data", "healthy 3; crash zk1; damage log zk1; wait 5s", "replace zk1 --same-host", "zk1 zk2 zk3"),
     _change("promote", "healthy 3 observers 1", "zkprov set-role zk4 participant", "zk1 zk3 zk4"),
     _change("demote", "healthy 4", "zkprov set-role zk4 observer", "zk1 zk2 zk4"),
     _change("set-address", "healthy 3; new port zk1", "zkprov set-address zk1", "zk1 zk2 zk3"),
@@ -99,7 +100,7 @@ _ON_OWN_LAYOUT = (
 )
 _ON_OTHER_LAYOUTS = {
     "adopted": ("remove-dead", "replace", "replace-disk", "restart", "start", "sync-dead", "recover", "restore"),
-    "static": ("restart", "start", "upgrade"),
+    "static": ("replace-disk", "replace-data", "restart", "start", "upgrade"),
 }
 
 

@@ -91,6 +91,7 @@ FAULTS = {
     "close quorum port": "SERVERS",
     "reject quorum port": "SERVERS",
     "open quorum port": "SERVERS",
+    "damage log": "SERVERS",
     "lose myid": "SERVERS",
     "lose java": "SERVERS",
     "no ssh": "SERVERS",

@@ -41,6 +41,7 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "break start": faults.break_start,
     "close quorum port": faults.close_quorum_port,
     "reject quorum port": faults.reject_quorum_port,
+    "damage log": faults.damage_log,
     "lose myid": faults.lose_myid,
     "lose java": faults.lose_java,
     "no ssh": faults.no_ssh,

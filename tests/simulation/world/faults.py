@@ -208,6 +208,13 @@ def break_start(world: World, machine: Machine) -> None:
     world.react()
 
 
+def damage_log(world: World, machine: Machine) -> None:
+    """Some bytes of its transaction log are overwritten. The server keeps running."""
+    if machine.data is not None:
+        machine.data.is_damaged = True
+    world.react()
+
+
 def lose_myid(world: World, machine: Machine) -> None:
     """The file `myid` is deleted. The server keeps running."""
     machine.files.pop(f"{machine.host.data_dir}/myid", None)

@@ -32,6 +32,7 @@ class Data:
     `divergence`: 0 if the data is what its history says; otherwise a number that is added to each digest
     `epoch_at`: when it last began to lead
     `elected_with`: the zxids of the snapshots that it took as a new leader; only their names are simulated
+    `is_damaged`: whether a start fails at a wrong checksum in the log
     """
 
     accepted_epoch: int = 0
@@ -43,6 +44,7 @@ class Data:
     written_at: float = 0.0
     epoch_at: float = 0.0
     elected_with: tuple[int, ...] = ()
+    is_damaged: bool = False
 
     @property
     def may_vote(self) -> bool:

@@ -42,6 +42,8 @@ def read_startup(machine: Machine) -> Startup:
         raise DoesNotStart("java: not found")
     if machine.is_read_only:
         raise DoesNotStart(f"Cannot write to data directory {host.data_dir}")
+    if machine.data is not None and machine.data.is_damaged:
+        raise DoesNotStart("Unable to load database on disk: CRC check failed")
     if host.zoo_cfg not in files:
         raise DoesNotStart(f"{host.zoo_cfg} file is missing")
     try:

@@ -134,7 +134,7 @@ def history_started_over(topology: Topology, leader: Leader) -> tuple[Evidence, 
             continue
         if disk.history.newest_s is None or _continues(files_of(leaders_facts), disk.history):
             continue
-        emptied = [facts for facts in side if _began_empty_after(facts, disk.history)]
+        emptied = [facts for facts in side if began_empty_after(facts, disk.history)]
         if leaders_facts in emptied:
             loss = _started_again(topology, leaders_facts, side, emptied, stopped)
         else:
@@ -161,7 +161,7 @@ def hosts_that_may_hide_loss(topology: Topology, stopped: ServerFacts) -> list[s
     # a server that has served since that last write was not emptied after it
     since_write_s = topology.survey.began - files.newest_s
     unread = [facts for facts in side if facts.is_disk_unanswered and (uptime_s(facts) or 0.0) <= since_write_s]
-    emptied = [facts for facts in side if _began_empty_after(facts, files)]
+    emptied = [facts for facts in side if began_empty_after(facts, files)]
     suspects = [*unread, *emptied]
     # an emptied follower got its first snapshot at the point from which the leader continued
     sources = [*filter(leads, side), *emptied]
@@ -237,7 +237,7 @@ def _ages_of_data(emptied: Sequence[ServerFacts], last_write_s: float, stopped: 
             yield Evidence(facts.name, f"was empty: its oldest data file was written {after}")
 
 
-def _began_empty_after(facts: ServerFacts, other: History) -> bool:
+def began_empty_after(facts: ServerFacts, other: History) -> bool:
     """Whether the server began with an empty disk after the last write in `other`."""
     history = files_of(facts)
     if history.oldest_s is None or other.newest_s is None:

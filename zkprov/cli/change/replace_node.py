@@ -15,7 +15,9 @@ from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 _options = with_options(
     click.argument("old", metavar="OLD", shell_complete=completion.hosts),
     click.argument("new", metavar="[NEW]", required=False, shell_complete=completion.hosts),
-    click.option("--same-host", is_flag=True, help="OLD itself returns with a new, empty disk; give no NEW."),
+    click.option(
+        "--same-host", is_flag=True, help="OLD itself returns; its disk is empty or its data damaged. Give no NEW."
+    ),
     season_option("NEW"),
     drain_option("OLD"),
     no_backup_option,
@@ -51,7 +53,8 @@ _definition = ChangeDefinition(
         "OLD is a member (host name or id), NEW a host of the inventory. zkprov shows the plan, asks for confirmation and runs "
         "it.\n\n"
         "NEW is added first. When its newcomer period is over, OLD is removed. If OLD is down, it is removed first.\n\n"
-        "With --same-host, OLD returns with an empty disk and its old id. OLD must be down. It is a newcomer again, and "
+        "With --same-host, OLD keeps its id and gets the data of the leader, also in a static ensemble. OLD must be down, "
+        "with an empty disk or with damaged data, which is moved aside. It is a newcomer again, and "
         "cannot vote until it is in sync (`db.autocreate=false`, ZooKeeper 3.6 or later)."
     ),
 )

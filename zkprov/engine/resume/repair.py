@@ -70,7 +70,7 @@ def _has_stopped_leader(plan: Plan, step: Step) -> bool:
 def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
     """The members that need not serve when the run is resumed at `step`, because it starts them or does without them."""
     excused = excused_ids(part_at(plan, step.number), step.number)
-    starts_server = step.kind in (StepKind.RESTART, StepKind.RETURN)
+    starts_server = step.kind in (StepKind.RESTART, StepKind.RETURN, StepKind.REFILL)
     return excused | {step.server} if starts_server else excused
 
 

@@ -72,6 +72,7 @@ _GATE_OF_STEP = {
     StepKind.CREATE: Gate.JOINER,
     StepKind.RESTART: Gate.RESTART,
     StepKind.RETURN: Gate.RETURN,
+    StepKind.REFILL: Gate.RETURN,
     StepKind.MOVE: Gate.MOVE,
 }
 """The gate that fails if the server of such a step does not serve."""

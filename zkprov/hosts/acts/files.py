@@ -139,6 +139,12 @@ class DropReplaced(FileChange[None], tag="drop_former", frozen=True):
     change = "remove its former files"
 
 
+class EmptyData(FileChange[list[str]], tag="empty_data", frozen=True):
+    change = "move its data aside"
+    label: str
+    server: int
+
+
 class DropOutdatedEpoch(FileChange[bool], tag="drop_outdated_epoch", frozen=True):
     change = "remove an outdated currentEpoch"
 

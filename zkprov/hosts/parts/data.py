@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from zkprov.hosts.acts.files import DropOutdatedEpoch, FindTransaction, HasData, HasFolders, MarkDisk, SetAside
+from zkprov.hosts.acts.files import (
+    DropOutdatedEpoch,
+    EmptyData,
+    FindTransaction,
+    HasData,
+    HasFolders,
+    MarkDisk,
+    SetAside,
+)
 from zkprov.hosts.parts.service import Service
 from zkprov.hosts.paths import checked_label, paths_to_move_aside, place_aside, transaction_log_dir
 from zkprov.hosts.transport import FenceHolder, Transport
@@ -54,6 +62,14 @@ class ServerData:
         """
         self._service.check_stopped(holder)
         return self._transport.perform(DropOutdatedEpoch(holder))
+
+    def empty(self, label: str, server_id: int, holder: FenceHolder) -> list[str]:
+        """Move only the folders `version-2` aside, and write a missing myid. Returns the folders that have them now.
+
+        Raises `NotHealthyError` if a server runs, or if they cannot be moved.
+        """
+        self._service.check_stopped(holder)
+        return self._transport.perform(EmptyData(holder, checked_label(label), server_id))
 
     def set_aside(self, label: str) -> str:
         """Move config_file and the folders of config and data to `<path>.<label>`. Nothing is deleted. Returns the new path of the data.

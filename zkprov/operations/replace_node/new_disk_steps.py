@@ -60,6 +60,12 @@ def bring_back(run: ActiveRun, step: Step) -> str:
     if not is_started_by_earlier_attempt:
         _configure_and_start(run, host, step, server, health)
         await_serving(run, host, step)
+    return finish_return(run, step, began)
+
+
+def finish_return(run: ActiveRun, step: Step, began: float) -> str:
+    """For a member that serves again. Returns the result in words. `began`: by the monotonic clock."""
+    server = run.plan.server(step.server)
     run.server_state = f"{step.host} runs on its new disk"
     health = _record_return(run, step, server)
     run.server_state = ""
@@ -91,7 +97,7 @@ def _record_return(run: ActiveRun, step: Step, server: Server) -> Health:
 def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server, health: Health) -> None:
     if host.fence.held_by() != run.plan.id:
         _check_disk_is_new(health, step, server)
-    _check_rules(run, health, step, server)
+    check_rules(run, health, step, server)
     take_fence(run, host, step)
     run.raise_if_interrupted()
     if not run.gates.survey_is_fresh:
@@ -123,7 +129,7 @@ def _check_disk_is_new(health: Health, step: Step, server: Server) -> None:
         raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=remedy))
 
 
-def _check_rules(run: ActiveRun, health: Health, step: Step, server: Server) -> None:
+def check_rules(run: ActiveRun, health: Health, step: Step, server: Server) -> None:
     """Check by the latest survey that the others are a quorum (R4), and that newcomers are not (R2). Raises `GateFailed`."""
     live = live_of(health)
     newcomers = {newcomer.id for newcomer in newcomers_in(health.topology, run.plan.options.season_s)}

@@ -5,6 +5,7 @@ with one down, none may fail (R4).
 
 A member whose disk is new starts again with the live configuration and no data (R2, R10). It keeps its id, and becomes
 a newcomer. Until it is in sync it has no vote: from 3.6 on, `db.autocreate=false` keeps a server without data from voting.
+If its data is damaged, or the ensemble is static, it is refilled: its software and its configuration stay as they are.
 """
 
 from __future__ import annotations
@@ -14,7 +15,9 @@ from typing import ClassVar
 
 import msgspec
 
+from zkprov.checks.causes.damage import DataDamage, damage_of
 from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.refill import UNNEEDED_FOR_REFILL, is_static
 from zkprov.checks.changes.stop_or_remove import (
     Leaver as NamedServer,
 )
@@ -28,24 +31,27 @@ from zkprov.checks.cluster.newcomers import NewMajority, newcomers_in, newcomers
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gates.one_quorum import prove_step
-from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
+from zkprov.checks.gates.own_disk import is_blank, why_not_new, why_not_start, why_unread
 from zkprov.checks.health import Condition, Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
+from zkprov.model.survey.facts import Fact
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddRequest, append_new_hosts
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import make_step, unproved, with_wait
 from zkprov.operations.remove_node.plan import append_removals
+from zkprov.operations.replace_node.refill_rules import refill_blocker
 from zkprov.plan.commands import joiner_names, leaver_names
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
-from zkprov.plan.plan import WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
+from zkprov.plan.plan import REFILLING_FORMAT, WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.rules.admission import refuse_other_release
 from zkprov.plan.rules.refusals import (
@@ -113,9 +119,10 @@ def _remove_after_newcomer_period(draft: Draft, old: NamedServer) -> Refusal | N
 
 
 class NewDiskRequest(Request, frozen=True):
-    """A request to bring this member back, by its name in the survey."""
+    """A request to bring this member back, by its name in the survey. `start`: its next start; None if it was not read."""
 
     name: str
+    start: Fact[StartFacts] | None = None
 
     @property
     def command(self) -> str:
@@ -138,13 +145,47 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
             exit_code=ExitCode.WRONG_USAGE,
         )
 
-    refusal = (
-        _refuse_unless_down(health, request)
-        or _refuse_host(health, inventory, server, request)
-        or refuse_for_state(health, request.command)
-        or _refuse_return(health, live, server, request)
-    )
+    refusal = _refuse_unless_down(health, request)
+    if _is_refill(health, request):
+        refusal = refusal or _refuse_refill(health, live, server, request)
+    else:
+        refusal = (
+            refusal or _refuse_host(health, inventory, server, request) or refuse_for_state(health, request.command)
+        )
+    refusal = refusal or _refuse_return(health, live, server, request)
     return refusal or _plan_return(health, live, inventory, server, request)
+
+
+def _damage(health: Health, request: NewDiskRequest) -> DataDamage | None:
+    start = request.start.value if request.start else None
+    return damage_of(health.topology, request.name, start.data) if start else None
+
+
+def _is_refill(health: Health, request: NewDiskRequest) -> bool:
+    facts = health.topology.survey.by_name(request.name)
+    if request.start is None or why_unread(facts):
+        return False
+    disk = health.topology.survey.disk(request.name)
+    if disk is None or not disk.has_data:
+        return is_static(health.topology)
+    # a start without data leaves epochs
+    return is_blank(disk) or _damage(health, request) is not None
+
+
+def _refuse_refill(health: Health, live: Members, server: Server, request: NewDiskRequest) -> Refusal | None:
+    assert request.start is not None  # noqa: S101 - see `_is_refill`
+    if refusal := refuse_for_state(health, request.command, UNNEEDED_FOR_REFILL):
+        return refusal
+    blocker = refill_blocker(health, live, server, request.start)
+    if blocker is None:
+        return None
+    return Refusal(
+        rule=blocker.rule,
+        headline=f"{request.name} cannot be started safely without data.",
+        evidence=(blocker.what,),
+        next=blocker.next or (SHOW_MEMBERS,),
+        exit_code=ExitCode.NOT_HEALTHY if blocker.rule is Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE,
+    )
 
 
 def _refuse_unless_down(health: Health, request: NewDiskRequest) -> Refusal | None:
@@ -291,16 +332,17 @@ def _refuse_return(health: Health, live: Members, server: Server, request: NewDi
 def _plan_return(
     health: Health, live: Members, inventory: Inventory, server: Server, request: NewDiskRequest
 ) -> Plan | Refusal:
+    is_refill = _is_refill(health, request)
     step = make_step(
         health=health,
-        kind=StepKind.RETURN,
+        kind=StepKind.REFILL if is_refill else StepKind.RETURN,
         server=server.id,
         host=request.name,
         before=live,
         after=live,
         in_sync_after=voters_in_sync(health) | {server.id},
         proofs=prove_step(health.topology, live, live, server),
-        undo=f"stop {request.name}, move its new files aside",
+        undo=f"leave {request.name} without a vote" if is_refill else f"stop {request.name}, move its new files aside",
     )
     if states := unproved(step.proofs):
         return Refusal(
@@ -322,11 +364,15 @@ def _plan_return(
         format=WHILE_DOWN_FORMAT if stay_down else plan.format,
         notes=_return_notes(health, server, request, stay_down),
     )
+    if is_refill:
+        plan = msgspec.structs.replace(plan, format=REFILLING_FORMAT)
     return with_backup(plan, health, inventory)
 
 
 def _return_notes(health: Health, server: Server, request: NewDiskRequest, stay_down: Sequence[int]) -> tuple[str, ...]:
     notes = []
+    if damage := _damage(health, request):
+        notes.append(f"the data of {request.name} is moved aside, and not deleted: {damage.text}")
     if server.votes:
         period = short_duration(request.options.season_s)
         notes.append(f"{request.name} is a newcomer for {period}; never start its former disk anywhere")

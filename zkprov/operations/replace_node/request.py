@@ -5,15 +5,20 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.changes.refill import is_static
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.identities import is_on_host
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.own_disk import why_unread
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
+from zkprov.model.host.start_facts import UNTRIED, StartFacts
 from zkprov.model.suggestion import Suggestion, manual_step, only_if
+from zkprov.model.survey.facts import Fact
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_host_to_add
 from zkprov.operations.member_arguments import members_leaving, named_members, present_members
@@ -77,8 +82,18 @@ def request_new_disk(
     observation = observe(ensemble, judge)
     health = judge(observation)
     (host,) = present_members(health, (server,))
-    request = NewDiskRequest(new_provenance(ensemble, made_by), options, host)
+    start = _read_start(ensemble, health.topology, host)
+    request = NewDiskRequest(new_provenance(ensemble, made_by), options, host, start)
     plan = plan_new_disk(health, ensemble.inventory, request)
     if isinstance(plan, Plan):
         plan = check_new_places(ensemble, health.topology, plan, request.command)
     return Decision(plan, observation)
+
+
+def _read_start(ensemble: Ensemble, topology: Topology, name: str) -> Fact[StartFacts] | None:
+    """The next start of a member that may be refilled, with the check of its data."""
+    facts = topology.survey.by_name(name)
+    if facts is None or facts.up or why_unread(facts) or ensemble.inventory.host(name) is None:
+        return None
+    has_data = facts.disk.value is not None and facts.disk.value.has_data
+    return ensemble.hosts.read_next_start(name, UNTRIED) if has_data or is_static(topology) else None

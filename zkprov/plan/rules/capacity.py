@@ -14,7 +14,7 @@ from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.rules.next_start import NextStart
 from zkprov.plan.rules.space_for_data import Space
 from zkprov.plan.rules.time_for_data import TAKES_LEADERSHIP, Timing
-from zkprov.plan.step_kinds import StepKind
+from zkprov.plan.step_kinds import STARTING_EMPTY, StepKind
 
 NO_SIZE = "the size of the data is unknown, so heap, disk space and initLimit were not checked"
 NO_BYTES = "only the znodes were counted, so the data may need more heap and time: add mntr to 4lw.commands.whitelist"
@@ -29,7 +29,7 @@ def started_hosts(plan: Plan) -> dict[str, bool]:
     """Each host whose server the plan starts → whether it starts without data."""
     down = {moved.host: False for moved in plan.moved if not moved.up}
     restarted = {step.host: False for step in plan.steps if step.kind is StepKind.RESTART}
-    empty = {step.host: True for step in plan.steps if step.kind in (StepKind.START, StepKind.RETURN)}
+    empty = {step.host: True for step in plan.steps if step.kind in STARTING_EMPTY - {StepKind.CREATE}}
     return down | restarted | empty
 
 

@@ -230,12 +230,12 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
 def repair_before_start(health: Health, facts: ServerFacts, server: Server) -> Suggestions:
     """What to do about a stopped member whose disk forbids a plain start; empty if it can simply be started."""
     has_empty_disk = not why_not_new(facts, server)
-    if has_empty_disk and (manually := rebuild_static_members(health.topology, facts.name)):
-        return manually
     if has_empty_disk and (silent := ", ".join(sorted(unanswered_members(health)))):
         return (
             manual_step(f"{facts.name} has an empty disk, and cannot return while {silent} leaves a check unanswered"),
         )
+    if has_empty_disk and (in_place := rebuild_static_members(health.topology, facts.name)):
+        return in_place
     if has_empty_disk:
         renew = Suggestion(f"zkprov replace-node {facts.name} --same-host", "starts it on its empty disk")
         return (*wait_for_newcomers(health.topology, health.newcomers, server.id), renew)

@@ -58,6 +58,7 @@ class PlannedStart(NamedTuple):
     `installs`: whether the plan provides its jars, which are not there yet
     `former`: the release that it ran before; empty if unknown
     `gets_snapshot`: whether the plan lets it start without a snapshot, after which it writes one
+    `is_emptied`: whether its data is moved aside first
     """
 
     host: str
@@ -66,6 +67,7 @@ class PlannedStart(NamedTuple):
     installs: bool = False
     former: str = ""
     gets_snapshot: bool = False
+    is_emptied: bool = False
 
 
 def start_of_step(plan: Plan, step: Step) -> PlannedStart:
@@ -85,6 +87,10 @@ def start_of_step(plan: Plan, step: Step) -> PlannedStart:
     return PlannedStart(step.host, change, rendered, installs=installs, former=former, gets_snapshot=gets_snapshot)
 
 
+def start_after_refill(step: Step) -> PlannedStart:
+    return PlannedStart(step.host, StartChange(files=(("myid", f"{step.server}\n"),)), is_emptied=True)
+
+
 def start_after_undo(plan: Plan, step: Step) -> PlannedStart:
     """The start with the release and the unit from before `step`. It is judged with the present zoo.cfg."""
     layout = {CURRENT: FORMER, FORMER: CURRENT}.get(step.layout, "")
@@ -101,6 +107,8 @@ def planned_starts(plan: Plan) -> list[PlannedStart]:
             starts += map(PlannedStart, step.hosts)
         elif step.kind is StepKind.REVIVE:
             starts.append(PlannedStart(step.host))
+        elif step.kind is StepKind.REFILL:
+            starts.append(start_after_refill(step))
         elif step.kind is StepKind.RESTART:
             if step.layout:
                 adopted.add(step.host)
@@ -132,6 +140,8 @@ def judge_planned(topology: Topology, start: PlannedStart, facts: Fact[StartFact
     if start.gets_snapshot and facts.value is not None:
         facts = msgspec.structs.replace(facts, value=_with_snapshot(facts.value))
     verdict = judge_start(topology, start.host, facts, planned, former)
+    if start.is_emptied:
+        verdict = verdict.without(StartPart.HISTORY)
     return verdict.without(StartPart.JARS, StartPart.RELEASE) if start.installs else verdict
 
 

@@ -27,7 +27,7 @@ from zkprov.plan.rules.refusals import (
     AFTER_THAT,
 )
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import SYNCING, TAKING_VOTE, StepKind
+from zkprov.plan.step_kinds import STARTING_EMPTY, SYNCING, TAKING_VOTE, StepKind
 
 RULE = Rule.LEADER_READY_IN_TIME
 AMPLE = 3
@@ -75,7 +75,7 @@ class Timing:
     def _refuse_sync(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Refusal | None:
         """Refuse the start of an empty server unless the leader waits long enough."""
         leader = self._plan.leader
-        if step.kind not in (StepKind.START, StepKind.CREATE, StepKind.RETURN) or leader not in short:
+        if step.kind not in STARTING_EMPTY or leader not in short:
             return None
         of_leader = {leader: short[leader]}
         return Refusal(

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.changes.refill import is_static, suggest_refill, suggest_setting_up
 from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, quorum_allows_stop
-from zkprov.checks.cluster.broken_members import is_out_of_reach
+from zkprov.checks.cluster.broken_members import is_out_of_reach, opens_no_session
 from zkprov.checks.cluster.newcomers import newcomers_rule
-from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
@@ -29,8 +29,22 @@ def replace_members(health: Health) -> Suggestions:
     is_dynamic = topology.live is not None and bool(topology.live.version)
     if health.spare < 0 or health.incidents or current_blockers(health):
         return ()
-    if not is_dynamic or too_old(topology):
-        return rebuild_static_members(topology)
+    others = _do_without_broken(health) if is_dynamic and not too_old(topology) else rebuild_static_members(topology)
+    return *_restart_for_sessions(health), *others
+
+
+def _restart_for_sessions(health: Health) -> Suggestions:
+    """For the only broken member, if it opens no session, and its host answers."""
+    members = health.topology.members
+    names = [facts.name for facts in members if opens_no_session(facts) and facts.disk.value]
+    is_only_fault = unanswered_members(health) == set(names) and all(facts.serving for facts in members)
+    if len(names) != 1 or not is_only_fault or health.spare < 1:
+        return ()
+    return (Suggestion(f"zkprov restart --only {names[0]}", "if it still opens no session"),)
+
+
+def _do_without_broken(health: Health) -> Suggestions:
+    topology = health.topology
     unanswered = unanswered_members(health)
     broken = [facts for facts in topology.members if not facts.serving or facts.name in unanswered]
     names = [facts.name for facts in broken]
@@ -49,18 +63,20 @@ def replace_members(health: Health) -> Suggestions:
 
 def rebuild_static_members(topology: Topology, name: str = "") -> Suggestions:
     """For this lost member of a static ensemble, or the first one. zkprov changes none, and `adopt` needs all of them."""
-    if topology.live is None or topology.live.version or not any(map(leads, topology.members)) or overwritten(topology):
+    if not is_static(topology) or not any(map(leads, topology.members)):
         return ()
     for facts in (member for member in topology.members if name in ("", member.name)):
         line = topology.live_server(topology.member_id(facts))
         has_lost_host = not facts.up and facts.disk.is_unanswered
         if line is None or facts.has_container or not (facts.has_empty_disk or has_lost_host):
             continue
-        set_up = f"with myid {line.id}, the zoo.cfg of the others and no data"
-        first = f"set {facts.name} up again manually, {set_up}"
+        steps = suggest_refill(topology, facts.name)
+        if facts.disk.value is None or facts.disk.value.start_config is None:
+            steps = (suggest_setting_up(facts.name), *steps)
         if has_lost_host:
-            first = f"if {facts.name} is lost, switch it off for good; set up a host at {line.address.host} {set_up}"
-        return manual_step(first), manual_step("start that server only while the others have a leader")
+            give_up = f"if {facts.name} is lost, switch it off for good, and set up a new host at {line.address.host}"
+            steps = (manual_step(give_up), *steps)
+        return steps
     return ()
 
 

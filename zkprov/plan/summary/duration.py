@@ -15,7 +15,7 @@ from zkprov.checks.changes.data_size import DataSize, load_s, sync_s, write_s
 from zkprov.plan.bounds import LONGEST_S
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import STOPPING, WAITS, StepKind
+from zkprov.plan.step_kinds import STARTING_EMPTY, STOPPING, WAITS, StepKind
 
 
 class Usual(NamedTuple):
@@ -33,6 +33,7 @@ USUAL = {
     StepKind.START: _STARTS,
     StepKind.CREATE: Usual(5, 15),
     StepKind.RETURN: _STARTS,
+    StepKind.REFILL: _STARTS,
     StepKind.SEED: _STARTS,
     StepKind.RESTART: Usual(5, 15),
     StepKind.REVIVE: Usual(4, 10),
@@ -110,7 +111,7 @@ def _assumed_s(step: Step, data: DataSize | None, *, over_ssh: bool) -> float:
 
 def _data_s(step: Step, data: DataSize) -> float:
     """The seconds in which the step copies or loads the data."""
-    if step.kind in (StepKind.START, StepKind.CREATE, StepKind.RETURN, StepKind.SEED):
+    if step.kind in STARTING_EMPTY | {StepKind.SEED}:
         return sync_s(data)
     if step.kind in (StepKind.RESTART, StepKind.REVIVE, StepKind.REUNITE):
         return load_s(data)

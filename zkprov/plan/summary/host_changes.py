@@ -7,10 +7,12 @@ from collections.abc import Iterator, Set
 
 import msgspec
 
+from zkprov.checks.changes.refill import NO_EMPTY_VOTE
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import ASIDE
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import HostChange, Plan
 from zkprov.plan.step import FORMER, Step
@@ -84,6 +86,8 @@ def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool)
         yield from _changes_by_restart(host, step)
     elif step.kind in (StepKind.REVIVE, StepKind.CREATE):
         yield _starter(host), "is started"
+    elif step.kind is StepKind.REFILL:
+        yield from _changes_by_refill(host)
     elif step.kind in INSTALLING:
         if step.kind not in (StepKind.START, StepKind.FOUND):
             yield from _moved_aside(host)
@@ -96,6 +100,14 @@ def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool)
             yield host.compose_files[0], "stays as it is: if the server does not come back, delete its service there"
         else:
             yield f"{UNITS}/{host.unit}.service.d/zkprov-retired.conf", "keeps your own unit from starting"
+
+
+def _changes_by_refill(host: InventoryHost) -> Iterator[_Change]:
+    yield _starter(host), "is started, and enabled" if host.has_unit else "is started"
+    yield host.zoo_cfg, f"has {NO_EMPTY_VOTE} until the server is in sync"
+    yield f"{host.data_dir}/myid", "is written if it is missing"
+    for folder in dict.fromkeys((host.data_dir, host.data_log_dir)):
+        yield f"{folder}/{ASIDE}*", "gets version-2, unless that is empty"
 
 
 def _installation(host: InventoryHost, release: str) -> _Change:

@@ -119,6 +119,8 @@ def _stopped_and_started(plan: Plan, present: Present) -> Iterator[Difference]:
     for step in _steps_of(plan, StepKind.SEED, StepKind.RETURN):
         if step.host not in losers:
             yield Difference("~", "data", "none", "a copy from the leader", hosts=(step.host,))
+    for step in _steps_of(plan, StepKind.REFILL):
+        yield Difference("~", "data", "unusable", "a copy from the leader", hosts=(step.host,))
 
     down = {member.server.id for member in plan.restarted if not member.up} - set(present.serving)
     for step in _steps_of(plan, StepKind.RESTART, StepKind.REVIVE):

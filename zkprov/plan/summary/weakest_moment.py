@@ -28,6 +28,7 @@ _STARTING = frozenset(
         StepKind.RESTART,
         StepKind.REVIVE,
         StepKind.RETURN,
+        StepKind.REFILL,
         StepKind.SEED,
         StepKind.MOVE,
     }

@@ -3,13 +3,13 @@
 import errno
 import os
 
-from ..files.file_changes import check_not_system, make_folder, move, sync_folder
-from ..files.safe_files import entries, is_folder, is_there
+from ..files.file_changes import check_not_system, make_folder, make_folders, move, sync_folder, write_file
+from ..files.safe_files import entries, is_folder, is_there, status_of
 from ..problem import Problem
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Callable, List
+    from typing import Callable, List, Tuple
 
 
 COPY = "zkprov-disk"
@@ -50,6 +50,49 @@ def set_aside(folders: "List[str]", label: str, is_mount: "Callable[[str], bool]
             move_content(source, folder_within(source, label), is_mount)
 
     return [source for source in folders if is_folder(folder_within(source, label))]
+
+
+def empty_data(folders: "List[str]", label: str, server: int) -> "List[str]":
+    """Moves `version-2` of dataDir and dataLogDir to a folder beside it, and writes a missing myid. Returns those folders.
+
+    dataDir comes first. After a crash in between, ZooKeeper refuses logs without a snapshot, but would vote with an old snapshot.
+    """
+    filled = [folder for folder in folders if holds_data(folder)]
+    for source in (os.path.join(folder, "version-2") for folder in filled):
+        if os.path.islink(source) or os.path.ismount(source):
+            raise Problem("unhealthy", f"{source} is a link or a mount point", "move its content elsewhere manually")
+
+    # both may be one folder, also by a link
+    moved = [move_version_folder(folder, label) for folder in filled if holds_data(folder)]
+    myid = os.path.join(folders[0], "myid")
+    if not is_there(myid):
+        owner = nearest_owner(folders[0])
+        make_folders(folders[0], 0o755, owner)
+        write_file(myid, f"{server}\n".encode(), 0o644, owner)
+    return moved
+
+
+def move_version_folder(folder: str, label: str) -> str:
+    """An empty one takes its place, because ZooKeeper may not be allowed to create it."""
+    source = os.path.join(folder, "version-2")
+    aside = folder_within(folder, label)
+    if is_there(aside):
+        raise conflict(source, aside)
+    before = status_of(source)
+    make_folder(aside)
+    move(source, os.path.join(aside, "version-2"))
+    make_folder(source, before.st_mode & 0o777, (before.st_uid, before.st_gid))
+    sync_folder(aside)
+    sync_folder(folder)
+    return aside
+
+
+def nearest_owner(folder: str) -> "Tuple[int, int]":
+    """uid and gid of the folder, or of the first one above it that exists."""
+    while not is_folder(folder):
+        folder = os.path.dirname(folder)
+    status = status_of(folder)
+    return status.st_uid, status.st_gid
 
 
 def folder_within(mount: str, label: str) -> str:

@@ -18,7 +18,7 @@ from ..process.fence import borrow, check_fence, fence, holder, unfence
 from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server, is_active
 from ..process.systemd import systemctl, unit_state
-from .data_folders import content_of_folder, holds_data, set_aside
+from .data_folders import content_of_folder, empty_data, holds_data, set_aside
 from .disabled_marker import enable, enable_after_repair, is_disabled, marker_in, note_unit_was_enabled, write_marker
 from .operator_commands import OperatorCommands
 from .outdated_epoch import drop_outdated_epoch
@@ -82,6 +82,7 @@ FENCED = frozenset(
         "drop_former",
         "drop_outdated_epoch",
         "edit_zoo_cfg",
+        "empty_data",
         "lay_files",
         "put_back",
         "lay_list",
@@ -95,7 +96,7 @@ FENCED = frozenset(
 def needs_stopped_server(arguments: "Dict[str, Any]") -> bool:
     if arguments["act"] in ("lay_files", "put_back", "lay_list"):
         return not arguments.get("running")
-    return arguments["act"] in ("set_aside", "drop_outdated_epoch")
+    return arguments["act"] in ("set_aside", "empty_data", "drop_outdated_epoch")
 
 
 def with_zoo_cfg_at(zoo_cfg: str, usual: str, files: "Any") -> "Any":
@@ -159,6 +160,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "mark_disk": lambda: mark_disk(arguments["data_folders"]),
         "drop_outdated_epoch": lambda: drop_outdated_epoch(*arguments["data_folders"]),
         "set_aside": lambda: set_aside(folders, arguments["label"]),
+        "empty_data": lambda: empty_data(arguments["data_folders"], arguments["label"], arguments["server"]),
         # the files
         "check_files": lambda: check_files(arguments["files"]),
         "check_dynamic_file": lambda: check_same_dynamic_file(zoo_cfg, arguments["text"]),

@@ -1,0 +1,69 @@
+"""Only the folders `version-2` of a member are moved aside, and a missing myid is written."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from tests.support.acted_on_host import either, host, put, remote
+from zkprov.hosts.host import Host
+from zkprov.hosts.transport import FenceHolder
+from zkprov.model.errors import BusyError, NotHealthyError
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.remote.server import data_folders
+
+pytestmark = pytest.mark.programs
+
+__all__ = ["either", "host", "remote"]
+HOLDER = FenceHolder("r1")
+
+
+def put_data(host: InventoryHost) -> None:
+    put(host.data_dir, {"version-2/snapshot.1": "tree", "myid": "4"})
+    put(host.data_log_dir, {"version-2/log.1": "writes"})
+
+
+def test_moves_the_data_and_keeps_myid(either: Host, host: InventoryHost) -> None:
+    put_data(host)
+    Path(host.data_dir, "version-2").chmod(0o750)
+    either.fence.take(HOLDER)
+    with pytest.raises(BusyError):
+        either.data.empty("one", 4, FenceHolder("r2"))
+
+    places = either.data.empty("one", 4, HOLDER)
+    assert Path(places[0], "version-2/snapshot.1").read_text() == "tree"
+    assert Path(places[-1], "version-2/log.1").read_text() == "writes"
+    assert Path(host.data_dir, "myid").read_text() == "4"
+    assert Path(host.data_dir, "version-2").stat().st_mode & 0o777 == 0o750
+    assert not either.data.has_content()
+    assert either.data.empty("one", 4, HOLDER) == []
+
+    put_data(host)
+    with pytest.raises(NotHealthyError, match="both"):
+        either.data.empty("one", 4, HOLDER)
+
+
+def test_writes_myid_on_a_new_disk(either: Host, host: InventoryHost) -> None:
+    either.fence.take(HOLDER)
+    assert either.data.empty("one", 4, HOLDER) == []
+    assert Path(host.data_dir, "myid").read_text() == "4\n"
+
+
+def test_moves_nothing_if_a_folder_is_a_link(either: Host, host: InventoryHost, tmp_path: Path) -> None:
+    put_data(host)
+    logs = Path(host.data_log_dir, "version-2")
+    logs.symlink_to(logs.rename(tmp_path / "other-disk"))
+    either.fence.take(HOLDER)
+    with pytest.raises(NotHealthyError, match="is a link"):
+        either.data.empty("one", 4, HOLDER)
+    assert Path(host.data_dir, "version-2/snapshot.1").exists()
+
+
+def test_a_crash_leaves_no_snapshot_without_its_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    put(str(tmp_path), {"data/version-2/snapshot.1": "tree", "logs/version-2/log.1": "writes"})
+    monkeypatch.setattr(data_folders, "sync_folder", Mock(side_effect=SystemExit))
+    with pytest.raises(SystemExit):
+        data_folders.empty_data([f"{tmp_path}/data", f"{tmp_path}/logs"], "one", 4)
+    assert [path.name for path in tmp_path.glob("*/version-2/*")] == ["log.1"]

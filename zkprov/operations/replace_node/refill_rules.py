@@ -1,0 +1,100 @@
+"""What forbids a refill, besides the rules for every new disk. The planner and the run both ask this."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from zkprov.checks.changes.refill import (
+    suggest_copying,
+    suggest_setting_up,
+    why_may_vote_empty,
+)
+from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.dropped import dropped_under_leader
+from zkprov.checks.gates.start_obstacles import judge_start
+from zkprov.checks.health import Health
+from zkprov.checks.incidents.lost_history import began_empty_after
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartFacts, StartPart
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import Fact, Survey
+
+
+def refill_blocker(health: Health, live: Members, server: Server, start: Fact[StartFacts]) -> StartBlocker | None:
+    """The first rule that forbids starting the member empty, with its present configuration. `start`: its next one."""
+    topology = health.topology
+    name = topology.name_of(server.id)
+    disk = topology.survey.disk(name)
+    again = _again(name)
+    if disk is None or disk.start_config is None or not disk.start_config.members.servers:
+        return StartBlocker(Rule.EMPTY_JOINER, "it has no zoo.cfg with the members", (suggest_setting_up(name), again))
+    if disk.initialize:
+        what = "with its `initialize` file it could vote while it is empty"
+        return StartBlocker(Rule.EMPTY_JOINER, what, (manual_step(f"remove that file on {name}"), again))
+
+    # myid may have been lost with the data
+    with_myid = replace(disk, my_id=server.id) if disk.my_id is None else disk
+    if blocker := other_members_blocker(_with_disk(topology.survey, name, with_myid), name, server, live):
+        return blocker._replace(next=blocker.next or (manual_step(f"correct that on {name}"), again))
+    if not live.version and not _has_lines_of(live, disk.start_config.members, server):
+        what = f"{disk.start_config.source} has other server lines than the ensemble"
+        return StartBlocker(Rule.LIVE_CONFIG, what, (manual_step(f"give {name} the server lines of the others"), again))
+    if why := _why_leader_may_lack_writes(topology, live, server, disk):
+        compare = Suggestion("zkprov salvage --help", "explains how to find the writes that only one disk has")
+        give_up = manual_step(f"to do without them, move the folders version-2 on {name} aside")
+        return StartBlocker(Rule.EMPTY_JOINER, why, (compare, give_up, again))
+    return _vote_blocker(topology, server, start)
+
+
+def _vote_blocker(topology: Topology, server: Server, start: Fact[StartFacts]) -> StartBlocker | None:
+    name = topology.name_of(server.id)
+    verdict = judge_start(topology, name, start).without(StartPart.HISTORY)
+    if not verdict.starting and verdict.obstacles:
+        # these hide its release
+        return StartBlocker(Rule.ASK_EVERY_SERVER, f"it {verdict.lines[0]}", (*verdict.next, _again(name)))
+    if why := why_may_vote_empty(topology, server, verdict.starting):
+        return StartBlocker(Rule.EMPTY_JOINER, why, suggest_copying(name, server))
+    return None
+
+
+def _again(name: str) -> Suggestion:
+    return Suggestion(f"zkprov replace-node {name} --same-host", "again, after that")
+
+
+def _has_lines_of(live: Members, in_file: Members, server: Server) -> bool:
+    """The server's own line may have 0.0.0.0."""
+    return in_file.voters == live.voters and in_file.with_server(server, in_file.seat(server.id)).same_list(live)
+
+
+def _why_leader_may_lack_writes(topology: Topology, live: Members, server: Server, disk: Disk) -> str:
+    """Empty if the disks show nothing. Writes that a crashed leader has never acknowledged do not count."""
+    end = disk.history.end
+    if not end:
+        return ""
+    for leader in filter(leads, topology.members):
+        if leader.srvr.value is not None and leader.srvr.value.zxid < end:
+            return f"its data reaches zxid {end:#x}, but the leader is at {leader.srvr.value.zxid:#x}"
+
+    stopped = topology.member(server.id)
+    dropped = dropped_under_leader(topology, stopped) if stopped else None
+    if dropped is not None and dropped.were_committed:
+        return f"it has committed writes that the leader lacks: {dropped.why}"
+
+    # damage may hide its later transactions, so the zxids do not prove that the leader has them
+    emptied = {topology.member_id(facts) for facts in topology.members if began_empty_after(facts, disk.history)}
+    if server.votes and live.quorums.contains_quorum(emptied | {server.id}):
+        return f"it may have the only copy of acknowledged writes: {topology.names_of(emptied)} began empty after its last one"
+    return ""
+
+
+def _with_disk(survey: Survey, name: str, disk: Disk) -> Survey:
+    servers = [
+        replace(facts, disk=replace(facts.disk, value=disk)) if facts.name == name else facts
+        for facts in survey.servers
+    ]
+    return replace(survey, servers=tuple(servers))

@@ -1,0 +1,157 @@
+"""The step that refills a member (`checks/changes/refill.py`). After a crash, it can run again.
+
+zoo.cfg gets its line before the data is moved, and loses it only when the server is in sync. So the server cannot vote
+while it is empty, even if a reboot or an operator starts it.
+"""
+
+from __future__ import annotations
+
+from zkprov.checks.causes.damage import damage_of
+from zkprov.checks.changes.refill import NO_EMPTY_VOTE
+from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker
+from zkprov.checks.gates.own_disk import is_blank
+from zkprov.checks.health import Health
+from zkprov.engine.handler import StepHandler, UndoCause
+from zkprov.engine.journal.event_kinds import Acting
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.intent import take_fence
+from zkprov.engine.steps.reconfiguration import live_of
+from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.ledger_entries import ASIDE
+from zkprov.operations.replace_node.new_disk_steps import check_rules, finish_return
+from zkprov.operations.replace_node.refill_rules import refill_blocker
+from zkprov.operations.replace_node.undo import set_aside_label
+from zkprov.operations.start_checks import check_start
+from zkprov.plan.rules.start_checks import start_after_refill
+from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
+
+
+def refill(run: ActiveRun, step: Step) -> str:
+    """Move damaged data aside, start the member, and wait until it is in sync. Then record it as a newcomer."""
+    host = run.ensemble.host(step.host)
+    health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
+    began = run.clock.monotonic()
+    take_fence(run, host, step)
+    if not (step.begun and _may_keep_running(health, step)):
+        _empty_disk(run, host, step, health)
+        _start(run, host, step)
+    await_serving(run, host, step, began)
+
+    summary = finish_return(run, step, began)
+    host.files.put_back(run.holder, running=True)
+    return summary
+
+
+def _may_keep_running(health: Health, step: Step) -> bool:
+    """Whether the server of an earlier attempt serves, or waits for the data without a vote."""
+    facts = health.topology.survey.by_name(step.host)
+    disk = health.topology.survey.disk(step.host)
+    return facts is not None and (facts.serving or (facts.up and disk is not None and not disk.autocreate))
+
+
+def _empty_disk(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
+    """Keeps the data that an earlier attempt has got from the leader."""
+    server = run.plan.server(step.server)
+    _stop_failing_server(run, host, step, health)
+    start = start_after_refill(step)
+    start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)
+
+    # that reading has taken longer than a survey may be old
+    health = run.gates.wait_until_passed(expect=step.after)
+    check_rules(run, health, step, server)
+    _obey(step, refill_blocker(health, live_of(health), server, start_facts))
+    disk = health.topology.survey.disk(step.host)
+    damage = damage_of(health.topology, step.host, start_facts.value.data) if start_facts.value else None
+    if disk is None or not (damage or is_blank(disk)):
+        check_start(run, health.topology, start._replace(is_emptied=False), start_facts)
+        restart = Suggestion(f"zkprov restart --only {step.host}", "starts it with its present data")
+        if not step.begun:
+            _obey(step, StartBlocker(Rule.EMPTY_JOINER, "it has data now, which shows no damage", (restart,)))
+        return
+    check_start(run, health.topology, start, start_facts)
+
+    run.plan = run.plan.with_begun(step.number)
+    run.record_intent(step)  # this write also shows that the others commit without the server
+    run.raise_if_interrupted()
+    host.files.edit_zoo_cfg(_settings_for(disk), run.holder)
+    _check_cannot_vote(step, run.ensemble.survey([step.host], clients=False).disk(step.host))
+    for folder in host.data.empty(set_aside_label(run), step.server, run.holder):
+        run.events.emit(Acting(what=f"{step.host}: its former data was moved to {folder}"))
+
+
+def _stop_failing_server(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
+    """systemd may still try to start it."""
+    facts = health.topology.survey.by_name(step.host)
+    if facts is not None and facts.serving:
+        _obey(step, StartBlocker(Rule.EMPTY_JOINER, "it serves already"))
+    check_rules(run, health, step, run.plan.server(step.server))
+    host.service.stop(STOP_S)
+
+
+def _settings_for(disk: Disk) -> dict[str, str]:
+    settings = {"db.autocreate": "false"}
+    if "snapshot.trust.empty" in disk.settings:
+        # after a crash between the moves of its two folders, it must not start with only its logs
+        settings["snapshot.trust.empty"] = "false"
+    return settings
+
+
+def _start(run: ActiveRun, host: Host, step: Step) -> None:
+    host.service.run_hook_before_start()
+    survey = run.ensemble.survey(clients=False)
+    _obey(step, other_members_blocker(survey, step.host, run.plan.server(step.server), step.after))
+    disk = survey.disk(step.host)
+    if disk is None or is_blank(disk):
+        _check_cannot_vote(step, disk)
+    run.events.emit(Acting(what=f"{step.host}: start"))
+    start_server(run, step, host.service.start)
+
+
+def _check_cannot_vote(step: Step, disk: Disk | None) -> None:
+    if disk is None:
+        _obey(step, StartBlocker(Rule.ASK_EVERY_SERVER, "its disk was not read"))
+    elif disk.autocreate or disk.initialize:
+        what = f"it could vote without data: its zoo.cfg lacks {NO_EMPTY_VOTE}, or it has an `initialize` file"
+        stop = manual_step(f"stop the program that changes the files of {step.host}")
+        _obey(step, StartBlocker(Rule.EMPTY_JOINER, what, (stop,)))
+
+
+def _obey(step: Step, blocker: StartBlocker | None) -> None:
+    if blocker is not None:
+        raise GateFailed(blocker.as_gate(step.host))
+
+
+def undo_refill(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+    """Stops and moves nothing: the server either has no vote, or has the leader's data. None if it may still join."""
+    if not run.plan.begun_step(step.number):
+        return NOTHING_CHANGED
+    is_up = run.ensemble.probes.ask(step.host).up
+    if is_up and cause is UndoCause.FAILURE:
+        return None
+
+    host = run.ensemble.host(step.host)
+    try:
+        if host.files.has_replaced(run.plan.id):
+            host.fence.take(run.holder)
+            host.files.drop_replaced(run.holder)
+            run.report_not_undone(f"zoo.cfg of {step.host} keeps {NO_EMPTY_VOTE}, so that it cannot vote without data")
+    except (InterruptedRun, BusyError):
+        raise
+    except ZkprovError as error:
+        run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
+        return None
+    if is_up:
+        return None
+    return f"{step.host} is still down; any data that was moved aside is in {host.host.data_dir}/{ASIDE}*"
+
+
+STEPS = {StepKind.REFILL: StepHandler(refill, undo_refill)}

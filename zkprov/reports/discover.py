@@ -87,7 +87,7 @@ def _found(member: Member) -> FoundServer:
             compose_file=next(iter(container.compose_files), ""),
         )
 
-    script = "" if setup.unit else setup.script
+    script = "" if setup.unit or setup.has_unknown_start else setup.script
     if setup.supervised:
         script = SUPERVISOR
     return FoundServer(

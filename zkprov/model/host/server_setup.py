@@ -1,4 +1,4 @@
-"""How a running server is set up on its host, without its secrets: what `zkprov discover` finds there."""
+"""How a server is set up on its host, without its secrets: what `zkprov discover` finds there."""
 
 from __future__ import annotations
 
@@ -52,8 +52,9 @@ class ContainerSetup(msgspec.Struct, frozen=True):
 
 
 class ServerSetup(msgspec.Struct, frozen=True):
-    """One running server. Paths are absolute; an empty text means unknown or none.
+    """One server. Paths are absolute; an empty text means unknown or none.
 
+    `pid`: 0 if it is known only by its files
     `zoo_cfg`: its configuration file, whatever its name
     `same`: other paths of that file, of those that were asked for
     `settings`: that file with only its harmless values; `withheld` has the others
@@ -120,6 +121,11 @@ class ServerSetup(msgspec.Struct, frozen=True):
         return {**self.flags, **self.settings}
 
     @property
+    def has_unknown_start(self) -> bool:
+        """Whether neither a process nor a unit shows what starts it, and with which Java."""
+        return not self.pid and not self.unit
+
+    @property
     def config_dir(self) -> str:
         return self.zoo_cfg.rpartition("/")[0]
 
@@ -138,6 +144,7 @@ class HostSetup(msgspec.Struct, frozen=True):
     """The servers of one host that were asked for.
 
     `others`: further ones that run there
+    `installed`: the servers that its units and files describe, whether they run or not
     `hostname`: what the host calls itself
     `hidden`: whether it hides the processes of other users
     `problem`, `remedy`: why the host was not read, and what to do
@@ -155,3 +162,4 @@ class HostSetup(msgspec.Struct, frozen=True):
     no_sudo: str = ""
     install_dir_taken: bool = False
     addresses: dict[str, tuple[str, ...]] = {}
+    installed: tuple[ServerSetup, ...] = ()

@@ -1,4 +1,4 @@
-"""How the running servers of a host are set up, by the answer of `remote/read/server_setup.py`."""
+"""How the servers of a host are set up, by the answer of `remote/read/server_setup.py`."""
 
 from __future__ import annotations
 
@@ -75,6 +75,7 @@ class _Answer(msgspec.Struct):
     hidden: bool
     install_dir_taken: bool
     addresses: dict[str, tuple[str, ...]]
+    installed: tuple[_Server, ...] = ()
 
 
 class Wanted(msgspec.Struct, frozen=True):
@@ -82,22 +83,26 @@ class Wanted(msgspec.Struct, frozen=True):
 
     `alone`: also the only server of the host, if none of these files exists
     `names`: host names and addresses of these servers, to resolve there
+    `installed`: also `HostSetup.installed`
     """
 
     ports: frozenset[int]
     zoo_cfgs: tuple[str, ...] = ()
     alone: bool = False
     names: frozenset[str] = frozenset()
+    installed: bool = False
 
 
 def setup_of(answer: Any) -> HostSetup:
     try:
         host = msgspec.convert(answer, _Answer)
         servers = tuple(_server_setup(one) for one in host.servers)
+        installed = tuple(_server_setup(one) for one in host.installed)
     except (msgspec.ValidationError, ValueError):
         return HostSetup(problem="invalid answer", remedy="update zkprov, then try again")
     return HostSetup(
         servers=servers,
+        installed=installed,
         others=host.others,
         hostname=host.hostname,
         hidden=host.hidden,

@@ -12,14 +12,14 @@ import msgspec
 from zkprov.connect.names import addresses_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.inventory.read import read_inventory
-from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
+from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host.server_setup import HostSetup, ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.observe.host.server_setup import Wanted
 from zkprov.observe.target import is_local_address
-from zkprov.operations.discover.matching import election_addresses, matching_servers
+from zkprov.operations.discover.matching import election_addresses, matching_servers, stopped_server
 from zkprov.operations.discover.values import Member, is_ip, runs_member
 from zkprov.system.tasks import THREADS, at_once
 
@@ -57,11 +57,19 @@ class SetupReader:
         reaches = [resolved.get(reach, reach) for reach in reaches]
         self._read_hosts(zip(reaches, wanted, strict=True))
 
+        # a stopped server probably has its file where the running ones have theirs
+        running = [server for host in self._setups.values() for server in host.servers if not server.contained]
+        by_files = Wanted(frozenset(), tuple(sorted({server.zoo_cfg for server in running})), installed=True)
+        self._read_hosts(
+            (reach, by_files)
+            for (line, facts), reach in zip(known, reaches, strict=True)
+            if is_stopped(self._setups[reach], line, facts)
+        )
+
         members = []
         for (line, facts), reach, line_resolves in zip(known, reaches, lines_resolve, strict=True):
             host = self._setups[reach]
-            client = facts.client if facts else None
-            setup = only_server(reach or "this machine", host, line, client)
+            setup = only_server(reach or "this machine", host, line, facts)
             tunnel = reach != THIS_MACHINE and not (line_resolves and addresses_of(reach))
             members.append(Member(name="", line=line, facts=facts, reach=reach, tunnel=tunnel, host=host, setup=setup))
         return with_neighbours(members)
@@ -92,7 +100,7 @@ class SetupReader:
     def _earlier_name(self, line: Server | None) -> str:
         """The name by which the host of this member was read before its line was known; empty if it was not."""
         for name, host in self._setups.items():
-            if line and any(runs_member(server, line) for server in host.servers):
+            if line and any(runs_member(server, line) for server in (*host.servers, *host.installed)):
                 return name
         return ""
 
@@ -128,7 +136,12 @@ class SetupReader:
         before = dict(self._wanted)
         for address, more in wanted:
             so_far = self._wanted.get(address, more)
-            self._wanted[address] = Wanted(so_far.ports | more.ports, names=so_far.names | more.names)
+            self._wanted[address] = Wanted(
+                ports=so_far.ports | more.ports,
+                zoo_cfgs=more.zoo_cfgs or so_far.zoo_cfgs,
+                names=so_far.names | more.names,
+                installed=so_far.installed or more.installed,
+            )
         to_read = [address for address in self._wanted if self._wanted[address] != before.get(address)]
 
         if THIS_MACHINE in to_read:
@@ -156,8 +169,18 @@ def wanted_for(line: Server | None, facts: ServerFacts | None) -> Wanted:
     return Wanted(ports, names=names)
 
 
-def only_server(name: str, host: HostSetup, line: Server | None, client: HostPort | None) -> ServerSetup | None:
-    """The process that is this member, if one runs. Raises `NotHealthyError` if it is unknown which one that is."""
+def is_stopped(host: HostSetup, line: Server | None, facts: ServerFacts | None) -> bool:
+    """Whether the member does not answer, and its host shows no process for it."""
+    if host.problem or host.hidden or (facts is not None and facts.up):
+        return False
+    return not matching_servers(host, line, facts.client if facts else None)
+
+
+def only_server(name: str, host: HostSetup, line: Server | None, facts: ServerFacts | None) -> ServerSetup | None:
+    """The process that is this member, or its files if it is stopped. Raises `NotHealthyError` if several processes fit."""
+    client = facts.client if facts else None
+    if is_stopped(host, line, facts):
+        return stopped_server(host, line, client)
     servers = matching_servers(host, line, client)
     if len(servers) > 1:
         member = f"server {line.id}" if line else f"the server at {client}"

@@ -28,6 +28,15 @@ def matching_servers(host: HostSetup, line: Server | None, client: HostPort | No
     return _matching_by_ports(on_host, line, client) or contained or _matching_by_files(on_host, line, client)
 
 
+def stopped_server(host: HostSetup, line: Server | None, client: HostPort | None) -> ServerSetup | None:
+    """The member among the installed servers. None if several fit, because one may be a release that was left behind."""
+    agreeing = [server for server in host.installed if server.my_id is not None and _files_agree(server, line, client)]
+    with_unit = [server for server in agreeing if server.unit]
+    where_expected = [server for server in agreeing if server.same]
+    best = with_unit or where_expected or agreeing
+    return best[0] if len(best) == 1 else None
+
+
 def _is_contained_member(server: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
     """Containers of one host may have the same ports in their own networks. So their ids and published ports decide."""
     if server.container is None:
@@ -105,9 +114,10 @@ def _is_reached(listening: str, resolved: tuple[str, ...]) -> bool:
 
 
 def _files_agree(server: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
-    if line is None:
-        return client is not None and server.settings.get("clientPort") == str(client.port)
     own_line = own_line_of(server)
+    if line is None:
+        port = str(own_line.client.port) if own_line and own_line.client else server.settings.get("clientPort")
+        return client is not None and port == str(client.port)
     if own_line is None or own_line.id != line.id:
         return False
     own_ports = {address.election_port for address in own_line.addresses}

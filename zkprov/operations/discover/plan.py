@@ -20,7 +20,7 @@ from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.operations.discover.containers import CONTAINER_FIELDS, container_gaps
 from zkprov.operations.discover.releases import missing_checksum, needed_releases, release_entries
-from zkprov.operations.discover.start_commands import COMMANDS, commands_of, why_no_commands
+from zkprov.operations.discover.start_commands import COMMANDS, commands_of, usual_commands, why_no_commands
 from zkprov.operations.discover.values import (
     DEFAULTS,
     Gap,
@@ -111,6 +111,7 @@ def draft_of(
     by_member = {member.name: _member_values(member, live, security, unfit, gaps) for member in members}
     hosts, shared = _divide(by_member)
     _keep_from_new_hosts(members, hosts, shared)
+    gaps += _unknown_starts(members, hosts)
     shared |= {field: value for field, value in security.values.items() if value != DEFAULTS[field]}
     shared |= _release_values(members, unfit, gaps)
     shared |= _setting_values(members, wish, security, unfit, gaps)
@@ -157,7 +158,7 @@ def _with_known_folders(members: Sequence[Member], gaps: list[Gap]) -> Sequence[
     for member in left_out:
         gaps += gaps_of_unread(member)
         what = "it is not in the inventory, because it shares a machine and its folders are unknown"
-        gaps.append(Gap((member.name,), what, "repeat this when it runs"))
+        gaps.append(Gap((member.name,), what, "add it manually, like the others"))
     return [member for member in members if member not in left_out]
 
 
@@ -252,7 +253,7 @@ def _add_start_values(member: Member, values: Values, unfit: Unfit) -> Iterator[
     if not member.reach:
         for field in NOT_ON_THIS_MACHINE:
             values.pop(field, None)
-    if "start_command" in values:
+    if "start_command" in values or setup.has_unknown_start:
         return
     if not member.reach:
         values["classpath"] = setup.classpath
@@ -260,6 +261,20 @@ def _add_start_values(member: Member, values: Values, unfit: Unfit) -> Iterator[
     if member.reach or setup.supervised or setup.shared_unit or setup.secret_variables:
         how = "give it a unit of its own, or set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"
         yield Gap((member.name,), why_no_commands(setup), how)
+
+
+def _unknown_starts(members: Sequence[Member], hosts: Mapping[str, Values]) -> Iterator[Gap]:
+    """The stopped servers that get no unit and no commands from the other members."""
+    units = {member.setup.unit for member in members if member.reach and member.setup and member.setup.unit}
+    for member in members:
+        setup = member.setup
+        if setup is None or not setup.has_unknown_start or len(units) == 1 or "start_command" in hosts[member.name]:
+            continue
+        how = "set zkprov_unit, or zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"
+        if commands := usual_commands(setup):
+            variables = ", ".join(f"{variable_of(field)}: `{command}`" for field, command in commands.items())
+            how = f"if zkServer.sh started it without variables, set {variables}"
+        yield Gap((member.name,), "the server is stopped, and no unit shows how it is started", how)
 
 
 def gaps_of_unread(member: Member) -> Iterator[Gap]:
@@ -274,7 +289,8 @@ def gaps_of_unread(member: Member) -> Iterator[Gap]:
     elif setup is None and host.hidden:
         yield Gap(servers, "the host hides the processes of other users", "read it as root", blind=True)
     elif setup is None:
-        yield Gap(servers, "no server with these ports runs there", "start the server, then repeat this", blind=True)
+        what = "no server with these ports runs there, and its files were not found"
+        yield Gap(servers, what, "check its values in the inventory manually", blind=True)
     elif setup.contained:
         client_port = for_clients(member).get("client_port")
         yield from (Gap(servers, what, how) for what, how in container_gaps(setup, client_port))
@@ -373,8 +389,8 @@ def _keep_from_new_hosts(members: Sequence[Member], hosts: dict[str, Values], sh
 
 
 def _may_use(member: Member, field: str, value: Any) -> bool:
-    """Only a host that was not read gets the commands of the others."""
-    if field not in COMMANDS or member.setup is None:
+    """Only a host that does not show its own commands gets those of the others."""
+    if field not in COMMANDS or member.setup is None or member.setup.has_unknown_start:
         return True
     return bool(commands_of(member.setup).get(field) == value)
 
@@ -498,6 +514,8 @@ def _may_differ(host: InventoryHost, member: Member, field: str, running: Any) -
             return not host.posture.has_secure_port
         case "config_dir" | "config_file":
             return _names_same_zoo_cfg(host, member)
+        case "user" | "log_dir" if member.setup and not member.setup.pid:
+            return True  # files only suggest these
         case "user":
             return host.is_local
         case "compose_project" | "compose_env_file":

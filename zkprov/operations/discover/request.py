@@ -32,7 +32,7 @@ from zkprov.operations.discover.host_reader import (
     read_hosts,
     wanted_for,
 )
-from zkprov.operations.discover.matching import server_on
+from zkprov.operations.discover.matching import server_on, stopped_server
 from zkprov.operations.discover.values import (
     Gap,
     Member,
@@ -70,7 +70,7 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> DiscoveredEns
     was found, or if every host refuses the login.
     """
     topology = topology_of(ensemble.survey())
-    asked = [facts for facts in topology.survey.servers if "connect" in facts.known_as]
+    asked = topology.survey.from_connect
     reader = SetupReader(ensemble, access)
 
     gaps: tuple[Gap, ...] = ()
@@ -177,7 +177,7 @@ def _check_any_server(members: Sequence[Member], asked: Sequence[ServerFacts]) -
     elif in_containers:
         remedy = (*in_containers, *_APPLY_EDIT)
     elif any(member.host.hostname and member.reach for member in members):
-        remedy = "no server runs there: start it, or name the host of another member"
+        remedy = "no unit or zoo.cfg there shows this server: name another member, or write the inventory manually"
     else:
         remedy = "check names and ports. The client port is clientPort in zoo.cfg, usually 2181"
     reasons = "; ".join(dict.fromkeys(str(facts.srvr) for facts in asked))
@@ -206,8 +206,12 @@ def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, Invent
     hosts = [host for host in inventory.hosts if not topology.is_gone(host)]
     setups |= read_hosts(ensemble, [(host, _wanted_by_inventory(host)) for host in hosts if host.is_absent])
 
+    idle = [host for host in present if not setups[host.name].servers and not setups[host.name].problem]
+    setups |= read_hosts(ensemble, [(host, _wanted_by_inventory(host, installed=True)) for host in idle])
+
     servers = [server for setup in setups.values() for server in setup.servers]
-    live = _reported_configuration(topology) or members_on_disks(servers)
+    stopped = [server for setup in setups.values() for server in setup.installed if server.same]
+    live = _reported_configuration(topology) or members_on_disks(servers or stopped)
     if live is None:
         raise _no_configuration_error(setups)
 
@@ -246,31 +250,33 @@ def _member_on(host: InventoryHost, line: Server, topology: Topology, setup: Hos
         reach = host.access.host
     else:
         reach = host.address
+    facts = topology.survey.by_name(host.name)
     return Member(
         name=host.name,
         line=line,
-        facts=topology.survey.by_name(host.name),
+        facts=facts,
         reach=reach,
         host=setup,
-        setup=only_server(host.name, setup, line, host.client),
+        setup=only_server(host.name, setup, line, facts),
     )
 
 
 def _must_read_again(setup: HostSetup, line: Server) -> bool:
     """Whether the member has other ports or another address than the inventory says."""
-    if setup.problem:
+    if setup.problem or (stopped_server(setup, line, client=None) and not setup.others):
         return False
     is_resolved = all(address.host in setup.addresses for address in line.addresses)
     return not is_resolved or server_on(setup, line, client=None) is None
 
 
-def _wanted_by_inventory(host: InventoryHost) -> Wanted:
+def _wanted_by_inventory(host: InventoryHost, *, installed: bool = False) -> Wanted:
     """The server that an inventory means. If its files are elsewhere, it is the only server of a host of its own."""
     return Wanted(
         ports=frozenset({host.client_port, host.quorum_port, host.election_port}),
         zoo_cfgs=tuple(dict.fromkeys((host.zoo_cfg, f"{host.config_dir}/zoo.cfg"))),
         alone=not host.is_local and not host.other_servers,
         names=frozenset({host.address}),
+        installed=installed,
     )
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import shlex
 
+from msgspec.structs import replace
+
 from zkprov.model.host.server_setup import ServerSetup, Supervised
 from zkprov.model.text.shell import WITHHELD, shell_command
 
@@ -22,6 +24,13 @@ def commands_of(setup: ServerSetup) -> dict[str, str]:
     if setup.script and setup.pid_file and not setup.secret_variables:
         return _by_script(setup)
     return {}
+
+
+def usual_commands(setup: ServerSetup) -> dict[str, str]:
+    """For a stopped server: the commands if it was started as ZooKeeper's guide says. Only the operator knows that."""
+    if not (setup.script and setup.user and setup.data_dir):
+        return {}
+    return _by_script(replace(setup, pid_file=f"{setup.data_dir}/zookeeper_server.pid"))
 
 
 def why_no_commands(setup: ServerSetup) -> str:

@@ -213,7 +213,7 @@ def _values_on_host(setup: ServerSetup) -> Values:
     values: Values = {
         "config_dir": setup.config_dir,
         "user": setup.user,
-        "java": setup.java or "java",
+        "java": "" if setup.has_unknown_start else setup.java or "java",
         "data_dir": setup.data_dir,
         "data_log_dir": setup.data_log_dir,
         "log_dir": setup.log_dir,
@@ -229,7 +229,8 @@ def _values_on_host(setup: ServerSetup) -> Values:
     if secure_port.isdigit():
         values["secure_client_port"] = int(secure_port)
 
-    if setup.settings:
+    # only a process shows whether the release has an AdminServer without being asked for one
+    if setup.settings and (setup.pid or setup.effective.keys() & {"admin.enableServer", "admin.serverPort"}):
         values["admin_port"] = _admin_port(setup)
         address = setup.effective.get("admin.serverAddress", "")
         if address and address not in WILDCARDS and not loopback(address):

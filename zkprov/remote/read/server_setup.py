@@ -1,4 +1,4 @@
-"""Prints how the running ZooKeeper servers of this host are set up: files, ports, user, Java, and what starts them. It changes nothing.
+"""Prints how the ZooKeeper servers of this host are set up: files, ports, user, Java, and what starts them. It changes nothing.
 
 Any user can start a process with the command line of a server, and name any file on it. So a file is read only if the user of that process
 may read it. `zkprov.observe.host.server_setup` interprets the answer.
@@ -33,6 +33,7 @@ from ..process.supervisor import supervised_by
 from ..process.tcp_peers import LISTENS, LOCAL, STATE, readable, socket_table, split_endpoint
 from ..secrets.disclosure import hidden_in_comment, masked_from, public_flag
 from ..secrets.disclosure_files import is_public_variable
+from ..shell.words import UNKNOWN
 from ..software.server_software import (
     DEFAULT_INSTALL_DIR,
     JAR_OF_RELEASE,
@@ -51,7 +52,10 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
+    from .stopped_servers import Installation
 
+
+NO_PROCESS = 0
 MOST = 1000000
 """Bytes of one file."""
 LOGS = re.compile(r".*\.(log|out)(\.\d+)?")
@@ -66,7 +70,8 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     """The servers that were asked for, and where the other ones listen. The files of those are not read.
 
     `zoo_cfgs`: paths of a server's file, perhaps by another name. `ports`: on which a server listens. `alone`: whether the only server of
-    this host was meant, if none of these files exists. `names`: host names to resolve.
+    this host was meant, if none of these files exists. `names`: host names to resolve. `installed`: whether to describe servers by
+    their files too, for one that is stopped.
     """
     running = [(command, listening_ports(command.pid)) for command in list_server_commands()]
     absent = not any(os.path.exists(path) for path in wanted["zoo_cfgs"])
@@ -99,6 +104,7 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
         "hostname": socket.gethostname(),
         "servers": servers,
         "others": others,
+        "installed": describe_installed(wanted["zoo_cfgs"]) if wanted["installed"] else [],
         "hidden": hidden,
         "install_dir_taken": is_foreign_release(DEFAULT_INSTALL_DIR),
         "addresses": {name: own_addresses(name) for name in wanted["names"]},
@@ -171,31 +177,86 @@ def describe_server(pid: int, words: "list[bytes]", argument: bytes) -> "dict[st
     unit = unit_of_server(pid)
     classpath = classpath_entries(written_classpath(words, variables), path_of_process(pid, "."))
     own_unit = unit["name"][: -len(".service")] if unit["own"] else ""
-    install_dir = install_dir_of_unit(own_unit) if own_unit else ""
-    if own_unit and zoo_cfg.endswith(".config/zoo.cfg"):
-        zoo_cfg = former_place(zoo_cfg, classpath, text_of_unit(own_unit))
     answer = {
         "pid": pid,
         "user": user_name_of(owner.st_uid),
-        "zoo_cfg": zoo_cfg,
         "contained": contained,
         "problem": problem or unread,
         "data_dir": data,
         "data_log_dir": path_of_process(pid, settings.get("dataLogDir", "")),
         "myid": text_or_empty(data + "/myid", owner).strip()[:20] if data else "",
-        "classpath": ":".join(classpath),
-        # the command line of an adopted server names the former jars
-        "release": release_started_by(own_unit, install_dir) or release_of_jars(classpath),
-        "install_dir": install_dir,
         "java": java_of_process(pid, words),
         "log_dir": log_dir(pid, words),
         "unit": unit,
         "supervised": None if unit["own"] or contained else supervised_by(lineage_of(pid)),
     }  # type: dict[str, Any]
+    answer.update(describe_software(zoo_cfg, classpath, own_unit))
     answer.update(describe_settings(words, text, members))
     answer.update(start_script(pid, words, classpath, data, owner))
     answer.update(describe_logins(pid, words, settings, owner))
     return answer
+
+
+def describe_installed(expected: "list[str]") -> "list[dict[str, Any]]":
+    from .stopped_servers import find_installations, rights_for
+
+    setups = []
+    for installation in find_installations(list(expected)):
+        same = [path for path in expected if os.path.realpath(path) == os.path.realpath(installation.zoo_cfg)]
+        # a folder that we may not enter
+        with contextlib.suppress(OSError):
+            setups.append(dict(describe_installation(installation, rights_for(installation)), same=same))
+    return setups
+
+
+def describe_installation(installation: "Installation", owner: "os.stat_result") -> "dict[str, Any]":
+    """Like `describe_server`, with the unit's command in place of a process."""
+    zoo_cfg, unit, user, start = installation
+    words = [os.fsencode(word) for word in [start.java_path, *start.options] if UNKNOWN not in word]
+    text, problem = content(zoo_cfg, owner)
+    settings = properties(text or "")
+
+    def path_in(key: str) -> str:
+        path = os.path.join(start.environment.get("PWD", ""), settings[key]) if settings.get(key) else ""
+        return os.path.normpath(path) if path.startswith("/") else ""
+
+    members, unread = dynamic_file(NO_PROCESS, path_in("dynamicConfigFile"), owner)
+    data = path_in("dataDir")
+    if not user and data and os.path.exists(data + "/version-2"):
+        user = user_name_of(os.stat(data + "/version-2").st_uid)
+    beside = os.path.dirname(os.path.dirname(zoo_cfg)) + "/lib/*"
+    classpath = classpath_entries(":".join(start.classpath) if unit else beside, "/")
+    answer = {
+        "pid": NO_PROCESS,
+        "ports": None,
+        "user": user,
+        "contained": False,
+        "problem": problem or unread,
+        "data_dir": data,
+        "data_log_dir": path_in("dataLogDir"),
+        "myid": text_or_empty(data + "/myid", owner).strip()[:20] if data else "",
+        "java": java_of_process(NO_PROCESS, words),
+        "log_dir": log_dir_by_flags(NO_PROCESS, words),
+        "unit": {"name": unit, "own": bool(unit)},
+        "script": script_beside(classpath),
+    }  # type: dict[str, Any]
+    answer.update(describe_software(zoo_cfg, classpath, unit))
+    answer.update(describe_settings(words, text, members))
+    answer.update(describe_logins(NO_PROCESS, words, settings, owner))
+    return answer
+
+
+def describe_software(zoo_cfg: str, classpath: "list[str]", own_unit: str) -> "dict[str, Any]":
+    """The fields that an adoption changes behind the command line: it moves zoo.cfg, and shows the unit other jars."""
+    install_dir = install_dir_of_unit(own_unit) if own_unit else ""
+    if own_unit and zoo_cfg.endswith(".config/zoo.cfg"):
+        zoo_cfg = former_place(zoo_cfg, classpath, text_of_unit(own_unit))
+    return {
+        "zoo_cfg": zoo_cfg,
+        "classpath": ":".join(classpath),
+        "release": release_started_by(own_unit, install_dir) or release_of_jars(classpath),
+        "install_dir": install_dir,
+    }
 
 
 def describe_settings(words: "list[bytes]", zoo_cfg: "str | None", members: "str | None") -> "dict[str, Any]":

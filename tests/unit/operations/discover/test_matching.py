@@ -14,7 +14,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.server_setup import HostSetup, ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Reach
+from zkprov.model.survey.facts import Reach, ServerFacts
 from zkprov.operations.discover import host_reader
 from zkprov.operations.discover.host_reader import SetupReader, only_server
 
@@ -41,7 +41,8 @@ def test_behind_nat_any_address_but_loopback_counts() -> None:
 
 def test_a_member_whose_own_line_has_loopback_is_found_by_its_client_port() -> None:
     member = listening("127.0.1.1", HostPort("::", 2181))
-    assert only_server("zk1", HostSetup((member,), addresses=OWN), LINE, HostPort("zk1", 2181)) == member
+    asked = ServerFacts("zk1", HostPort("zk1", 2181))
+    assert only_server("zk1", HostSetup((member,), addresses=OWN), LINE, asked) == member
 
 
 def test_two_matching_processes_are_refused() -> None:

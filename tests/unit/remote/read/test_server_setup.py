@@ -14,10 +14,13 @@ from tests.real.driver import wait_for
 from tests.support.another_user import UID
 from tests.support.host_readers import real_machines
 from zkprov.hosts.local.processes import MAIN_CLASS
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.server_setup import ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.observe.host.server_setup import Wanted
-from zkprov.remote.read import server_setup
+from zkprov.observe.host.server_setup import Wanted, setup_of
+from zkprov.operations.discover.matching import stopped_server
+from zkprov.remote.read import server_setup, stopped_servers
+from zkprov.remote.software import unit_files
 from zkprov.remote.software.server_software import former_place, is_foreign_release
 
 pytestmark = pytest.mark.programs
@@ -67,7 +70,7 @@ def test_describes_a_server_from_its_files_and_its_process(zoo_cfg: Path, proces
 
 
 def test_the_files_of_other_servers_are_not_read(zoo_cfg: Path, process: int) -> None:
-    answer = server_setup.main({"ports": [], "zoo_cfgs": [], "alone": False, "names": []})
+    answer = server_setup.main({"ports": [], "zoo_cfgs": [], "alone": False, "names": [], "installed": False})
     assert str(zoo_cfg) not in {one["zoo_cfg"] for one in answer["servers"]}
     assert {"zoo_cfg": str(zoo_cfg), "ports": []} in answer["others"]
 
@@ -141,3 +144,38 @@ def test_a_moved_zoo_cfg_is_known_by_the_link_that_an_adoption_has_left(tmp_path
     unit = f"ExecStart=/usr/bin/zookeeper-server-start {tmp_path}/zookeeper.properties"
     assert former_place(moved, [], unit) == f"{tmp_path}/zookeeper.properties"
     assert former_place(moved, [], "ExecStart=/bin/true") == moved
+
+
+class TestStoppedServer:
+    @pytest.fixture(autouse=True)
+    def _own_folders(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        for module in (unit_files, stopped_servers):
+            monkeypatch.setattr(module, "UNIT_FOLDERS", [str(tmp_path)])
+        monkeypatch.setattr(stopped_servers, "USUAL_PLACES", [f"{tmp_path}/*/zoo.cfg"])
+        monkeypatch.setattr(server_setup, "list_server_commands", list)
+
+    @staticmethod
+    def found(*expected: Path, port: int = 2181) -> ServerSetup | None:
+        wanted = {"ports": [], "zoo_cfgs": list(map(str, expected)), "alone": False, "names": [], "installed": True}
+        return stopped_server(setup_of(server_setup.main(wanted)), None, HostPort("zk3", port))
+
+    def test_is_described_by_its_unit(self, zoo_cfg: Path, tmp_path: Path) -> None:
+        start = f"ExecStart=/usr/bin/java -Xmx64m -cp /a.jar {MAIN_CLASS} conf/zoo.cfg"
+        (tmp_path / "coord.service").write_text(f"[Service]\nWorkingDirectory={tmp_path}\n{start}\n")
+        (tmp_path / "alias.service").symlink_to("coord.service")
+        found = self.found()
+        assert (found.unit, found.zoo_cfg, found.my_id, found.heap) == ("coord", str(zoo_cfg), 3, "64m")
+        assert found.data_dir == str(tmp_path / "data") and "c4nary" not in str(found)
+        assert self.found(port=2182) is None
+
+    def test_of_two_files_only_an_expected_one_is_taken(self, zoo_cfg: Path, tmp_path: Path) -> None:
+        assert self.found().has_unknown_start
+        (tmp_path / "former").mkdir()
+        (tmp_path / "former/zoo.cfg").write_text(zoo_cfg.read_text())
+        assert self.found() is None
+        assert self.found(zoo_cfg).zoo_cfg == str(zoo_cfg)
+
+    def test_its_files_are_read_with_the_rights_of_its_user(self, zoo_cfg: Path, tmp_path: Path) -> None:
+        (tmp_path / "zk.service").write_text(f"[Service]\nUser=nobody\nExecStart=/bin/java {MAIN_CLASS} {zoo_cfg}\n")
+        zoo_cfg.chmod(0o600)
+        assert self.found() is None

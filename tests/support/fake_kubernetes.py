@@ -6,6 +6,7 @@ import base64
 import contextlib
 import hashlib
 import json
+import ssl
 import struct
 import threading
 from collections.abc import Callable, Iterator
@@ -87,7 +88,7 @@ class FakeKubernetes:
     `answers`: the end of a path → a status and a body, in place of the usual answer
     """
 
-    def __init__(self) -> None:
+    def __init__(self, tls: ssl.SSLContext | None = None) -> None:
         self.objects: dict[tuple[str, str], Document] = {}
         self.forbidden: set[str] = set()
         self.answers: dict[str, tuple[int, object]] = {}
@@ -100,6 +101,9 @@ class FakeKubernetes:
         self._server = _Server(("127.0.0.1", 0), _Request)
         self._server.cluster = self
         self.url = f"http://127.0.0.1:{self._server.server_port}"
+        if tls is not None:
+            self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
+            self.url = self.url.replace("http", "https")
         threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True).start()
 
     def stop(self) -> None:
@@ -173,7 +177,7 @@ class _Request(BaseHTTPRequestHandler):
         cluster.asked.append(wanted)
         cluster.last_headers = self.headers.items()
 
-        if self.headers["Authorization"] != f"Bearer {cluster.token}":
+        if cluster.token and self.headers["Authorization"] != f"Bearer {cluster.token}":
             self._answer(401, {"kind": "Status", "message": "Unauthorized"})
         elif resource in cluster.forbidden:
             verb = "create" if self.command == "POST" else "get" if name else "list"

@@ -13,7 +13,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.limits import KEY_FILE
 from zkprov.model.security.tls_mode import ClientFiles
-from zkprov.model.text.shell import shell_command
+from zkprov.system.secret_files import check_private
 
 
 class Tls(msgspec.Struct, frozen=True):
@@ -77,15 +77,9 @@ def context_of(files: ClientFiles, named: str = "zkprov_{}_file") -> ssl.SSLCont
 
 def _check_key_is_private(path: str, setting: str) -> None:
     try:
-        mode = Path(path).stat().st_mode
+        check_private(path, "the key")
     except OSError as error:
         raise BadInput(f"{setting}: {_reason(error, '')}", place=path, remedy="name the certificate's key") from None
-    if mode & 0o077:
-        raise BadInput(
-            f"others can read the key (mode {mode & 0o777:04o})",
-            place=path,
-            remedy=shell_command("chmod 600 {}", str(path)),
-        )
 
 
 def _reason(error: OSError, otherwise: str) -> str:

@@ -27,7 +27,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.limits import PASSWORD_FILE
 from zkprov.model.security.tls_mode import ClientFiles
 from zkprov.model.text.saved_text import decoded, odd_character
-from zkprov.model.text.shell import shell_command
+from zkprov.system.secret_files import check_private
 
 _SECURITY = ("posture", "super_dn", "enforce_auth")
 _SASL = ("quorum_sasl", "quorum_sasl_user", "client_sasl", "sasl_user", "sasl_super")
@@ -204,13 +204,10 @@ def read_password(path: str, variable: str) -> str:
 def _read_private(path: str, name: str, unreadable: str, variable: str) -> str:
     """The text of a file. Raises `BadInput` if others can read it. `name`, `unreadable`: for the errors."""
     try:
-        mode = Path(path).stat().st_mode
         content = limited_read.read_bytes(path, PASSWORD_FILE)
+        check_private(path, name)
     except OSError as error:
         raise BadInput(f"{unreadable}: {error.strerror}", place=path, remedy=f"correct {variable}") from None
-    if mode & 0o077:
-        what = f"others can read {name} (mode {mode & 0o777:04o})"
-        raise BadInput(what, place=path, remedy=shell_command("chmod 600 {}", str(path)))
     return decoded(content, path).replace("\r\n", "\n").replace("\r", "\n")
 
 

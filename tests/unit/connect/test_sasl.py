@@ -278,8 +278,8 @@ def test_sasl_credentials_come_from_the_options(tmp_path: Path, monkeypatch: pyt
         sasl_of_options("kafka", "")
     with pytest.raises(BadInput, match="--sasl-user: not the name of a SASL user"):
         sasl_of_options('a"b', str(file))
-    file.chmod(0o640)
-    with pytest.raises(BadInput, match=r"others can read --sasl-password-file \(mode 0640\)"):
+    file.chmod(0o660)
+    with pytest.raises(BadInput, match=r"others can read --sasl-password-file \(mode 0660\)"):
         sasl_of_options("kafka", str(file))
 
 

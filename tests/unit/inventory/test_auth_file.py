@@ -29,7 +29,7 @@ class TestAuthFile:
         assert inventory.auth_file == str(auth) and "hidden" not in repr(inventory)
         assert read_auth(str(auth)) == ("digest", "super:hidden")
 
-    @pytest.mark.parametrize("mode", [0o640, 0o604, 0o644, 0o660])
+    @pytest.mark.parametrize("mode", [0o650, 0o604, 0o644, 0o660])
     def test_a_file_that_others_can_read_is_refused(self, auth: Path, mode: int) -> None:
         auth.chmod(mode)
         problem = refused(listed(zk1={"zkprov_auth_file": str(auth)}))

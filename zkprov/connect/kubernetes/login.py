@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import math
 import os
 import re
 import threading
@@ -24,6 +25,8 @@ from zkprov.model.limits import KUBECONFIG
 
 DEFAULT_FILE = "~/.kube/config"
 INSTALL = "pip install 'zkprov[kubernetes]'"
+LOGINS_APART_S = 10.0
+"""Credentials that stay wrong must not start a plugin for each request."""
 
 
 Headers = list[tuple[str, str]]
@@ -51,10 +54,18 @@ class Login:
     """`configuration`: the client's. `context`: its name in the kubeconfig; empty within a pod.
 
     `impersonation`: the headers that each request needs in addition to `headers`
+    `credentials`: the configuration of the latest login, of which only the token and the client certificate are used
+    `proxy_url`: that in the kubeconfig
     """
 
-    def __init__(self, configuration: Any, context: str = "", impersonation: Headers | None = None) -> None:
+    def __init__(
+        self, configuration: Any, context: str = "", impersonation: Headers | None = None, proxy_url: str = ""
+    ) -> None:
         self.configuration = configuration
+        self.credentials = configuration
+        self.proxy_url = proxy_url
+        self._certificate_ends = _end_of_certificate(configuration.cert_file)
+        self._next_login_at = 0.0
         self.context = context
         self.impersonation = impersonation or []
         self._renewing = threading.Lock()
@@ -68,6 +79,8 @@ class Login:
 
     def headers(self) -> dict[str, str]:
         """The header with the token, which is renewed if it has expired. Raises `ApiError`."""
+        if time.time() >= self._certificate_ends:
+            self.replace(self.credentials)  # a gateway would end the handshake, and send no 401
         asked_at = time.monotonic()
         with self._renewing:
             # otherwise each thread that has waited would wait for a plugin that hangs, one after the other
@@ -80,13 +93,45 @@ class Login:
                 self._failed_at = time.monotonic()
                 raise
 
+    def replace(self, outdated: Any) -> bool:
+        """Logs in again, unless another thread has. Returns whether `credentials` are newer ones now. Raises `ApiError`."""
+        with self._renewing:
+            if self.credentials is outdated and time.monotonic() >= self._next_login_at:
+                try:
+                    self._log_in_again()
+                finally:
+                    self._next_login_at = time.monotonic() + LOGINS_APART_S
+            return self.credentials is not outdated
+
+    def _log_in_again(self) -> None:
+        try:
+            fresh = log_in(self.context)
+        except BadInput as error:
+            raise _no_credentials(error.problem) from None
+        # the context may mean another cluster by now, whose token this one must not get
+        if (fresh.configuration.host, fresh.impersonation) == (self.configuration.host, self.impersonation):
+            self.credentials = fresh.configuration
+            self._certificate_ends = fresh._certificate_ends
+
     def _renewed_headers(self) -> dict[str, str]:
         with _failures_of_plugins():
             try:
-                settings = self.configuration.auth_settings()
+                settings = self.credentials.auth_settings()
             except Exception as error:  # each provider of tokens has its own exceptions
                 raise _no_credentials(type(error).__name__) from None
         return {setting["key"]: setting["value"].strip() for setting in settings.values() if setting["value"]}
+
+
+def _end_of_certificate(path: str | None) -> float:
+    """In seconds since 1970. Infinite without a usable certificate; the first connection reports an unusable one."""
+    if not path:
+        return math.inf
+    from cryptography import x509
+
+    try:
+        return x509.load_pem_x509_certificate(read_bytes(path, KUBECONFIG)).not_valid_after_utc.timestamp()
+    except (OSError, ValueError):
+        return math.inf
 
 
 def log_in(context: str = "") -> Login:
@@ -144,8 +189,10 @@ def _from_kubeconfig(configuration: Any, files: list[Path], context: str) -> Log
             why = _without_values(error) if isinstance(error, ConfigException | OSError) else type(error).__name__
             remedy = "check it with: kubectl config view"
             raise BadInput(f"the context {context} cannot be used: {why}", place=place, remedy=remedy) from None
+    merged = list(documents.values())
+    cluster = _entry(merged, "cluster", _entry(merged, "context", context).get("cluster"))
     try:
-        return Login(configuration, context, _impersonation(list(documents.values()), context))
+        return Login(configuration, context, _impersonation(merged, context), str(cluster.get("proxy-url") or ""))
     except ValueError:
         problem = f"the context {context} cannot be used: `as` or a related field of its user is invalid"
         raise BadInput(problem, place=place, remedy="check it with: kubectl config view") from None
@@ -161,7 +208,7 @@ def _impersonation(documents: list[dict[str, Any]], context: str) -> Headers:
 
 
 def _entry(documents: list[dict[str, Any]], kind: str, name: object) -> dict[str, Any]:
-    """The first `context` or `user` with this name; empty if there is none."""
+    """The first `context`, `cluster` or `user` with this name; empty if there is none."""
     entries = (entry for document in documents for entry in document.get(f"{kind}s") or ())
     return next((entry.get(kind) or {} for entry in entries if entry.get("name") == name), {})
 

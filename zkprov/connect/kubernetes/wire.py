@@ -10,30 +10,36 @@ import json
 import ssl
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, NamedTuple
-from urllib.parse import unquote, urlencode, urlsplit
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from urllib.parse import urlencode
 
 from zkprov.connect.kubernetes.errors import ApiError, Failure, unreachable
 from zkprov.connect.kubernetes.login import Headers, Login
+from zkprov.connect.kubernetes.proxy import proxy_for, websocket_options
 from zkprov.model.limits import KUBERNETES_ANSWER
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.system.clock import sleep
 from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
     from websocket import WebSocket
 
+T = TypeVar("T")
 Query = Sequence[tuple[str, str]]
 
 CHANNELS = "v4.channel.k8s.io"
 """The protocol of `exec` and `portforward`: the first byte of each message is the number of a channel."""
 PIECE = 65536
+KEPT_CONNECTIONS = 20
+SHORTEST_PAUSE_S = 1.0
 
 
 class ApiResponse(NamedTuple):
     status: int
     body: bytes
+    pause_s: float = SHORTEST_PAUSE_S
 
     @property
     def is_success(self) -> bool:
@@ -41,11 +47,12 @@ class ApiResponse(NamedTuple):
 
 
 class _Transport(NamedTuple):
-    """What depends on the client certificate, which a credential plugin may replace."""
+    """What depends on the client certificate, which a new login may replace."""
 
-    certificate: str | None
+    credentials: Any
     pool: Any
     tls: ssl.SSLContext
+    websocket_options: dict[str, Any]
 
 
 class Wire:
@@ -67,6 +74,31 @@ class Wire:
 
     def request(self, path: str, query: Query, timeout_s: float, body: object = None) -> ApiResponse:
         """GET; PATCH if the `body` is a list, which is a JSON patch; POST for any other `body`."""
+        # for an eviction, 429 is the answer of a disruption budget
+        waits = not path.endswith("/eviction")
+        return self._repeated(lambda left_s: self._request(path, query, left_s, body), timeout_s, waits=waits)
+
+    def open_websocket(self, path: str, query: Query, timeout_s: float) -> WebSocket | ApiResponse:
+        """The open websocket, which the caller closes; or the answer with which the API server has rejected it."""
+        return self._repeated(lambda left_s: self._open_websocket(path, query, left_s), timeout_s, waits=True)
+
+    def _repeated(self, send: Callable[[float], T], timeout_s: float, *, waits: bool) -> T:
+        """Sends again after a new login (401), and after a pause (429). With both answers, the API server has done nothing."""
+        credentials = self.login.credentials
+        deadline = Deadline(timeout_s)
+        answer = send(timeout_s)
+        is_rejected = isinstance(answer, ApiResponse) and answer.status == HTTPStatus.UNAUTHORIZED
+        if is_rejected and self.login.replace(credentials):
+            answer = send(timeout_s)
+        while waits and isinstance(answer, ApiResponse) and answer.status == HTTPStatus.TOO_MANY_REQUESTS:
+            left_s = deadline.left_s - answer.pause_s
+            if left_s < SHORTEST_PAUSE_S:
+                break
+            sleep(deadline.clock, answer.pause_s)
+            answer = send(left_s)
+        return answer
+
+    def _request(self, path: str, query: Query, timeout_s: float, body: object) -> ApiResponse:
         import urllib3
         from urllib3._collections import HTTPHeaderDict  # public only since urllib3 2
 
@@ -78,7 +110,7 @@ class Wire:
         if isinstance(body, list):
             method = "PATCH"
             headers["Content-Type"] = "application/json-patch+json"
-        # A kept connection may have been closed by now, so a GET is repeated once. A 429 is an answer, and is not.
+        # A kept connection may have been closed by now, so a GET is repeated once.
         retries = urllib3.Retry(total=1, connect=0, other=0, respect_retry_after_header=False)
         deadline = Deadline(timeout_s)
         try:
@@ -92,12 +124,11 @@ class Wire:
                 redirect=False,
                 preload_content=False,
             )
-            return ApiResponse(response.status, _read_body(response, deadline))
+            return ApiResponse(response.status, _read_body(response, deadline), _pause_s(response.headers))
         except (urllib3.exceptions.HTTPError, OSError, ValueError) as error:
             raise unreachable(error, self.login.server) from None
 
-    def open_websocket(self, path: str, query: Query, timeout_s: float) -> WebSocket | ApiResponse:
-        """The open websocket, which the caller closes; or the answer with which the API server has rejected it."""
+    def _open_websocket(self, path: str, query: Query, timeout_s: float) -> WebSocket | ApiResponse:
         import websocket
 
         headers = [f"{name}: {value}" for name, value in self._login_headers()]
@@ -112,10 +143,10 @@ class Wire:
                 subprotocols=[CHANNELS],
                 timeout=timeout_s,
                 redirect_limit=0,
-                **_proxy_options(transport.pool),
+                **transport.websocket_options,
             )
         except websocket.WebSocketBadStatusException as rejection:
-            return ApiResponse(rejection.status_code, rejection.resp_body or b"")
+            return ApiResponse(rejection.status_code, rejection.resp_body or b"", _pause_s(rejection.resp_headers))
         except (websocket.WebSocketException, OSError, ValueError) as error:
             raise unreachable(error, self.login.server) from None
 
@@ -136,18 +167,38 @@ class Wire:
 
     def _present_transport(self) -> _Transport:
         with self._lock:
-            if self._transport is None or self._transport.certificate != self._configuration.cert_file:
-                self._transport = _new_transport(self._configuration)
+            if self._transport is None or self._transport.credentials is not self.login.credentials:
+                self._transport = _new_transport(self.login)
             return self._transport
 
 
-def _new_transport(configuration: Any) -> _Transport:
+def _new_transport(login: Login) -> _Transport:
+    """The client's own pool is not used, because its rules for certificates and proxies are not those of kubectl."""
     import urllib3
-    from kubernetes.client.rest import RESTClientObject
+
+    cluster = login.configuration
+    credentials = login.credentials
+    proxy = proxy_for(cluster.host, login.proxy_url)
+    # urllib3 may change its context, and then check names itself, so websockets get another one
+    tls = _tls_context(cluster, credentials)
+    options: dict[str, Any] = {"ssl_context": tls, "cert_reqs": tls.verify_mode, "maxsize": KEPT_CONNECTIONS}
+    if cluster.tls_server_name:
+        options["server_hostname"] = cluster.tls_server_name
+    if proxy is not None:
+        options |= {"proxy_url": proxy.url, "proxy_headers": proxy.headers}
+    pool = urllib3.ProxyManager(**options) if proxy else urllib3.PoolManager(**options)
+    return _Transport(credentials, pool, _tls_context(cluster, credentials), websocket_options(proxy))
+
+
+def _tls_context(configuration: Any, credentials: Any) -> ssl.SSLContext:
+    """Like kubectl, it trusts a named CA that is no root, or lacks the extensions that Python demands from 3.13 on."""
+    import urllib3
 
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # Debian's Python leaves that to the system's configuration
     tls.minimum_version = ssl.TLSVersion.TLSv1_2
+    tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    tls.hostname_checks_common_name = False
     if not configuration.verify_ssl:
         tls.check_hostname = False
         tls.verify_mode = ssl.CERT_NONE
@@ -158,25 +209,18 @@ def _new_transport(configuration: Any) -> _Transport:
             tls.load_verify_locations(configuration.ssl_ca_cert)
         else:
             tls.load_default_certs()
-        if configuration.cert_file:
-            tls.load_cert_chain(configuration.cert_file, configuration.key_file, password="")
+        if credentials.cert_file:
+            tls.load_cert_chain(credentials.cert_file, credentials.key_file, password="")
     except OSError:
         problem = "a certificate or the key of the kubeconfig cannot be used"
         raise ApiError(Failure.UNAUTHORIZED, problem, remedy="get the present kubeconfig of the cluster") from None
-
-    if (configuration.proxy or "").startswith("socks"):
-        problem = "zkprov cannot reach the API server through a SOCKS proxy"
-        raise ApiError(Failure.UNREACHABLE, problem, remedy="use an HTTP proxy, or run zkprov in a Job")
-    return _Transport(configuration.cert_file, RESTClientObject(configuration).pool_manager, tls)
+    return tls
 
 
-def _proxy_options(pool: Any) -> dict[str, Any]:
-    """The options with which a websocket takes the same way as the requests of `pool`."""
-    if pool.proxy is None:
-        return {"http_no_proxy": ["*"]}
-    proxy = urlsplit(pool.proxy.url)
-    credentials = (unquote(proxy.username), unquote(proxy.password or "")) if proxy.username else None
-    return {"http_proxy_host": proxy.hostname, "http_proxy_port": proxy.port, "http_proxy_auth": credentials}
+def _pause_s(headers: Any) -> float:
+    """For how long an overloaded API server wants to be left alone."""
+    text = (headers or {}).get("retry-after", "")
+    return max(SHORTEST_PAUSE_S, float(text)) if text.isdecimal() else SHORTEST_PAUSE_S
 
 
 def _read_body(response: Any, deadline: Deadline) -> bytes:

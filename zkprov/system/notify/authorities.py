@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from requests.adapters import HTTPAdapter
+from urllib3.util.ssl_ import create_urllib3_context
 
 BUNDLE_VARIABLES = ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE")
 OPENSSL_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
@@ -31,13 +32,23 @@ class MachineAdapter(HTTPAdapter):
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> Any:
         host, pool = super().build_connection_pool_key_attributes(request, verify, cert)
         if verify is True and host["scheme"] == "https" and _machine_has_authorities():
-            return host, {**pool, "ssl_context": ssl.create_default_context()}
+            return host, {**pool, "ssl_context": _like_curl(ssl.create_default_context())}
+        if isinstance(verify, str) and host["scheme"] == "https":
+            # urllib3 loads the bundle into it
+            return host, {**pool, "ssl_context": _like_curl(create_urllib3_context())}
         return host, pool
 
     def cert_verify(self, conn: Any, url: str, verify: Any, cert: Any) -> None:
         super().cert_verify(conn, url, verify, cert)
         if verify is True and _machine_has_authorities():
             conn.ca_certs = None
+
+
+def _like_curl(context: ssl.SSLContext) -> ssl.SSLContext:
+    """From 3.13 on, Python rejects a CA without a key usage, which many private ones lack. Chains and names are still verified."""
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    return context
 
 
 def _machine_has_authorities() -> bool:

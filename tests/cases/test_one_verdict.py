@@ -15,7 +15,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.cases.cases import read
 from tests.cases.test_judge_cases import FILES, health_of
-from tests.support.surveys import healthy
+from tests.support.surveys import healthy, inventory
 from zkprov.checks.health import Health
 from zkprov.cli import zkprov
 from zkprov.cli.inspect import status
@@ -39,6 +39,8 @@ NAGIOS = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
 
 class FixedWatcher:
     """Stands for the surveys of a command."""
+
+    inventory = inventory(3)
 
     def __init__(self, health: Health) -> None:
         self._health = health

@@ -18,7 +18,6 @@ from tests.hosts.operator import DIGEST, PASSWORD
 from tests.real.driver import Done, Zkprov, mode, wait_for
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import parse_suggestion
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(1200)]
 SCRIPT = f"runuser -u zookeeper -- {without_unit.HOME}/bin/zkServer.sh"
@@ -40,8 +39,8 @@ def start_tarball(machines: Machines) -> str:
 
 
 def advised(done: Done, command: str) -> str:
-    steps = [parse_suggestion(line) for line in done.json["next"]]
-    found = [shlex.join(step.arguments) for step in steps if step.arguments[:1] == [command]]
+    """The first such command on the screen, without `zkprov`."""
+    found = re.findall(rf"(?m)^(?:next)? +zkprov ({command} .*?)(?:  |$)", done.out)
     assert found, done
     return found[0]
 
@@ -68,8 +67,8 @@ def test_the_advice_leads_from_the_addresses_to_a_safe_ensemble(
     hosts = [InventoryHost(machine.name, machine.address) for machine in machines]
     first_command = "status --connect " + ",".join(str(host.client) for host in hosts)
 
-    def run(line: str) -> Done:
-        return zkprov(*shlex.split(line), "--timeout", "20", "-o", "json", inventory=False, timeout_s=400)
+    def run(line: str, output: str = "json") -> Done:
+        return zkprov(*shlex.split(line), "--timeout", "20", "-o", output, inventory=False, timeout_s=400)
 
     def wait_until_serving(count: int) -> None:
         wait_for(lambda: sum(bool(mode(host)) for host in hosts) == count, 120, f"{count} servers to serve")
@@ -84,13 +83,15 @@ def test_the_advice_leads_from_the_addresses_to_a_safe_ensemble(
         assert (head["quorum"], head["severity"], len(status.json["servers"])) == (*expected, 3), status
 
         file = tmp_path / f"{count}.yml"
-        discover = advised(status, "discover").replace("USER", "ops").replace("hosts.yml", str(file))
+        discover = (
+            advised(run(first_command, "text"), "discover").replace("USER", "ops").replace("hosts.yml", str(file))
+        )
         discovered = run(f"{discover} --ssh-key {machines.key} --foreign-config-manager none").expect(0)
         assert [server["user"] for server in discovered.json["servers"]] == ["zookeeper"] * 3
         if count == 3:
             add_printed_commands(discovered, file)
         run(f"discover -i {file}").expect(0)
-        run(advised(run(advised(discovered, "status")), "restart") + " --yes").expect(0)
+        run(advised(run(discovered.json["next"][0].removeprefix("zkprov "), "text"), "restart") + " --yes").expect(0)
 
         wait_until_serving(3)
         head = run(first_command).json["ensemble"]

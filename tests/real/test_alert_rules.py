@@ -60,7 +60,7 @@ def during(minutes: int, made: FakeSurvey, step: int = 0, *, has_process: bool =
     if step:
         run = f'{{"run":"4f1c00","state":"running","head":{step},"attempt":0,"who":"ann'
         made = made.ledger(made.live.ids, run=run, lock_holder="ann" if has_process else "")
-    return Phase(minutes, metrics(status_document(made.health()), 0.0).decode())
+    return Phase(minutes, metrics(status_document(made.health()), 0.0, selection="--connect zk1:2181").decode())
 
 
 THREE = healthy(3)
@@ -116,7 +116,7 @@ def test_degraded_alert_names_the_failed_checks_and_ends_with_the_fault() -> Non
         "exp_labels": {"ensemble": "kafka-zk", "instance": "watch", "severity": "warning"},
         "exp_annotations": {
             "summary": summary,
-            "description": "Run `zkprov status -E kafka-zk`: it names the server, and what to do.",
+            "description": "Run `zkprov status --connect zk1:2181`: it names the server, and what to do.",
         },
     }
     expected = [

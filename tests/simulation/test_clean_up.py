@@ -17,7 +17,7 @@ def test_a_named_run_that_is_unfinished_on_another_ensemble_keeps_its_fence():
     scene.world.machines["zk1"].fence = ("aaaaaa", 0)
     error = scene.play("zkprov abort aaaaaa").error
     assert isinstance(error, BusyError)
-    assert error.remedy == "zkprov -i hosts.yml -E other abort aaaaaa"
+    assert error.remedy == "zkprov abort aaaaaa -i hosts.yml -E other"
     assert scene.world.machines["zk1"].fence == ("aaaaaa", 0)
 
 

@@ -21,6 +21,7 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.sources import ensemble_options
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
@@ -143,7 +144,7 @@ def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
         return None
     record = runner.journal.get_run(run)
     if record is not None and record.state in OPEN_STATES:
-        abort = shell_command("zkprov -i {:text} -E {:text} abort {}", record.inventory, record.ensemble, run)
+        abort = shell_command("zkprov abort {} ", run) + ensemble_options(record.inventory, record.ensemble)
         raise BusyError(f"run {run} is unfinished", place=record.ensemble, remedy=Suggestion(abort))
     return MOST_ATTEMPTS
 

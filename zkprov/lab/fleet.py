@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.lab.home import INVENTORY_FILE, RECORD_FILE, labs_home
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.sources import joined_sources, sources_of
+from zkprov.model.inventory.sources import ensemble_options, joined_sources, sources_of
 from zkprov.model.suggestion import Suggestion
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ def chosen_lab(labs: Labs, name: str | None, *, has_all: bool = False) -> str:
 def short_status_command(name: str) -> str:
     """The command that shows the health of a lab, for an operator whose settings name no inventory and no ensemble."""
     is_alone = list(running_labs()) == [name]
-    return "zkprov status" if is_alone else f"zkprov status -E {name}"
+    return "zkprov status" if is_alone else "zkprov status " + ensemble_options("", name)
 
 
 def read_labs(labs: Labs, limit: str | None = None, *, named: str | None = None) -> Fleet:

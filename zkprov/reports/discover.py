@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 
 import msgspec
 
 from zkprov.checks.cluster.server_reports import is_standalone
+from zkprov.model.inventory.sources import inventory_options
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.discover.plan import InventoryDraft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
@@ -119,7 +119,7 @@ def new_document(
 
 
 def _next_steps(draft: InventoryDraft, members: Sequence[Member], file: str) -> Iterator[str]:
-    option = f"-i {shlex.quote(file)}"
+    option = inventory_options(file)
     yield f"zkprov status {option}"
     if len(members) == 1 and members[0].facts is not None and is_standalone(members[0].facts):
         yield Suggestion(f"zkprov adopt {option}", "converts the standalone server into an ensemble of one").line()

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.server_reports import is_standalone
+from zkprov.model.inventory.connect_commands import suggest_discover
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import ServerFacts, Survey
-from zkprov.model.text.shell import shell_command
 
 CONVERT = Suggestion("zkprov adopt", "converts the standalone server into an ensemble of one, with one short outage")
 
@@ -34,8 +34,8 @@ def suggest_conversion(facts: ServerFacts) -> Suggestion:
     """The next command for the server of `lone_standalone`."""
     if "inventory" in facts.known_as:
         return CONVERT
-    discover = shell_command("zkprov discover --connect {}", str(facts.client))
-    return Suggestion(discover, "writes an inventory, with which zkprov adopt converts the server")
+    discover = suggest_discover([facts.client.host] if facts.client else [])
+    return discover._replace(purpose="writes an inventory, with which zkprov adopt converts the server")
 
 
 def _is_in_use(facts: ServerFacts) -> bool:

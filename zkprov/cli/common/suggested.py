@@ -6,6 +6,7 @@ environment is not repeated, because the next command gets it too.
 
 from __future__ import annotations
 
+import os
 import shlex
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 import click
 
 from zkprov.cli.common.arguments import arguments_from, command_path
-from zkprov.model.inventory.sources import inventory_options, joined_sources
+from zkprov.model.inventory.sources import ensemble_options, inventory_options, joined_sources, sources_of
 from zkprov.model.inventory.statefulset_commands import possible_with_statefulset
 from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestion, suggestion_lines
 from zkprov.model.text.shell import option_words
@@ -26,6 +27,9 @@ F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
 _TYPED = "zkprov.target"
 _SOURCES = {"playbooks", "templates"}
+_WITHOUT_INVENTORY = {"statefulset", "connect"}
+_ANY_INVENTORY = " -i INVENTORY"
+"""After `--connect`, for a command that needs hosts. Without it, that command would take a lab or the configured inventory."""
 _TARGETS = {
     "inventory",
     "ensemble",
@@ -79,6 +83,17 @@ def remember_joined(ctx: click.Context, param: click.Parameter, values: tuple[st
     return remember(ctx, param, ",".join(values) or None)
 
 
+def remember_ensemble(path: str, ensemble: str) -> None:
+    """For a command that shows a run of the journal: its suggestions are about the ensemble of that run."""
+    from zkprov.model.inventory.statefulset_source import statefulset_of
+
+    if statefulset_of(path):
+        options = {"statefulset": inventory_options(path)}
+    else:
+        options = {"inventory": inventory_options(path), "ensemble": ensemble_options("", ensemble)}
+    click.get_current_context().meta[_TYPED] = {name: f" {words}" for name, words in options.items()}
+
+
 def _typed() -> dict[str, str]:
     """Name of an option that selects the ensemble → the words for a command, with a blank before them."""
     ctx = click.get_current_context(silent=True)
@@ -88,10 +103,26 @@ def _typed() -> dict[str, str]:
 
 def typed_target() -> str:
     """`-i` and `-E`, or the StatefulSet with the login, as they were typed, with a blank before each; empty if none was."""
+    return _ANY_INVENTORY if "connect" in _typed() else _typed_selection()
+
+
+def _typed_selection() -> str:
     typed = _typed()
-    if "statefulset" in typed:
+    if typed.keys() & _WITHOUT_INVENTORY:
         return "".join(words for name, words in typed.items() if name not in _SOURCES)
     return "".join(typed.get(name, "") for name in ("inventory", "ensemble"))
+
+
+def lasting_target(path: str, ensemble: str) -> str:
+    """The options that select the ensemble of this inventory in another folder and environment, as an alert needs them."""
+    if _typed().keys() & _WITHOUT_INVENTORY:
+        return _typed_selection().strip()
+    return ensemble_options(absolute_sources(path) if path else "", ensemble)
+
+
+def absolute_sources(path: str) -> str:
+    """Links are not followed, because each deployment may give them another target."""
+    return joined_sources(map(os.path.abspath, sources_of(path)))
 
 
 def completed(suggestions: Iterable[Suggestion]) -> Suggestions:
@@ -122,6 +153,8 @@ def _missing_options(arguments: list[str]) -> str:
         return ""
 
     absent = {param.name for param in command.params} - present.keys()
+    if "connect" in typed and "connect" not in absent and "inventory" in absent:
+        return _ANY_INVENTORY
     return "".join(option for name, option in typed.items() if name in absent)
 
 

@@ -9,9 +9,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 import click
+from msgspec.structs import replace
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.suggested import completed_lines
 from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.selected_ensemble import ensemble_of
@@ -93,7 +95,8 @@ def prove(args: ProveArguments) -> None:
         with working("proving"):
             document = prove_survey(survey, search_s)
 
-    click.echo(as_json(document) if args.output == "json" else text(document))
+    shown = replace(document, next=completed_lines(document.next))
+    click.echo(as_json(document) if args.output == "json" else text(shown))
     exit_with(_EXIT_CODES[str(document.verdict)])
 
 

@@ -9,6 +9,7 @@ import click
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.output import print_document, replace_file
+from zkprov.cli.common.suggested import completed_lines, remember_ensemble
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.statefulset import ensemble_in_journal
 from zkprov.cli.running.journal import open_journal
@@ -44,6 +45,8 @@ def report(args: ReportArguments) -> None:
 
     RUN is an id from `zkprov history`, the beginning of one, or `last`. zkprov reads only the journal on this machine.
     """
+    from msgspec.structs import replace
+
     from zkprov.reports.run.build import run_report
     from zkprov.reports.run.text import markdown, show
 
@@ -53,6 +56,10 @@ def report(args: ReportArguments) -> None:
     with open_journal() as journal:
         record = journal.with_actual_state(journal.find_run(args.run, ensemble_in_journal(args.ensemble)))
         document = run_report(record, journal.events(record.id), str(journal.path))
+    if record.inventory and not prints_json:
+        remember_ensemble(record.inventory, record.ensemble)
+        attempts = [replace(attempt, next=list(completed_lines(attempt.next))) for attempt in document.attempts]
+        document = replace(document, attempts=attempts)
 
     if args.html is not None:
         _write_page(args.html, document)

@@ -15,7 +15,7 @@ import click
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.ci_reports import current_ci_recorder, report_options
 from zkprov.cli.common.output import exit_with, show, warn
-from zkprov.cli.common.suggested import completed_lines
+from zkprov.cli.common.suggested import completed_lines, lasting_target
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.inspect.fleet_status import fleet_status, show_fleet_status
 from zkprov.cli.inspect.statefulset_status import with_kubernetes_advice
@@ -115,7 +115,7 @@ def _show_once(args: StatusArguments) -> Health:
     with outlets(args.metrics_file, notify=None) as monitoring, _watcher(args.target, is_routine=True) as watcher:
         with working("asking the servers"):
             health = watcher.watch_until_clear()
-        monitoring.publish(health, _print(health, args.output, is_check=False))
+        monitoring.publish(health, _print(health, args.output, is_check=False), _selection(watcher))
     return health
 
 
@@ -172,13 +172,15 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
         began_s = watcher.clock.monotonic()
         health = watcher.once()
         document = _document(health)
-        monitoring.publish(health, document)
+        monitoring.publish(health, document, selection)
         monitoring.notify_of_change(document, began_s, origin)
         shown = _with_typed_target(document)
-        return WatchUpdate(document, [Surveyed(health, shown)]), partial(_screen(health, is_check=False), shown)
+        update = WatchUpdate(document, [Surveyed(health, shown)], selections={document.ensemble.name: selection})
+        return update, partial(_screen(health, is_check=False), shown)
 
     with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target, is_routine=True) as watcher:
         origin = origin_of(watcher.inventory)
+        selection = _selection(watcher)
         yield next_update
 
 
@@ -189,9 +191,10 @@ def _watching_fleet(args: StatusArguments) -> Iterator[NextUpdate]:
 
     def next_update() -> tuple[WatchUpdate, PrintFrame]:
         document, surveyed = fleet_status(fleet, args.target.timeout_s, strict=False)
-        return WatchUpdate(document, surveyed, fleet.own_labs), lambda out: show_seen(
-            document, own_labs=fleet.own_labs, out=out
-        )
+        path = "" if fleet.own_labs else document.inventory
+        selections = {row.ensemble: lasting_target(path, row.ensemble) for row in document.ensembles}
+        update = WatchUpdate(document, surveyed, fleet.own_labs, selections)
+        return update, lambda out: show_seen(document, own_labs=fleet.own_labs, out=out)
 
     fleet = selected_fleet(args.target, args.fleet)
     if args.notify:
@@ -295,7 +298,7 @@ def check(args: CheckArguments) -> None:
         health = watcher.with_brokers(health)
         health = watcher.with_passwords(health)
 
-    monitoring.publish(health, _print(health, args.output, is_check=True, trees=compared))
+    monitoring.publish(health, _print(health, args.output, is_check=True, trees=compared), _selection(watcher))
     overall = health.overall
     exit_with(overall.severity.plugin_code if is_plugin else overall.exit_code(strict=True))
 
@@ -321,6 +324,10 @@ def _watcher(target: TargetOptions, *, is_routine: bool) -> Watcher:
     return Watcher(ensemble_of(target), readiness=True, is_routine=is_routine, causes_s=causes_s)
 
 
+def _selection(watcher: Watcher) -> str:
+    return lasting_target(watcher.inventory.path, watcher.inventory.ensemble)
+
+
 def _document(health: Health, trees: Compared | None = None) -> StatusDocument:
     from zkprov.cli.running.runs_here import runs_here
     from zkprov.reports.status.document import status_document
@@ -333,7 +340,7 @@ def _print(health: Health, output: str, *, is_check: bool, trees: Compared | Non
     """Print the result, and return its document."""
     document = _document(health, trees)
     if (ci_recorder := current_ci_recorder()) is not None:
-        ci_recorder.judged(document)
+        ci_recorder.judged(_with_typed_target(document))
 
     if output == "json":
         _print_json(document, one_line=False)
@@ -367,7 +374,7 @@ def _print_json(document: object, *, one_line: bool) -> None:
 def _print_plugin_line(document: StatusDocument) -> None:
     from zkprov.reports.status.monitoring import nagios
 
-    line, _ = nagios(document)
+    line, _ = nagios(_with_typed_target(document))
     click.echo(line)
 
 
@@ -379,4 +386,7 @@ def _with_typed_target(document: StatusDocument) -> StatusDocument:
         return "\n".join(completed_lines(text.splitlines()))
 
     gates = [msgspec.structs.replace(gate, remedy=completed_text(gate.remedy)) for gate in document.gates]
-    return msgspec.structs.replace(document, gates=gates, next=list(completed_lines(document.next)))
+    incidents = [msgspec.structs.replace(row, next=list(completed_lines(row.next))) for row in document.incidents]
+    return msgspec.structs.replace(
+        document, gates=gates, incidents=incidents, next=list(completed_lines(document.next))
+    )

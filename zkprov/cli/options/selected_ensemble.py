@@ -21,9 +21,8 @@ from zkprov.cli.options.config_file import configured_value, path_in_use
 from zkprov.cli.options.statefulset import refuse_beside_statefulset, selected_statefulset, typed_values
 from zkprov.cli.options.target import ConnectOptions, InventoryOptions, TargetOptions
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.sources import inventory_options, joined_sources, sources_of
+from zkprov.model.inventory.sources import ensemble_options, inventory_options, joined_sources, sources_of
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.text.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -174,9 +173,7 @@ def _refuse_beside_labs(configured: str, group: str | None) -> None:
     labs = running_labs()
     if not labs or set(sources_of(configured)) <= set(labs.values()):
         return
-    configured_options = inventory_options(configured)
-    if group:
-        configured_options += shell_command(" -E {:text}", group)
+    configured_options = ensemble_options(configured, group) if group else inventory_options(configured)
     remedies = [Suggestion(f"add {inventory_options(path)}", f"for the lab {name}") for name, path in labs.items()]
     remedies.append(Suggestion(f"add {configured_options}", "for the inventory of that file"))
     raise BadInput(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Callable, Iterator
 from functools import wraps
 from pathlib import Path
@@ -13,7 +12,7 @@ import click
 
 from zkprov.cli.common.arguments import arguments_from
 from zkprov.cli.common.output import check_writable, exit_with, replace_file, warn
-from zkprov.cli.common.suggested import F
+from zkprov.cli.common.suggested import F, absolute_sources
 from zkprov.cli.options.general import was_typed
 from zkprov.model.errors import ZkprovError
 
@@ -101,16 +100,16 @@ class Outlets:
         self._changes = Changes()
         self._last_write_error = ""
 
-    def publish(self, health: Health, document: StatusDocument) -> None:
+    def publish(self, health: Health, document: StatusDocument, selection: str = "") -> None:
         if self._metrics_file is not None:
-            self._write_metrics(self._metrics_file, health, document)
+            self._write_metrics(self._metrics_file, health, document, selection)
 
-    def _write_metrics(self, file: Path, health: Health, document: StatusDocument) -> None:
+    def _write_metrics(self, file: Path, health: Health, document: StatusDocument, selection: str) -> None:
         """Warns of an error once, and not at each update of a watch."""
         from zkprov.reports.status.monitoring import metrics
 
         try:
-            replace_file(file, metrics(document, health.topology.survey.began, with_age=False))
+            replace_file(file, metrics(document, health.topology.survey.began, with_age=False, selection=selection))
             self._last_write_error = ""
         except OSError as error:
             if self._last_write_error != str(error):
@@ -131,7 +130,6 @@ class Outlets:
 
 def origin_of(inventory: Inventory) -> Origin:
     """What tells a watched ensemble from others with its name."""
-    from zkprov.model.inventory.sources import joined_sources, sources_of
     from zkprov.model.inventory.statefulset_source import statefulset_of
     from zkprov.system.notify.origin import cluster_origin, this_machine
 
@@ -142,9 +140,7 @@ def origin_of(inventory: Inventory) -> Origin:
         return cluster_origin(login.configuration.host, login.configuration.ssl_ca_cert, login.context)
     if not inventory.hosts:
         return this_machine()  # with --connect, the name has the addresses
-    # links are not followed, because each deployment may give them another target
-    paths = map(os.path.abspath, sources_of(inventory.path))
-    return this_machine().with_inventory(joined_sources(paths))
+    return this_machine().with_inventory(absolute_sources(inventory.path))
 
 
 @contextlib.contextmanager

@@ -12,6 +12,7 @@ import click
 from zkprov.cli import COMMANDS
 from zkprov.cli.common.suggested import completed
 from zkprov.cli.options.config_file import VARIABLE, path_in_use
+from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion, Suggestions
@@ -38,6 +39,8 @@ def _with_prefix(suggestion: Suggestion) -> Suggestion:
 
 def _prefix(*, names_journal: bool) -> str:
     variables = {name: os.environ[name] for name in SELECTING if os.environ.get(name)}
+    if selected_statefulset() and (kubeconfig := os.environ.get("KUBECONFIG")):
+        variables["KUBECONFIG"] = kubeconfig
     with contextlib.suppress(BadInput):
         journal = journal_path()
         if not names_journal and not is_usual_journal(journal):

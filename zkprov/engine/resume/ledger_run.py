@@ -93,10 +93,8 @@ class Acceptance:
         if self.confirm is not None and self.confirm(document, why):
             return
 
-        inventory = self._ensemble.inventory
-        arguments = (inventory.path, inventory.ensemble, document.run)
-        resume = shell_command("zkprov -i {:text} -E {:text} resume {}", *arguments)
-        abort = shell_command("zkprov -i {:text} -E {:text} abort --ledger-only {}", *arguments)
+        resume = shell_command("zkprov resume {}", document.run)
+        abort = shell_command("zkprov abort --ledger-only {}", document.run)
         raise BadInput(
             f"run {document.run} by {document.who} {why}, and any client of the ensemble could have written it",
             place=RUN,

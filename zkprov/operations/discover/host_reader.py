@@ -151,8 +151,9 @@ class SetupReader:
         if not self._access:
             self._setups |= dict.fromkeys(remote, NO_SSH)
         elif remote:
-            hosts = _ssh_hosts(remote, self._access)
-            self._ssh_hosts |= {host.name: host for host in hosts}
+            if new := [address for address in remote if address not in self._ssh_hosts]:
+                self._ssh_hosts |= {host.name: host for host in _ssh_hosts(new, self._access)}
+            hosts = [self._ssh_hosts[address] for address in remote]
             self._setups |= read_hosts(self._ensemble, [(host, self._wanted[host.name]) for host in hosts])
 
 

@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from zkprov.model.inventory.sources import inventory_options
 from zkprov.model.text.printable import printable
-from zkprov.model.text.shell import shell_command
 from zkprov.operations.discover.plan import InventoryDraft
 
 WIDTH = 100
@@ -25,7 +25,7 @@ def inventory_text(draft: InventoryDraft, path: str) -> str:
 
 def _lines(draft: InventoryDraft, path: str) -> Iterator[str]:
     yield "# Written by `zkprov discover` from the running servers."
-    yield "# To compare it with them again: " + shell_command("zkprov discover -i {:text}", path)
+    yield "# To compare it with them again: zkprov discover " + inventory_options(path)
     yield "all:"
     yield "  children:"
     yield f"    {_scalar(draft.group)}:"

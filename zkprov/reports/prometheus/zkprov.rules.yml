@@ -1,6 +1,7 @@
 # Prometheus alerts for the metrics of zkprov, from `--listen` or from `--metrics-file`.
 # Load this file with `rule_files` in prometheus.yml, and name the job that scrapes a watch `zkprov`.
 # A timer that runs `zkprov check --metrics-file` should do so at least every five minutes.
+# The command in a description gets the options that select its ensemble from the metric zkprov_selection_info.
 groups:
   - name: zkprov
     rules:
@@ -13,7 +14,10 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.ensemble }}: a second leader, a lost history or another danger to the data"
-          description: "Change nothing. Run `zkprov status -E {{ $labels.ensemble }}`: it shows the evidence and what to do."
+          description: >-
+            Change nothing. Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}`: it shows the evidence and what to do.
       - alert: ZooKeeperQuorumLost
         # A watch serves one survey while the next waits for a slow host. That one survey may have met an election.
         expr: >-
@@ -23,8 +27,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.ensemble }}: no quorum, no client can write"
-          description: "Start the servers that are down. Run `zkprov status -E {{ $labels.ensemble }}` to see which they are."
+          summary: "{{ $labels.ensemble }}: no quorum or no server answers, so no client can write"
+          description: >-
+            Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}`: it names the servers that are down, and how to start them safely.
       - alert: ZooKeeperQuorumFlapping
         # in a crash loop, no single outage may last for a minute; the comparison leaves out NaN
         expr: resets((zkprov_quorum >= 0)[15m:15s]) > 3
@@ -32,7 +39,10 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.ensemble }}: the quorum was lost {{ $value }} times in 15 minutes"
-          description: "A server may be in a crash loop. Run `zkprov status --watch -E {{ $labels.ensemble }}` to see which."
+          description: >-
+            A server may be in a crash loop. Run `zkprov status --watch
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}` to see which.
       - alert: ZooKeeperQuorumUnknown
         # the metric is NaN then
         expr: zkprov_quorum != 0 and zkprov_quorum != 1
@@ -41,7 +51,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.ensemble }}: zkprov cannot determine whether clients can write"
-          description: "Certificates may have expired, or names may not resolve. Run `zkprov status -E {{ $labels.ensemble }}`."
+          description: >-
+            Certificates may have expired, or names may not resolve. Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}`.
       - alert: ZooKeeperIncident
         # those that are no danger to the data, such as the full disk of one member
         expr: zkprov_incident > 0 unless ignoring (shape, verdict) zkprov_verdict{verdict="unsafe"} == 1
@@ -50,7 +63,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.ensemble }}: zkprov sees the incident {{ $labels.shape }}"
-          description: "Run `zkprov status -E {{ $labels.ensemble }}`: it shows the evidence and what to do."
+          description: >-
+            Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}`: it shows the evidence and what to do.
       - alert: ZooKeeperDegraded
         # The 2 minutes bridge the moments in which a server in a crash loop serves. Other alerts cover a lost or
         # unknown quorum. The last lines excuse an upgrade that soaks, in which only the releases differ.
@@ -69,7 +85,10 @@ groups:
             {{ $labels.ensemble }}: clients can write, but a member is down, or another check does not pass
             {{- range printf "zkprov_gate{ensemble=%q, verdict='fail'}" $labels.ensemble | query | sortByLabel "gate" -}}
             ; `{{ .Labels.gate }}` fails{{ end }}
-          description: "Run `zkprov status -E {{ $labels.ensemble }}`: it names the server, and what to do."
+          description: >-
+            Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}`: it names the server, and what to do.
       - alert: ZooKeeperToleratesNoFailure
         expr: zkprov_voters_spare == 0 and zkprov_voters > 1 unless ensemble:zkprov_run_step:advancing
         for: 15m
@@ -77,7 +96,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.ensemble }}: if one more voter fails, the quorum is lost"
-          description: "Run `zkprov status -E {{ $labels.ensemble }}` to see which servers are down."
+          description: >-
+            Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}` to see which servers are down.
       - alert: ZkprovRunUnfinished
         expr: zkprov_unfinished_run == 1
         for: 1h
@@ -85,7 +107,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.ensemble }}: a change was interrupted, and other changes are refused until it is over"
-          description: "Run `zkprov resume -E {{ $labels.ensemble }}` to finish it, or `zkprov abort` to end it."
+          description: >-
+            Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}`: it shows how to resume or abort the change.
       - alert: ZkprovRunStuck
         # if you give --soak or --settle more than 2 hours, raise `for`
         expr: zkprov_run_step > 0 and zkprov_unfinished_run == 0 unless ensemble:zkprov_run_step:advancing
@@ -94,7 +119,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.ensemble }}: a change has been at step {{ $value }} for 2 hours, and other changes are refused"
-          description: "Run `zkprov status -E {{ $labels.ensemble }}` to see who runs it, and look at the output of that run."
+          description: >-
+            Run `zkprov status
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}` to see who runs it, and look at the output of that run.
       - alert: ZkprovCheckMissing
         expr: time() - zkprov_look_timestamp_seconds > 900
         labels:

@@ -81,14 +81,17 @@ class _Gauges:
         return text
 
 
-def metrics(document: StatusDocument, time_s: float, *, with_age: bool = True) -> bytes:
+def metrics(document: StatusDocument, time_s: float, *, with_age: bool = True, selection: str = "") -> bytes:
     """The metrics in Prometheus' text format.
 
     `time_s`: when the survey began, in seconds since 1970.
     `with_age`: false for a file, in which the age would never grow.
+    `selection`: the options that select the ensemble.
     """
     gauges = _Gauges()
     _add_survey(gauges, document, time_s, with_age=with_age)
+    if selection:
+        _add_selection(gauges, document.ensemble.name, selection)
     return gauges.as_text()
 
 
@@ -99,7 +102,15 @@ def metrics_of_watch(update: WatchUpdate) -> bytes:
         _add_survey(gauges, status, health.topology.survey.began, with_age=True)
     for name in update.unsurveyed:
         _add_verdict(gauges, name, Overall(Condition.UNKNOWN, QuorumState.UNKNOWN))
+    for name, selection in update.selections.items():
+        _add_selection(gauges, name, selection)
     return gauges.as_text()
+
+
+def _add_selection(gauges: _Gauges, ensemble: str, options: str) -> None:
+    gauges.set(
+        ensemble, "selection_info", "1, with the options that select this ensemble in a command.", 1, options=options
+    )
 
 
 def _add_verdict(gauges: _Gauges, ensemble: str, overall: Overall) -> None:

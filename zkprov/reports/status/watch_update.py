@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -23,11 +24,13 @@ class WatchUpdate(NamedTuple):
     """`document`: what `--output json` prints. `ensembles`: those that could be surveyed.
 
     `own_labs`: whether the ensembles are the user's labs, which commands find without an inventory
+    `selections`: name of an ensemble → the options that select it, for the command in an alert
     """
 
     document: StatusDocument | FleetDocument
     ensembles: list[Surveyed]
     own_labs: bool = False
+    selections: Mapping[str, str] = {}
 
     @property
     def exit_code(self) -> int:

@@ -82,7 +82,7 @@ def test_commands_of_a_refusal_get_the_typed_options() -> None:
 def test_commands_get_the_typed_servers() -> None:
     with context(connect="zk1:2281", ca_file="ca.pem"):
         assert completed("zkprov prove") == "zkprov prove --connect zk1:2281 --ca-file ca.pem"
-        assert completed("zkprov heal --plan") == "zkprov heal --plan"
+        assert completed("zkprov heal --plan") == "zkprov heal --plan -i INVENTORY"
 
 
 def test_commands_stay_unchanged_without_typed_options() -> None:

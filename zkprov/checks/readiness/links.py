@@ -21,6 +21,7 @@ from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.host.certificates import LOCATIONS, of_stores, quorum_tls, store_settings, tls_settings
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.links import Attempt, LinkOutcome, LinkReport, LinkTest, ListenerState, PortKind, Protocol
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.hosts import InventoryHost
 
 ABOUT_FILES = {
@@ -89,6 +90,8 @@ class Link(NamedTuple):
     `outcome`: for a failure that `is_about_files`, which one it is
     `is_unanswered`: for an unknown result, whether the test was tried. Otherwise the link is out of reach
     `silent`: the names of its ends whose hosts gave no answer
+    `is_in_other_network`: whether it fails because the container of `target` listens in only one of its networks
+    `ends_with_restart`: for such a failure, whether `target` listens in all of them from its next start on
     """
 
     source: int
@@ -101,6 +104,8 @@ class Link(NamedTuple):
     outcome: LinkOutcome | None = None
     is_unanswered: bool = False
     silent: tuple[str, ...] = ()
+    is_in_other_network: bool = False
+    ends_with_restart: bool = False
 
 
 def needed_links(peers: Sequence[LinkEnd]) -> Iterator[tuple[LinkEnd, LinkEnd, PortKind]]:
@@ -195,7 +200,7 @@ def _own_places(peer: LinkEnd, host: InventoryHost, port: PortKind) -> tuple[tup
     if peer.gets_files or not peer.runs:
         settings = settings | host.effective
     # a joiner may get that setting from the members
-    is_everywhere = settings.get("quorumListenOnAllIPs", "false" if peer.runs else "true").strip().lower() == "true"
+    is_everywhere = _listens_on_all(settings, default="false" if peer.runs else "true")
     places = _places(_line_known_to(peer, peer.server) if peer.keeps_line else peer.server, port)
     return tuple(dict.fromkeys(("" if is_everywhere or at.host in WILDCARDS else at.host, at.port) for at in places))
 
@@ -296,4 +301,27 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
         why = f"{target.name} would listen only at {listener.detail}, because {at.host} resolves to that on its host"
     else:
         why = f"{source.name} cannot reach the {link.port} port of {target.name}, {at} ({outcome})"
-    return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=is_at_loopback)
+    failed = link._replace(verdict=Verdict.FAIL, why=why, is_about_address=is_at_loopback)
+    return _with_networks(failed, target, at) if outcome == LinkOutcome.REFUSED and not is_at_loopback else failed
+
+
+def _with_networks(refused: Link, target: LinkEnd, at: HostPort) -> Link:
+    """A container has its name in each of its networks. ZooKeeper takes one of these addresses, and a caller may get another."""
+    disk = target.disk
+    recreation = disk.recreation if disk else None
+    service = recreation.project.service_at(at.host) if recreation and recreation.project else None
+    if disk is None or recreation is None or service is None or len(service.networks_of(at.host)) < 2:
+        return refused
+    has_any_address = _line_known_to(target, target.server).address.host in WILDCARDS
+    if has_any_address or (_listens_on_all(disk.effective) and not _was_edited(target)):
+        return refused
+    next_settings = recreation.settings if recreation.is_on_restart else disk.effective
+    return refused._replace(
+        why=f"{refused.why}: {target.name} listens in only one of its networks",
+        is_in_other_network=True,
+        ends_with_restart=_listens_on_all(next_settings),
+    )
+
+
+def _listens_on_all(settings: Mapping[str, str], default: str = "false") -> bool:
+    return settings.get(LISTEN_ON_ALL, default).strip().lower() == "true"

@@ -34,7 +34,7 @@ from zkprov.model.host.links import LinkOutcome, PortKind
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.text.durations import short_duration
 
 IN_ELECTIONS = (StartPart.DATA, StartPart.HISTORY, StartPart.PORT, StartPart.UNANSWERED)
@@ -43,6 +43,9 @@ NEVER_CHECKED = "never checked: loaded passwords, ExecStartPre, the bandwidth fo
 
 OPEN_LINKS = manual_step("correct the firewall, the route or the name between these hosts")
 FREE_ADDRESS = manual_step("give it an address of its own host, with ports that no other program has")
+LISTEN_IN_ALL_NETWORKS = manual_step(
+    "give all members quorumListenOnAllIPs=true; the official image takes it in ZOO_CFG_EXTRA"
+)
 MATCH_TLS = manual_step("give it the TLS settings and the stores that the running servers accept")
 RAISE_INIT_LIMIT = manual_step("raise initLimit of all members, and restart them, the leader last")
 UPGRADE_OR_NAME_ITSELF = (
@@ -256,6 +259,8 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
     def is_needed(link: Link) -> bool:
         if link.source == server_id:
             return link.port is PortKind.ELECTION or link.target == leader or not is_leader_kept
+        if link.ends_with_restart:
+            return False
         is_call_back = link.port is PortKind.ELECTION and link.source > server_id
         return link.target == server_id and (link.is_about_address or (is_call_back and not link.is_about_files))
 
@@ -314,6 +319,8 @@ def _link_risks(
 def _remedy_for(link: Link, topology: Topology, readiness: Readiness) -> Suggestions:
     if link.is_about_address:
         return (FREE_ADDRESS,)
+    if link.is_in_other_network:
+        return _suggest_listening_on_all(topology, readiness)
     if link.outcome not in (*FOR_CERTIFICATES, LinkOutcome.EXPIRED):
         return (MATCH_TLS if link.is_about_files else OPEN_LINKS,)
     # a handshake does not show why a certificate is rejected, but a fault in the stores does
@@ -324,6 +331,19 @@ def _remedy_for(link: Link, topology: Topology, readiness: Readiness) -> Suggest
         return FOR_CERTIFICATES[link.outcome]
     expired = {other.target for other in readiness.links if other.outcome is LinkOutcome.EXPIRED}
     return (suggest_loading_renewed([topology.name_of(server_id) for server_id in sorted(expired)]),)
+
+
+def _suggest_listening_on_all(topology: Topology, readiness: Readiness) -> Suggestions:
+    """Such a server must restart before the others, which could not reach it after their own start."""
+    links = [link for link in readiness.links if link.is_in_other_network]
+    targets = {link.target for link in links}
+    names = topology.names_of(targets)
+    edit = () if all(link.ends_with_restart for link in links) else (LISTEN_IN_ALL_NETWORKS,)
+    if len(targets) > 1:
+        return *edit, manual_step(
+            f"{names} cannot reach each other: create their containers again together; writes may stop"
+        )
+    return *edit, Suggestion(f"zkprov restart {names}", "with quorumListenOnAllIPs, before any other server")
 
 
 def _merged(risks: Iterable[Risk]) -> list[Risk]:

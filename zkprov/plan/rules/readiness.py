@@ -109,7 +109,9 @@ def _still_valid_at(step: Step, plan: Plan, topology: Topology, readiness: Readi
     """What earlier steps change, such as the members' TLS files, says nothing about this one. The run checks it then."""
     restarts = [other for other in plan.steps if other.number < step.number and other.kind is StepKind.RESTART]
     renewed = frozenset(restart.host for restart in restarts if _starts_differently(topology, restart))
-    readiness = readiness._replace(renewed=renewed)
+    restarted = {restart.server for restart in restarts}
+    links = tuple(link for link in readiness.links if not (link.ends_with_restart and link.target in restarted))
+    readiness = readiness._replace(renewed=renewed, links=links)
     if step.kind in _GETTING_A_PLACE and any(restart.files for restart in restarts):
         return readiness._replace(links=tuple(link for link in readiness.links if not link.is_about_files))
     return readiness

@@ -11,6 +11,8 @@ from tests.support.surveys import SETTINGS, disk_of, host, members, server
 from zkprov.checks.readiness.links import LinkEnd, better_result, judge_links, link_tests, needed_links
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.server import Role, ServerAddress
+from zkprov.model.container.project import ComposeProject, ComposeService
+from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.host.links import LinkOutcome, LinkReport, ListenerReport, ListenerState, PortKind, Protocol
 from zkprov.observe.host import links
 
@@ -165,3 +167,23 @@ def test_a_joiner_listens_at_both_ports_and_a_member_as_its_files_say():
 def test_the_protocol_is_that_of_the_next_start(source, protocol):
     test, _ = link_tests([source, peer(2)])
     assert {attempt.port: attempt.protocol for attempt in test.attempts} == {"election": protocol, "quorum": ""}
+
+
+ON_ALL = {"quorumListenOnAllIPs": "true"}
+
+
+@pytest.mark.parametrize(
+    ("networks", "outcome", "now", "then", "expected"),
+    [
+        ("ab", LinkOutcome.REFUSED, {}, {}, (True, False)),
+        ("ab", LinkOutcome.REFUSED, {}, ON_ALL, (True, True)),
+        ("ab", LinkOutcome.REFUSED, ON_ALL, ON_ALL, (False, False)),
+        ("ab", LinkOutcome.NO_ANSWER, {}, ON_ALL, (False, False)),
+        ("a", LinkOutcome.REFUSED, {}, ON_ALL, (False, False)),
+    ],
+)
+def test_only_a_refusal_by_a_container_in_two_networks_is_blamed_on_them(networks, outcome, now, then, expected):
+    service = ComposeService("zk2", "", "", names=dict.fromkeys(networks, frozenset({"10.0.0.2"})))
+    recreation = Recreation("compose.yml", settings=then, is_on_restart=True, project=ComposeProject("zk", (service,)))
+    link = judged(peer(1), peer(2, settings=now, recreation=recreation), PortKind.ELECTION, outcome)
+    assert (link.is_in_other_network, link.ends_with_restart) == expected

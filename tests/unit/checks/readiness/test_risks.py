@@ -37,6 +37,8 @@ SLOW = Readiness(pace=Pace(slow={1: "is slow"}))
         (3, closed(1, 3, "quorum"), {1: "R8"}),
         (3, closed(1, 3, "election"), {1: "R8"}),
         (3, closed(2, 1, "election"), {1: "R8", 2: "R8", 3: "R4"}),
+        (3, closed(2, 1, "election", is_in_other_network=True), {1: "R8", 2: "R8", 3: "R4"}),
+        (3, closed(2, 1, "election", is_in_other_network=True, ends_with_restart=True), {2: "R8", 3: "R4"}),
         (3, closed(2, 1, "election", is_about_files=True), {2: "R8"}),
         (3, closed(2, 1, "quorum", is_about_address=True), {1: "R8", 3: "R4"}),
         (3, unstartable(StartPart.JAVA), {1: "R8"}),

@@ -12,6 +12,7 @@ from zkprov.model.disclosure import public_flag, public_value
 _HARMLESS_KEYS = (
     *("image", "platform", "container_name", "hostname", "profiles", "restart", "user", "init", "mem_limit", "cpus"),
     *("ulimits", "tmpfs", "network_mode", "networks", "extra_hosts", "expose", "ports", "volumes"),
+    *("cap_add", "cap_drop", "privileged", "read_only", "security_opt", "depends_on", "stop_grace_period"),
 )
 _HARMLESS_VARIABLE = re.compile(r"TZ|ZOO(KEEPER)?_(SERVERS|SERVER_ID|MY_ID|LOG4J\w*|LOG_LEVEL|HEAP_SIZE)|\w+_PORT")
 _SWITCH = re.compile(r"(?i)true|false|yes|no")

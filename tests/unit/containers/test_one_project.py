@@ -67,6 +67,7 @@ def recreation(defined, name, *, runs):
     resolved = {"name": "zk", "services": defined}
     host = member(1, compose_service=name)
     definition = compose_definition(resolved, name, PROJECT)
+    definition = replace(definition, image=definition.image or f"zk-{name}")
     image = InspectedImage("")
     volumes = ("/data", "/datalog", "/var/lib/zookeeper/data", "/var/lib/zookeeper/log")
     image = replace(image, config=replace(image.config, volumes=dict.fromkeys(volumes)))
@@ -247,6 +248,17 @@ def test_the_printed_edit_gives_the_file_of_four_servers(kind):
     wanted = services(4, kind)
     wanted["z4"]["environment"] = {name: str(value) for name, value in wanted["z4"]["environment"].items()}
     assert edited == wanted
+
+
+def test_members_that_compose_builds_lend_their_image():
+    three = services(3)
+    for service in three.values():
+        del service["image"]
+        service.update(build={"context": "."}, cap_add=["NET_ADMIN"], depends_on=["init"])
+    printed = Site(three, three).add_node("z4").evidence
+    new = with_printed_edit({"services": three}, printed)["services"]["z4"]
+    assert (new["image"], new["cap_add"], new["depends_on"]) == ("zk-z3", ["NET_ADMIN"], ["init"])
+    assert "build" not in new and "secret" not in str(printed)
 
 
 def test_the_printed_service_shares_no_data_with_a_member():

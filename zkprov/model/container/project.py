@@ -56,11 +56,17 @@ class ComposeService(msgspec.Struct, frozen=True):
 
 
 class ComposeProject(msgspec.Struct, frozen=True):
-    """`edition`: changes with the text of its files, within one command."""
+    """`edition`: changes with the text of its files, within one command.
+
+    `service_file`: the file that defines the service of the host that was read, which may be an included one; empty if unknown
+    `member_lists`: the path and the name of each variable in its env files that looks like a list of members
+    """
 
     name: str
     services: tuple[ComposeService, ...]
     edition: int = 0
+    service_file: str = ""
+    member_lists: tuple[tuple[str, str], ...] = ()
 
     def service(self, name: str) -> ComposeService | None:
         return next((service for service in self.services if service.name == name), None)

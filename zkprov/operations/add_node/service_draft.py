@@ -55,11 +55,12 @@ class ServiceDraft:
         """What to write into the Compose file."""
         import yaml
 
-        yield f"{self._model.recreation.source} needs a service {self._name}:"
+        yield f"{self._project.service_file or self._model.recreation.source} needs a service {self._name}:"
         text = yaml.safe_dump({self._name: self.definition}, sort_keys=False, width=10_000)
         yield from (f"  {line}" for line in text.splitlines())
-        if self._own.unshown:
-            yield f"also copy from {self._own.name}, and adapt, what may be secret: {', '.join(self._own.unshown)}"
+        for_building = () if self._own.image else ("build", "pull_policy")
+        if unshown := [key for key in self._own.unshown if key not in for_building]:
+            yield f"also copy from {self._own.name}, and adapt, what may be secret: {', '.join(unshown)}"
         if self._model.recreation.variables is None:
             yield f"give it the id {self._id}"
         if differing := self._differing_values():
@@ -73,6 +74,8 @@ class ServiceDraft:
         """The edit that the members need, and what the planner would still refuse after all of it."""
         new = self._as_container()
         yield from lines_of_members(topology, self.server, self._name, new.recreation if new else None)
+        for path, variable in self._project.member_lists:
+            yield f"{variable} in {path} has a list of members: if the services use it, edit it there"
         if new is None:
             yield f"{self._name}: give it the same members; zkprov can check that only in the file"
         else:
@@ -127,7 +130,9 @@ class ServiceDraft:
         return replace(line, addresses=(address,), client=client)
 
     def _definition(self) -> dict[str, Any]:
-        service = self._own.shown | {"environment": self._environment()}
+        # zkprov builds no image, so the new service takes the one that Compose has built for the model
+        service: dict[str, Any] = {"image": self._model.recreation.running_image}
+        service |= self._own.shown | {"environment": self._environment()}
         if "container_name" in service:
             service["container_name"] = self._renamed(service["container_name"])
         if "hostname" in service:

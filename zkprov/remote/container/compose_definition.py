@@ -13,7 +13,7 @@ from .runtime import NoAnswer, labels_of, output_of, time_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional
+    from typing import Any, Dict, List, Optional, Tuple
 
 OWN_FILES = "/var/lib/zkprov/"
 """A rollback adds a Compose file of zkprov from there."""
@@ -25,6 +25,7 @@ PODMAN_NAME = re.compile(r"(?:(?:docker-|container-)?compose(?:\.override)?|podm
 PATH_WORD = re.compile(r"[\w./@+~-]+")
 PATH_KEY = re.compile(r"[ \t-]*(?:env_file|file|path|include):")
 DEFINITION_ENDINGS = (".yml", ".yaml", ".env")
+MEMBER_LIST = re.compile(r"(?m)^(?:export )?(\w+)=.*:\d{1,5}:\d{1,5}(?::[a-z]+)?[;, ]")
 MOST_BYTES = 50000000
 HASH = "com.docker.compose.config-hash"
 
@@ -36,6 +37,7 @@ def compose_definition(
 
     `text`: the resolved files. `is_edited`: whether Compose would create the present container again, because of an edit
     `replaces_others`: why Compose may not create this container without touching another one; empty if it does
+    `service_file`, `member_lists`: see `zkprov.model.container.project.ComposeProject`
     """
     check_files(container, inspected)
     folder = project_folder(container, inspected)
@@ -58,7 +60,21 @@ def compose_definition(
         "by_podman": is_podman_compose(command),
         "replaces_others": why_others_replaced(command, text_of_compose_files(container)),
         "is_edited": may_be_edited and has_other_hash(command, container, labels_of(inspected)),
+        "service_file": next((path for path in definitions if container["service"] in services_in(text_of(path))), ""),
+        "member_lists": member_lists([path for path in definitions if not path.endswith((".yml", ".yaml"))]),
     }
+
+
+def services_in(text: str) -> "List[str]":
+    """The keys directly below `services:`. A host has no reader for YAML, and only advice depends on them."""
+    below = "".join(re.split(r"(?m)^services:.*", text)[1:2])
+    section = re.split(r"(?m)^[^\s#]", below)[0]
+    keys = re.findall(r"""(?m)^( +)["']?([\w.-]+)["']?:""", section)
+    return [name for indent, name in keys if indent == keys[0][0]]
+
+
+def member_lists(paths: "List[str]") -> "List[Tuple[str, str]]":
+    return [(path, name) for path in paths for name in MEMBER_LIST.findall(text_of(path))]
 
 
 def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:

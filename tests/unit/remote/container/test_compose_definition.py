@@ -71,3 +71,17 @@ def test_a_new_file_counts_if_compose_uses_it_by_default(tmp_path, runtime, main
             check_files(container, {"Created": "2001-01-01T00:00:00Z"})
         container["compose_files"].append(str(tmp_path / other))
     check_files(container, {"Created": "2001-01-01T00:00:00Z"})
+
+
+def test_a_file_that_only_depends_on_a_service_does_not_define_it():
+    text = (
+        "volumes:\n  zoo1:\nservices: # all\n## ui\n  ui:\n    depends_on:\n      zoo1:\n  'db':\nnetworks:\n  zoo1:\n"
+    )
+    assert compose_definition.services_in(text) == ["ui", "db"]
+    assert compose_definition.services_in("include:\n  - zoo.yml\n") == []
+
+
+def test_the_variable_with_the_members_is_named_without_its_value(tmp_path):
+    file = tmp_path / ".env"
+    file.write_text('PORT=127.0.0.1:2181:2181\n#OLD=a:1:2;b:1:2\nALL="server.1=a:2888:3888 server.2=b:2888:3888"\n')
+    assert compose_definition.member_lists([str(file)]) == [(str(file), "ALL")]

@@ -47,6 +47,8 @@ class Written(msgspec.Struct, frozen=True):
     variables: dict[str, str] = {}
     pulls: bool = False
     replaces_others: str = ""
+    service_file: str = ""
+    member_lists: tuple[tuple[str, str], ...] = ()
 
     def __repr__(self) -> str:
         return f"Written(stamp={self.stamp!r})"

@@ -153,13 +153,14 @@ def _definition_of(container: HostContainer, written: Written, answer: Container
     if definition.image:
         return definition
     if answer.present is None:
-        raise UnknownDefinition("Compose builds its image; give the service a name for it with `image:`")
+        raise UnknownDefinition("Compose builds its image; give the service the image of a member with `image:`")
     return replace(definition, image=answer.present.config.image)
 
 
 def _compose_files(written: Written, service: str) -> tuple[Definition, ComposeProject]:
     project = Project(written.folder, written.project, by_podman=written.by_podman)
-    return _service_in(written.text or "", service, project)
+    definition, services = _service_in(written.text or "", service, project)
+    return definition, replace(services, service_file=written.service_file, member_lists=written.member_lists)
 
 
 @lru_cache(maxsize=256)

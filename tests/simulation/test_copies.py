@@ -7,6 +7,7 @@ import re
 import pytest
 
 from tests.simulation.scene import Scene
+from tests.simulation.test_old_disks import WITHOUT_QUORUM
 
 WIPED = "--wiped zk2=x --wiped zk3=x"
 DEAD = "--dead zk2=x --dead zk3=x"
@@ -57,13 +58,22 @@ def test_the_advice_leads_to_the_data_of_an_observer(faults: str) -> None:
     assert serves_write(scene, write)
 
 
-def test_an_observer_is_preferred_to_a_quorum_of_old_disks() -> None:
-    scene = scene_of(
-        "healthy 3 observers 1|back up zk1, zk2, zk3|wait 1h|crash zk1, zk2, zk3, zk4"
-        "|partition zk1|partition zk2|restore zk1, zk2, zk3|crash zk1, zk2, zk3|mend"
-    )
-    write = scene["zk4"].data.last
-    expect(scene, "zkprov recover --data-of zk4 --accept older-data", 0)
+@pytest.mark.parametrize(("lines", "newest"), WITHOUT_QUORUM)
+def test_the_advice_prefers_the_newest_disk_to_a_quorum_of_old_ones(lines: str, newest: str) -> None:
+    scene = scene_of(f"{lines}|status")
+    write = scene[newest].data.last
+    if scene.play(advice(scene, f"--data-of {newest}")).refusal:
+        # the old disks have got writes of their own
+        expect(scene, advice(scene, f"--data-of {newest}"), 0)
+    assert serves_write(scene, write)
+
+
+def test_the_stopped_side_of_a_split_is_not_taken_for_older_data() -> None:
+    new = "zk4, zk5, zk6, zk7"
+    scene = scene_of(f"healthy 3|spare {new}|outage {new}|crash zk1, zk2, zk3, {new}|power off zk2, zk3")
+    write = scene["zk1"].data.last
+    expect(scene, f"zkprov recover {DEAD}", 3, "zk4 and zk1 have continued with different writes")
+    expect(scene, advice(scene, "--data-of"), 0)
     assert serves_write(scene, write)
 
 

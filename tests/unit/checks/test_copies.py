@@ -15,7 +15,9 @@ from zkprov.model.survey.ledger_entries import Retired
 
 FORK = 0x100000010
 OURS = HistoryIdentity("/zkprov/ensemble", 5, 1000)
-KEPT = Writes(0x300000005, last_ms=1_000_000, jumps=((FORK, 0x300000001),), identity=OURS)
+KEPT = Writes(
+    0x300000005, last_ms=1_000_000, jumps=((FORK, 0x300000001),), identity=OURS, checksums=((0x300000002, 7),)
+)
 
 
 @pytest.mark.parametrize(
@@ -30,8 +32,8 @@ KEPT = Writes(0x300000005, last_ms=1_000_000, jumps=((FORK, 0x300000001),), iden
         (Writes(FORK + 1, committed=FORK + 1), Difference.FORKED),
         (Writes(0x200000002, jumps=((FORK, 0x200000001),)), Difference.IN_FLIGHT),
         (Writes(0x200000002, jumps=((FORK + 5000, 0x200000001),)), Difference.FORKED),
-        (Writes(0x300000002, jumps=((FORK + 9, 0x300000001),)), Difference.FORKED),
-        (Writes(0x300000002, jumps=((0x200000000, 0x300000001),)), None),
+        (Writes(0x300000002, checksums=((0x300000002, 8),)), Difference.FORKED),
+        (Writes(0x300000002, checksums=((0x300000002, 7),)), None),
         (Writes(0x300000002, last_ms=1_050_000), None),
         (Writes(0x300000002, last_ms=2_000_000), Difference.FORKED),
         (Writes(1, identity=HistoryIdentity(OURS.path, 5, 9000)), Difference.OTHER_HISTORY),

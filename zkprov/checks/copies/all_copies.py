@@ -33,6 +33,7 @@ class BeyondSurvey(msgspec.Struct, frozen=True):
 
     `hosts`: those of the inventory
     `extents`, `identities`: host → what was read from all its data
+    `checksums`: host → (zxid, checksum) of its writes at the points where the disks end
     `former`: the servers of other configurations, such as that of a backup or of the journal
     `retired`: the removed servers; None to take them from the ledger
     `open_ports`: name → the host from which its election port accepts connections
@@ -42,6 +43,7 @@ class BeyondSurvey(msgspec.Struct, frozen=True):
     hosts: Sequence[InventoryHost] = ()
     extents: Mapping[str, DataExtent] = {}
     identities: Mapping[str, HistoryIdentity] = {}
+    checksums: Mapping[str, tuple[tuple[int, int], ...]] = {}
     backups: Sequence[SavedData] = ()
     former: Sequence[Server] = ()
     retired: Sequence[Retired] | None = None
@@ -85,7 +87,10 @@ def newest_first(copies: Iterable[Copy]) -> list[Copy]:
     """Those with known writes, by their last zxid. Among equals, a voter comes first, and then the higher id."""
 
     def rank(copy: Copy) -> tuple[int, bool, bool, int]:
-        return copy.zxid, copy.kind is CopyKind.VOTER, copy.is_member, copy.server.id if copy.server else -1
+        server_id = copy.server.id if copy.server else -1
+        if copy.host and copy.host.quorum_sasl:
+            server_id = -server_id  # the others can join only a server with a lower id
+        return copy.zxid, copy.kind is CopyKind.VOTER, copy.is_member, server_id
 
     return sorted((copy for copy in copies if copy.writes), key=rank, reverse=True)
 
@@ -137,7 +142,9 @@ def _with_writes(copy: Copy, known: BeyondSurvey) -> Copy:
     # an observer receives a write only after its commit
     committed = writes.zxid if copy.kind is CopyKind.OBSERVER else writes.committed
     identity = writes.identity or known.identities.get(copy.name)
-    return msgspec.structs.replace(copy, writes=msgspec.structs.replace(writes, committed=committed, identity=identity))
+    checksums = known.checksums.get(copy.name, ())
+    writes = msgspec.structs.replace(writes, committed=committed, identity=identity, checksums=checksums)
+    return msgspec.structs.replace(copy, writes=writes)
 
 
 class _Finder:

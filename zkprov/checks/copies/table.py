@@ -57,5 +57,5 @@ def describe_surplus(copy: Copy, kept: Copy) -> str:
     if more.difference is Difference.OTHER_HISTORY:
         return f"{copy.title} has another history than {kept.title}"
     if more.after is None:
-        return f"{copy.title} was written later than {kept.title}, although its zxid is not higher"
+        return f"{copy.title} and {kept.title} have continued with different writes"
     return f"{copy.title} reaches zxid {copy.zxid:#x}, but {kept.title} continued from {more.after:#x}"

@@ -37,6 +37,7 @@ class Writes(msgspec.Struct, frozen=True):
     `jumps`: (zxid, next zxid) for each known change of the epoch. The copy has no write between the two
     `identity`: the znode that identifies its history; None if unknown
     `elected_ms`: for a leader, when it began its epoch, by its own clock; otherwise 0
+    `checksums`: (zxid, checksum) of some of its writes
     """
 
     zxid: int
@@ -46,6 +47,7 @@ class Writes(msgspec.Struct, frozen=True):
     jumps: tuple[tuple[int, int], ...] = ()
     identity: HistoryIdentity | None = None
     elected_ms: int = 0
+    checksums: tuple[tuple[int, int], ...] = ()
 
 
 class Difference(Enum):
@@ -68,7 +70,7 @@ def surplus(one: Writes, other: Writes) -> Surplus | None:
     """The writes of `one` that `other` is seen to lack; None if nothing shows any."""
     if _are_two_histories(one.identity, other.identity):
         return Surplus(Difference.OTHER_HISTORY)
-    if _is_epoch_reused(one, other) or _is_epoch_begun_twice(one, other):
+    if _is_epoch_reused(one, other) or _is_zxid_reused(one, other):
         return Surplus(Difference.FORKED)
     if one.zxid > other.zxid:
         may_be_in_unread_log = not other.is_exact and one.zxid >> 32 == other.zxid >> 32
@@ -90,11 +92,10 @@ def _is_epoch_reused(one: Writes, leader: Writes) -> bool:
     return has_same_epoch and 0 < one.last_ms < leader.elected_ms - CLOCK_STEP_MS
 
 
-def _is_epoch_begun_twice(one: Writes, other: Writes) -> bool:
-    """Whether both have the first write of an epoch, but after different writes. Old disks can elect the same epoch again."""
-    # a snapshot from a leader without any write is named by its epoch alone
-    jumps = {jump for jump in (*one.jumps, *other.jumps) if all(zxid & 0xFFFFFFFF for zxid in jump)}
-    return len({continued_at for _, continued_at in jumps}) < len(jumps)
+def _is_zxid_reused(one: Writes, other: Writes) -> bool:
+    """Whether they have different writes with one zxid. Old or empty disks can elect the same epoch again."""
+    of_other = dict(other.checksums)
+    return any(of_other.get(zxid, checksum) != checksum for zxid, checksum in one.checksums)
 
 
 def _are_two_histories(one: HistoryIdentity | None, other: HistoryIdentity | None) -> bool:

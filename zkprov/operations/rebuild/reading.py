@@ -36,16 +36,23 @@ def read_beyond_survey(ensemble: Ensemble, topology: Topology, also: Sequence[Se
     extents, unread_data = _read_all(ensemble, at_rest, backups.read_data_extent)
     # damaged data is the reason for many repairs, and may have no identity
     histories, _ = _read_all(ensemble, at_rest, backups.history)
+    ends = sorted({extent.zxid for extent in extents.values()})
+    checksums, _ = _read_all(ensemble, at_rest if len(extents) > 1 else [], partial(_read_checksums, ends))
     listings, unread_backups = _read_all(ensemble, [facts.name for facts in reachable], backups.list_backups)
     listed = [backup for on_host in listings.values() for backup in on_host]
     return msgspec.structs.replace(
         try_silent_servers(ensemble, topology, also),
         extents=extents,
+        checksums=checksums,
         identities={name: HistoryIdentity(one.path, one.czxid, one.ctime_ms) for name, one in histories.items()},
         backups=[SavedData(backup) for backup in listed],
         unread_data=unread_data,
         unread_backups=unread_backups,
     )
+
+
+def _read_checksums(zxids: Sequence[int], host: Host) -> tuple[tuple[int, int], ...]:
+    return tuple(filter(None, map(host.data.logged_transaction, zxids)))
 
 
 def _read_all(

@@ -66,12 +66,14 @@ def _refuse_loss(copies: Copies, kept: Copy, usable: Sequence[Copy], request: Re
     shown = [copy for copy in ahead if copy not in backups[1:]]
     evidence = [describe_surplus(copy, kept) for copy in shown]
     evidence += [f"{copy.name}: {_last_write(copy)}" for copy in (*shown, kept) if not copy.backup]
-    choices = [copy for copy in shown if copy.backup or copy in usable]
+    others = [copy for copy in shown if copy.backup or copy in usable]
+    # a choice that loses nothing comes first, and then those of members
+    choices = sorted([*others, kept], key=lambda copy: (bool(_lost_with(copies, copy)), not copy.is_member))
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         f"{kept.name} lacks writes that another copy has.",
         evidence=tuple(evidence),
-        next=tuple(_suggest_keeping(copies, copy, request) for copy in (*choices, kept)),
+        next=tuple(_suggest_keeping(copies, copy, request) for copy in choices),
     )
 
 
@@ -81,13 +83,17 @@ def _last_write(copy: Copy) -> str:
 
 
 def _suggest_keeping(copies: Copies, kept: Copy, request: RecoverRequest) -> Suggestion:
-    ahead = [copy for copy in copies.entries if copy.is_ahead_of(kept) or _was_written_after_backup(copy, kept)]
+    ahead = _lost_with(copies, kept)
     names = dict.fromkeys("a backup" if copy.backup else copy.name for copy in ahead)
     purpose = f"gives up writes of {', '.join(names)}" if names else "keeps the newest data"
     if kept.backup:
         command = shell_command("zkprov backup restore {} --data-of {}", kept.backup.name, kept.name)
         return Suggestion(command + request.attested.options, purpose)
     return Suggestion(RecoverRequest(request.attested, kept.name, older_data=bool(ahead)).command, purpose)
+
+
+def _lost_with(copies: Copies, kept: Copy) -> list[Copy]:
+    return [copy for copy in copies.entries if copy.is_ahead_of(kept) or _was_written_after_backup(copy, kept)]
 
 
 def _was_written_after_backup(copy: Copy, saved: Copy) -> bool:

@@ -21,6 +21,7 @@ from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.all_copies import BeyondSurvey, copies_of, newest_configuration, newest_first
 from zkprov.checks.copies.contradiction import why_not_lost
 from zkprov.checks.copies.copy import Copy, CopyKind, has_empty_disk, newest_on
+from zkprov.checks.copies.dropped import lost_by_election
 from zkprov.checks.copies.table import copies_table, describe_surplus
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Verdict
@@ -130,8 +131,7 @@ class _RecoveryPlanner:
         ready = sorted([*self.voters, *alive], key=lambda copy: copy.line.id)
         if not self.base.quorums.contains_quorum(frozenset(copy.line.id for copy in ready)):
             return None
-        wanted = [copy for copy in self.usable if copy.is_member or copy.name == self.request.data_of]
-        if not alive and any(copy.is_ahead_of(self.voters[0]) for copy in wanted):
+        if not alive and self._would_start_lose_writes():
             return None
 
         evidence = [str(self._survivor(copy)) for copy in self.voters]
@@ -146,6 +146,13 @@ class _RecoveryPlanner:
             next=(*(steps or suggest_reaching([copy.name for copy in alive])), STATUS),
             exit_code=ExitCode.NOT_HEALTHY,
         )
+
+    def _would_start_lose_writes(self) -> bool:
+        """Whether the voters would elect a leader without the writes of a member, or of the disk that the operator names."""
+        by_election = lost_by_election(self.copies, {copy.line.id for copy in self.voters})
+        ahead = self.copies.ahead_of(self.voters[0])
+        named = [copy.name for copy in (*ahead, *(by_election.ahead if by_election else ())) if not copy.backup]
+        return self.request.data_of in named or any(copy.is_member and copy in self.usable for copy in ahead)
 
     def _refuse_unusable_disk(self) -> Refusal | None:
         damaged = []
@@ -208,6 +215,9 @@ class _RecoveryPlanner:
             yield f"the zoo.cfg of {kept.name} is static, so the members are those of {kept.disk.superseded.source}"
         for name, why in self.known.unread_backups.items():
             yield f"cannot determine whether {name} has a backup with newer data: {why}"
+        lower = [copy.name for copy in self.copies.members if copy.is_reachable and copy.line.id < kept.line.id]
+        if lower and kept.host and kept.host.quorum_sasl:
+            yield f"with quorum SASL, {', '.join(lower)} may need a zkprov_id above {kept.line.id} to join again"
         if kept.kind is not CopyKind.VOTER:
             yield f"{kept.name} becomes a voter; once the others vote, use set-role or remove-node to change that"
 

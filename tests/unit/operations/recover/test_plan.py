@@ -7,7 +7,7 @@ from functools import partial
 import msgspec
 import pytest
 
-from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, inventory, members, outage
+from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, host, inventory, members, outage
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import check_health
 from zkprov.model.errors import BadInput
@@ -71,6 +71,15 @@ def test_a_higher_epoch_without_writes_is_not_newer_data() -> None:
     later = DataExtent(8, 8, 0x700000001, 0, 0)
     found = planned(lost(1, 2), {1: FARTHER, 2: later}, ALL_DEAD)
     assert isinstance(found, Recovery) and found.host == "zk1"
+
+
+@pytest.mark.parametrize(("extent", "first"), [(FAR, "zk1"), (FARTHER, "zk2")])
+def test_with_quorum_sasl_the_lowest_id_starts_unless_that_loses_writes(extent: DataExtent, first: str) -> None:
+    hosts = inventory(5, **{f"zk{n}": host(n, quorum_sasl=True) for n in (1, 2)})
+    known = BeyondSurvey(extents={"zk1": FAR, "zk2": extent})
+    found = plan_recovery(lost(1, 2).health(), known, hosts, RecoverRequest(ALL_DEAD))
+    assert isinstance(found, Recovery) and found.host == first
+    assert any("zk1 may need a zkprov_id above 2" in note for note in found.notes) is (first == "zk2")
 
 
 def test_wiped_and_dead_servers_are_treated_differently() -> None:

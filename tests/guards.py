@@ -15,36 +15,58 @@ from pathlib import Path
 from typing import NamedTuple
 
 START = frozenset({"start_blocker", "prepare_start", "other_members_blocker"})
-STOP = frozenset({"quorum_allows_stop", "prepare_stop"})
+STOP = frozenset({"quorum_allows_stop", "prepare_stop", "check_may_stop"})
 RECONFIG = frozenset({"check_one_quorum", "prove_step", "prove_move", "transfer_proofs"})
+VOTE = frozenset({"promotion_blocker"})
+REMOVAL = frozenset({"why_vote_must_stay"})
 GUARDS = {
-    **dict.fromkeys(("service.start", "service.start_as_before"), START),
-    **dict.fromkeys(("service.stop", "service.stop_observer", "service.restart", "service.recreate"), STOP),
-    "service.start_with": STOP,
-    **dict.fromkeys(("reconfigurer.join", "send_reconfig"), RECONFIG),
-    "reconfigurer.leave": frozenset({"why_vote_must_stay"}),
+    **dict.fromkeys(("service.start", "service.start_as_before"), (START,)),
+    **dict.fromkeys(("service.stop", "service.stop_observer", "service.restart", "service.recreate"), (STOP,)),
+    "service.start_with": (STOP,),
+    "new_server.configure_and_start": (RECONFIG,),
+    **dict.fromkeys(("reconfigurer.join", "send_reconfig"), (RECONFIG, VOTE)),
+    "reconfigurer.leave": (REMOVAL,),
 }
+"""An act → its guards. Any name of a guard counts."""
+OWN_GUARDS = {
+    "operations/adopt/conversion": frozenset({"check_start", "_check_would_return"}),
+    "operations/adopt/repair": frozenset({"_check_repaired"}),
+    "operations/heal": frozenset({"_fence_blocker", "_prepare_vote", "check_start"}),
+    "operations/rebuild": frozenset({"why_outdated"}),
+}
+"""A package whose plans work without a quorum → the guards that may replace the usual ones there."""
 EXEMPT = {
-    "engine/clean_up.py:_clean_host": "its server is no member",
-    "engine/resume/second_voter.py:start_second_voter": "no member serves",
-    "engine/run/leader_watch.py:_carry_out": "no member serves",
-    "engine/steps/reconfiguration.py:send_reconfig": "each call of it counts as the act",
-    "engine/steps/uncommitted_reconfig.py:_restart_joiner": "the leader commits nothing",
-    "operations/add_node/steps.py:_clear_earlier_attempt": "its server is no member",
-    "operations/add_node/undo.py": "its server has no vote",
-    "operations/adopt/conversion/": "there is one server, and the plan announces the outage",
-    "operations/adopt/repair/": "the ensemble is unsafe already, so the repair has guards of its own",
-    "operations/bootstrap/": "there is no ensemble yet",
-    "operations/heal/": "the ensemble is unsafe already, so the repair has guards of its own",
-    "operations/rebuild/first_server.py:start_first": "it is the only member, and no other quorum serves",
-    "operations/rebuild/run.py:stop_server": "the plan announces that all servers stop",
-    "operations/remove_node/steps.py:_stop_for_good": "its server is no member any more",
-    "operations/replace_node/new_disk_steps.py:_configure_and_start": "its server has a new disk, and has not joined",
-    "operations/replace_node/refill_steps.py:_stop_failing_server": "its server does not serve, and the others are a quorum",
-    "operations/restart/new_member_steps.py": "its server is no member yet",
-    "operations/set_address/undo.py": "it returns to a state that the proof of its step has covered",
+    ("engine/clean_up.py:_clean_host", STOP): "its server is no member",
+    ("engine/resume/second_voter.py:start_second_voter", STOP): "no member serves",
+    ("engine/run/leader_watch.py:_carry_out", STOP): "no member serves",
+    ("engine/steps/reconfiguration.py:send_reconfig", RECONFIG): "each call of it counts as the act",
+    ("engine/steps/reconfiguration.py:send_reconfig", VOTE): "each call of it counts as the act",
+    ("engine/steps/uncommitted_reconfig.py:_restart_joiner", STOP): "the leader commits nothing",
+    ("engine/steps/undo.py:give_vote_back", VOTE): "it returns the vote that the step took",
+    ("operations/add_node/steps.py:_clear_earlier_attempt", STOP): "its server is no member",
+    ("operations/add_node/undo.py:_clear_host", STOP): "its server is no member",
+    ("operations/add_node/undo.py:_request_removal", REMOVAL): "its server has no vote",
+    ("operations/adopt/repair/steps.py:_stop", STOP): "its servers run with an overwritten zoo.cfg",
+    ("operations/bootstrap/run.py:_install", STOP): "there is no ensemble yet",
+    ("operations/remove_node/steps.py:_reconfigure", VOTE): "it takes a vote away",
+    ("operations/remove_node/steps.py:_stop_for_good", STOP): "its server is no member any more",
+    ("operations/replace_node/new_disk_steps.py:_configure_and_start", STOP): "its server has not joined",
+    ("operations/replace_node/refill_steps.py:_stop_failing_server", STOP): "its server does not serve",
+    ("operations/restart/handover.py:_give_vote_back", VOTE): "it returns the vote that the step took",
+    ("operations/restart/handover.py:_take_vote", VOTE): "it takes a vote away",
+    ("operations/restart/new_member_steps.py:create", STOP): "its server is no member yet",
+    ("operations/restart/steps.py:_restore_vote", VOTE): "it returns the vote that the step took",
+    ("operations/set_address/steps.py:_reconfigure", VOTE): "the member keeps its role",
+    ("operations/set_address/undo.py:_request_former_line", RECONFIG): "the proof of its step covers that state",
+    ("operations/set_address/undo.py:_request_former_line", VOTE): "the member keeps its role",
 }
-"""The beginning of a place → why the guards do not apply there."""
+"""A function and a guard → why that guard does not apply there."""
+
+
+class Unguarded(NamedTuple):
+    place: str
+    guard: frozenset[str]
+    message: str
 
 
 class Function(NamedTuple):
@@ -61,14 +83,15 @@ class Package:
     def __init__(self, sources: Mapping[str, str]) -> None:
         self._functions = [function for file, text in sources.items() for function in _functions_in(file, text)]
 
-    def unguarded_acts(self) -> Iterator[str]:
+    def unguarded_acts(self) -> Iterator[Unguarded]:
         for function in self._functions:
-            if f"{function.file}:{function.name}".startswith(tuple(EXEMPT)):
-                continue
+            own = OWN_GUARDS.get(function.file.rpartition("/")[0], frozenset())
             for line, text in function.uses:
-                guards = GUARDS.get(".".join(text.split(".")[-2:]))
-                if guards and not self._is_guarded(function, line, guards, frozenset()):
-                    yield f"{function.file}:{line}: {text} needs one of {', '.join(sorted(guards))} first"
+                for guard in GUARDS.get(".".join(text.split(".")[-2:]), ()):
+                    names = guard | own
+                    if not self._is_guarded(function, line, names, frozenset()):
+                        message = f"{function.file}:{line}: {text} needs one of {', '.join(sorted(names))} first"
+                        yield Unguarded(f"{function.file}:{function.name}", guard, message)
 
     def _is_guarded(self, function: Function, line: int, guards: Set[str], seen: frozenset[Function]) -> bool:
         if guards & self._reached_by({text for at, text in function.uses if at < line}):
@@ -102,7 +125,10 @@ def main() -> int:
     packages: dict[Path, dict[str, str]] = defaultdict(dict)
     for path in (*root.glob("engine/**/*.py"), *root.glob("operations/**/*.py")):
         packages[path.parent][str(path.relative_to(root))] = path.read_text()
-    problems = [problem for sources in packages.values() for problem in Package(sources).unguarded_acts()]
+    acts = [act for sources in packages.values() for act in Package(sources).unguarded_acts()]
+    problems = [act.message for act in acts if (act.place, act.guard) not in EXEMPT]
+    unused = EXEMPT.keys() - {(act.place, act.guard) for act in acts}
+    problems += sorted(f"{place}: its exemption is not needed" for place, _ in unused)
     for problem in problems:
         print(f"zkprov/{problem}")
     return 1 if problems else 0

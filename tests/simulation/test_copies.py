@@ -166,6 +166,7 @@ def test_overwritten_files_do_not_make_two_of_five_a_quorum() -> None:
     )
     expect(scene, advice(scene, "recover"), 3)
     expect(scene, advice(scene, "recover --"), 0, "newest configuration found: {1,2,3,4,5}")
+    assert "is static, but zkprov takes the members from" in said(scene)
 
 
 def test_a_restore_needs_a_name_if_a_start_would_lose_nothing() -> None:

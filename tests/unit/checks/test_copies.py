@@ -96,3 +96,13 @@ def test_the_table_says_what_is_kept_and_what_is_given_up() -> None:
 def test_evidence_contradicts_a_loss(made: FakeSurvey, open_ports: dict[str, str], expected: str) -> None:
     copies = copies_of(made.topology, BeyondSurvey(open_ports=open_ports))
     assert why_not_lost(copies, copies.members[0]) == expected
+
+
+@pytest.mark.parametrize(
+    ("run", "made_at", "is_ahead"), [("4f1c2a", 1, False), ("4f1c2a", 9, True), ("", 1, True), ("recover-zk1", 1, True)]
+)
+def test_a_side_that_an_earlier_heal_gave_up_is_not_newer_data(run: str, made_at: float, is_ahead: bool) -> None:
+    backup = Backup("b", host="zk2", zxid=0x900000001, data=True, run=run, made_at=made_at)
+    known = BeyondSurvey(extents={"zk1": DataExtent(zxid=FORK, last_ms=5000)}, backups=[SavedData(backup)])
+    copies = copies_of(healthy(3).down(2, 3).looking(1).topology, known)
+    assert bool(copies.ahead_of(copies.members[0])) is is_ahead

@@ -10,7 +10,7 @@ from zkprov.checks.cluster.identities import host_of_member
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, is_at, member_at, our_ids_in, own_config
 from zkprov.checks.cluster.topology import ServerStanding, Topology
-from zkprov.checks.copies.copy import Copy, CopyKind, CopyState, newest_on
+from zkprov.checks.copies.copy import Copy, CopyKind, CopyState, may_be_of_split, newest_on
 from zkprov.checks.copies.writes import writes_in_backup, writes_in_survey, writes_on_disk
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -105,7 +105,8 @@ def copies_of(topology: Topology, known: BeyondSurvey | None = None, base: Membe
     for copy in _Finder(topology, known, base or topology.live or Members.of()).places():
         by_name.setdefault(copy.name, copy)
     servers = [_with_writes(copy, known) for copy in by_name.values()]
-    backups = [backup_copy(saved) for saved in known.backups if saved.backup.state == "whole" and saved.backup.data]
+    last_write_ms = max((copy.writes.last_ms for copy in servers if copy.is_member and copy.writes), default=0)
+    backups = [backup_copy(saved) for saved in known.backups if _counts(saved.backup, last_write_ms)]
     return Copies(topology, (*servers, *backups), known.open_ports)
 
 
@@ -125,6 +126,12 @@ def newest_configuration(survey: Survey, hosts: Iterable[InventoryHost]) -> Memb
         if is_left_over or (disk.has_data and disk.my_id in members.ids):
             candidates.append(members)
     return max(candidates, key=lambda members: (members.version, len(members.servers)), default=None)
+
+
+def _counts(backup: Backup, last_write_ms: int) -> bool:
+    """If the members were written after a `heal`, they lack only what the operator gave up then, whatever its zxid is."""
+    was_decided = may_be_of_split(backup) and backup.made_at * 1000 < last_write_ms
+    return backup.state == "whole" and backup.data and not was_decided
 
 
 def backup_copy(saved: SavedData) -> Copy:

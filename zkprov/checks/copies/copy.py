@@ -13,6 +13,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import Backup
+from zkprov.model.repair.recovery import FENCE
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 
@@ -140,3 +141,11 @@ def newest_on(disk: Disk) -> Members | None:
         files.append(disk.superseded)
     candidates = [file.members for file in files if file is not None and file.members.servers]
     return max(candidates, key=lambda members: members.version, default=None)
+
+
+def may_be_of_split(part: Backup) -> bool:
+    """Whether `heal` may have saved this data. It saves all sides, and a damaged one can look like the others.
+
+    Other runs save a serving member, and record its `looks`.
+    """
+    return bool(part.run) and not part.run.startswith(FENCE) and not part.looks

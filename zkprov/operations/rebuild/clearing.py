@@ -54,7 +54,7 @@ class Clearing(NamedTuple):
 
     def notes(self, first: Copy, base: Members) -> list[str]:
         """What the plan says about servers that do not come back as they were."""
-        notes = []
+        notes = superseded_notes(self.cleared, base)
         for copy in (copy for copy in self.cleared if copy != first):
             if not copy.is_member:
                 notes.append(f"{copy.name} is no member today; it is not added")
@@ -63,6 +63,18 @@ class Clearing(NamedTuple):
             elif copy.host:
                 notes += lost_address_notes(copy.host, base)
         return notes
+
+
+def superseded_notes(copies: Iterable[Copy], base: Members) -> list[str]:
+    """Says so if the members come from a file that zoo.cfg does not name. The operator may have left it on purpose."""
+    for copy in copies:
+        file = copy.disk.superseded if copy.disk else None
+        if file is not None and file.members == base:
+            return [
+                f"the zoo.cfg of {copy.name} is static, but zkprov takes the members from {file.source}",
+                "if the ensemble really was static, move all such files aside first",
+            ]
+    return []
 
 
 def order_of_start(copy: Copy) -> tuple[bool, int]:

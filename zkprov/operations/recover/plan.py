@@ -32,9 +32,9 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery, Survivor
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.text.durations import utc
-from zkprov.operations.rebuild.clearing import Clearing, plan_clearing
+from zkprov.operations.rebuild.clearing import Clearing, plan_clearing, superseded_notes
 from zkprov.operations.rebuild.one_quorum import prove_one_quorum
 from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.operations.recover.confirmations import (
@@ -47,6 +47,8 @@ from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.proof.possible_configs import ServerUnderProof
 
 STATUS = Suggestion("zkprov status", "shows all servers")
+NO_DATA = "no member has any data left."
+MOUNT = manual_step("if a disk is only not mounted, mount it")
 MOST_SETS_TRIED = 5000
 """How many sets of missing servers are tried, the smallest first, to find one that completes a quorum."""
 
@@ -67,17 +69,7 @@ def plan_recovery(
 
     base = newest_configuration(survey, inventory.hosts)
     if base is None:
-        unread = [facts.name for facts in survey.servers if not has_empty_disk(facts)]
-        step = (
-            f"make the files on {', '.join(unread)} readable" if unread else "if a disk is only not mounted, mount it"
-        )
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            "no disk has a readable configuration." if unread else "no member has any data left.",
-            evidence=tuple(f"{facts.name}: {facts.disk}" for facts in survey.servers if facts.name in unread),
-            next=(manual_step(step), RECOVER, BACKUPS),
-            exit_code=ExitCode.NOT_HEALTHY,
-        )
+        return _refuse_without_configuration(survey)
     return _RecoveryPlanner(health.topology, base, known, inventory, request).plan()
 
 
@@ -136,8 +128,10 @@ class _RecoveryPlanner:
 
         evidence = [str(self._survivor(copy)) for copy in self.voters]
         evidence += [f"{copy.name}: its disk was not read, but {why_not_lost(self.copies, copy)}" for copy in alive]
+        evidence += superseded_notes(self.copies.members, self.base)
         unsound = [copy.name for copy in self.copies.members if copy not in self.usable]
-        steps = [step for step in ways_to_quorum(self.topology, unsound) if step.command != RECOVER.command]
+        ways = ways_to_quorum(self.topology, unsound, recorded=self.request.recorded)
+        steps = [step for step in ways if step.command != RECOVER.command]
         verb = "may still have" if alive else "still has"
         return Refusal(
             Rule.ASK_EVERY_SERVER,
@@ -170,9 +164,9 @@ class _RecoveryPlanner:
     def _refuse_without_data(self) -> Refusal:
         return Refusal(
             Rule.ASK_EVERY_SERVER,
-            "no member has any data left.",
+            NO_DATA,
             evidence=tuple(map(describe_missing, self.copies.members)),
-            next=(manual_step("if a disk is only not mounted, mount it"), BACKUPS),
+            next=(MOUNT, BACKUPS),
         )
 
     def _rebuild(self, kept: Copy, clearing: Clearing) -> Recovery | Refusal:
@@ -211,8 +205,6 @@ class _RecoveryPlanner:
         for copy in self.copies.entries:
             if not copy.backup and copy.surplus_over(kept):
                 yield describe_surplus(copy, kept)
-        if kept.disk and kept.disk.superseded and kept.disk.superseded.members == self.base:
-            yield f"the zoo.cfg of {kept.name} is static, so the members are those of {kept.disk.superseded.source}"
         for name, why in self.known.unread_backups.items():
             yield f"cannot determine whether {name} has a backup with newer data: {why}"
         lower = [copy.name for copy in self.copies.members if copy.is_reachable and copy.line.id < kept.line.id]
@@ -263,6 +255,19 @@ def _with_former_disk(copy: Copy) -> ServerUnderProof:
     """A disk that was moved aside could be put back."""
     configs = tuple(configs_on_disk(copy.line.id, copy.disk)) if copy.disk else ()
     return ServerUnderProof(f"{copy.name} (moved aside)", copy.line.id, configs, reconfig_enabled=True)
+
+
+def _refuse_without_configuration(survey: Survey) -> Refusal:
+    unread = [facts for facts in survey.servers if not has_empty_disk(facts)]
+    if not unread:
+        return Refusal(Rule.ASK_EVERY_SERVER, NO_DATA, next=(MOUNT, RECOVER, BACKUPS), exit_code=ExitCode.NOT_HEALTHY)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "no disk has a readable configuration.",
+        evidence=tuple(f"{facts.name}: {facts.disk}" for facts in unread),
+        next=(manual_step("make the files on these hosts readable"), RECOVER, BACKUPS),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_while_serving(health: Health, serving: list[ServerFacts]) -> Refusal | None:

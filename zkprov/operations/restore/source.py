@@ -6,11 +6,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from zkprov.checks.changes.backups import newest_first
+from zkprov.checks.copies.copy import may_be_of_split
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.repair.backup import Backup, BackupContent
-from zkprov.model.repair.recovery import FENCE, Recovery
+from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.operations.backup.manage import find
@@ -69,22 +70,13 @@ def _parts_with_data(
         problem = "no backup with data" if name is None else f"no complete part of {name} has data"
         raise NotHealthyError(problem + where, remedy=remedy)
     newest = [part for part in with_data if part.name == with_data[0].name]
-    if not data_of and _may_be_of_split(newest):
+    if not data_of and all(map(may_be_of_split, newest)):
         problem = f"{newest[0].name} may have data that its run has given up, such as a side of a split"
         raise BadInput(problem, remedy=f"add --data-of HOST, with a server that was kept: {_listed(newest)}")
     if wanted := [part for part in newest if data_of in ("", part.host)]:
         return wanted
     problem = f"{newest[0].name} has no data of {data_of!r}{where}"
     raise BadInput(problem, place="--data-of", remedy=f"choose one of these: {_listed(newest)}")
-
-
-def _may_be_of_split(parts: Sequence[Backup]) -> bool:
-    """`heal` saves all sides, and a damaged one can have the same identity, epoch and members as the others.
-
-    Its parts are told from those of other runs by their lack of `looks`, because only one part may be left.
-    """
-    run = parts[0].run
-    return bool(run) and not run.startswith(FENCE) and not any(part.looks for part in parts)
 
 
 def _furthest(contents: Sequence[BackupContent]) -> BackupContent:

@@ -72,6 +72,7 @@ def test_names_the_cause_and_does_not_guess(fault, kind, commands):
         (ServerState(ProcessState(7, 1.0), ServiceState(is_restarting=True)), "crashed"),
         (ServerState(ProcessState(7, 1.0)), "starting"),
         (ServerState(ProcessState(7, 900.0, is_reading=True)), "starting"),
+        (ServerState(ProcessState(7, 900.0, is_reading=True, answers=True)), "unknown"),
         (ServerState(ProcessState(7, 900.0)), "hangs"),
         (ServerState(ProcessState(7, 900.0, answers=True)), "unknown"),
         (ServerState(ProcessState(7, 900.0, serves_at="port 2181")), "network"),
@@ -105,6 +106,11 @@ def test_no_log_makes_sound_data_damaged(monkeypatch, kind):
 def test_new_data_needs_a_quorum_and_a_sound_host(monkeypatch, situation, commands):
     give_data(monkeypatch, DAMAGE)
     assert repairs(Scene("healthy 3", *situation.split("|"), "wait 30s", "status")) == commands
+
+
+def test_a_server_that_cannot_write_is_not_starting(monkeypatch):
+    monkeypatch.setattr(machines, "_state_of", lambda _: ServerState(ProcessState(7, 900.0, is_reading=True)))
+    assert causes(Scene("healthy 3", "crash zk2", "read only zk2", "status")) == {"zk2": "cannot-start"}
 
 
 def test_a_failed_start_names_the_same_cause(monkeypatch):

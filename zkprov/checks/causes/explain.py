@@ -68,15 +68,15 @@ class _Member:
         process = self._state.process
         if process is None or (self._state.service.is_restarting and not self._facts.up):
             return self._why_down()
+        return self._why_not_serving(process)
+
+    def _why_not_serving(self, process: ProcessState) -> Cause | None:
+        # a server writes into its data folders whenever it joins
+        if certain := self._closed_to_zkprov(process) or self._obstacle(only=StartPart.DATA) or self._broken_link():
+            return certain
         if not self._answers.is_complete:
-            return self._closed_to_zkprov(process) or self._broken_link() or self._pending()
-        return (
-            self._closed_to_zkprov(process)
-            or self._broken_link()
-            or self._logged_error()
-            or self._busy(process)
-            or self._stuck(process)
-        )
+            return self._pending()
+        return self._logged_error() or self._busy(process) or self._stuck(process)
 
     def _why_down(self) -> Cause:
         if certain := self._files() or self._obstacle() or self._data():
@@ -191,8 +191,11 @@ class _Member:
         if process.age_s < STARTING_S:
             text = f"it was started only {short_duration(process.age_s)} ago"
             return Cause(CauseKind.STARTING, text, Cure.NOTHING, (LOOK_AGAIN,))
+        if process.is_reading and (self._facts.up or process.answers):
+            text = self._with_log("it reads data, but has not joined: its sync is slow, or fails repeatedly")
+            return Cause(CauseKind.UNKNOWN, text, Cure.NOTHING, (LOOK_AGAIN, ALLOW_LONGER_SYNC))
         if process.is_reading:
-            return Cause(CauseKind.STARTING, "it is loading or receiving its data", Cure.NOTHING, (LOOK_AGAIN,))
+            return Cause(CauseKind.STARTING, "it is loading its data", Cure.NOTHING, (LOOK_AGAIN,))
         if process.waits_for_disk:
             look = Suggestion("dmesg -T", f"on {self._name}: shows whether a disk or a mount fails")
             return Cause(CauseKind.HANGS, f"its process {process.pid} waits for its disk", Cure.NOTHING, (look,))
@@ -203,7 +206,7 @@ class _Member:
             text = self._with_log(f"its process {process.pid} runs, but does not answer")
             return self._obstacle() or self._data() or Cause(CauseKind.HANGS, text, Cure.START)
         if not any(map(leads, self._topology.members)):
-            return self._obstacle(only=StartPart.DATA)
+            return None
         text = self._with_log("it runs, but does not join the leader")
         read = (manual_step(log_advice(self._host)), ALLOW_LONGER_SYNC)
         return self._files() or self._obstacle() or Cause(CauseKind.UNKNOWN, text, Cure.START, read)

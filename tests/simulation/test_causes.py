@@ -120,6 +120,25 @@ def test_a_failed_start_names_the_same_cause(monkeypatch):
     assert "nc has its client port 2181" in " ".join(scene.last.text.split())
 
 
+@pytest.mark.parametrize("ensemble", ["healthy 3", "static 3"])
+@pytest.mark.parametrize("asked", ["status", "restart zk2"])
+def test_one_command_cures_damaged_data(ensemble, asked):
+    scene = Scene(ensemble, "crash zk2", "damage log zk2", asked)
+    command = next(step.command for step in scene.last.suggestions if step.command)
+    scene.play(command)
+    assert scene.play("status").status.ensemble.verdict == "safe"
+
+
+def test_a_hidden_server_is_not_another_program(monkeypatch):
+    monkeypatch.setattr(machines, "_state_of", lambda _: ServerState(listeners=(Listener("::", 2181),)))
+    assert causes(Scene("healthy 3", "partition zk2", "wait 30s", "status")) == {"zk2": "network"}
+
+
+def test_frozen_voters_need_only_to_continue():
+    scene = Scene("healthy 3", "freeze zk1, zk2", "wait 30s", "status")
+    assert [step.command.split()[:2] for step in scene.last.suggestions] == [["kill", "-CONT"]] * 2
+
+
 def test_a_server_that_waits_for_a_quorum_has_no_cause():
     assert causes(Scene("healthy 3", "crash zk1", "power off zk2", "wait 30s", "status")) == {"zk1": "stopped"}
 

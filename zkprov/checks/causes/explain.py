@@ -20,7 +20,6 @@ from zkprov.checks.gates.start_data import DELETES_EMPTY_LOG, correction_of_file
 from zkprov.checks.gates.start_obstacles import judge_start, taken_ports
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.server import Server
-from zkprov.model.host.server_failure import FailureKind
 from zkprov.model.host.server_state import ProcessState
 from zkprov.model.host.start_facts import DataFaultKind, StartPart
 from zkprov.model.release.release import Release
@@ -58,6 +57,8 @@ class _Member:
         self._state = answers.on_host
         self._service = "its container" if self._host.container else "its unit"
         self._release = Release.read(release_of(topology))
+        # without sudo, /proc may hide the process of a server that answers
+        self._is_unseen = facts.up and self._state.process is None and not self._state.service.is_restarting
 
     def cause(self) -> Cause | None:
         if certain := self._frozen() or self._disk() or self._taken_port() or self._later_epoch():
@@ -66,6 +67,8 @@ class _Member:
         if state is None or state.value is None:
             return None if self._answers.is_complete else self._pending()
         process = self._state.process
+        if self._is_unseen:
+            return self._broken_link() or (self._logged_error() if self._answers.is_complete else self._pending())
         if process is None or (self._state.service.is_restarting and not self._facts.up):
             return self._why_down()
         return self._why_not_serving(process)
@@ -145,7 +148,7 @@ class _Member:
 
     def _taken_port(self) -> Cause | None:
         disk = self._facts.disk.value
-        if disk is None or disk.server_elsewhere:
+        if disk is None or disk.server_elsewhere or self._is_unseen:
             return None
         start = self._answers.start.value if self._answers.start else None
         for purpose, holder in taken_ports(disk, start.ports if start else None, self._state.listeners):
@@ -214,9 +217,8 @@ class _Member:
     # -- the log
 
     def _logged_error(self) -> Cause | None:
-        """An error that ends a server or keeps it out. Healthy servers log others too."""
         logged = self._state.logged
-        if logged is None or not (logged.is_fatal or logged.kind is not FailureKind.OTHER):
+        if logged is None or not logged.is_decisive:
             return None
         quoted, *meaning = evidence_of(logged, self._host)
         text = "; ".join([*meaning, quoted])
@@ -246,7 +248,7 @@ class _Member:
     def _data(self) -> Cause | None:
         data = self._answers.data
         if damage := damage_of(self._topology, self._name, data):
-            return Cause(CauseKind.DAMAGED_DATA, damage.text, Cure.NEW_DATA, (suggest_moving_data(self._host),))
+            return Cause(CauseKind.DAMAGED_DATA, damage.text, Cure.NEW_DATA)
         deletes_empty_log = self._release is not None and self._release >= DELETES_EMPTY_LOG
         for fault in data.faults:
             correction = correction_of_files(fault, self._name)

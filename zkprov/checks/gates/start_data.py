@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from zkprov.checks.causes.damage import damage_of
+from zkprov.checks.changes.refill import suggest_refill
 from zkprov.checks.cluster.newcomers import newcomers_in, wait_for_newcomers
 from zkprov.checks.cluster.server_failure import suggest_new_data
 from zkprov.checks.cluster.server_reports import epoch_of, leads
@@ -100,6 +102,9 @@ def _verdict_for(topology: Topology, fault: DataFault, facts: ServerFacts, data:
     name = facts.name
     if correction := correction_of_files(fault, name):
         return DataVerdict(obstacles, next=(correction,))
+
+    if damage_of(topology, name, data) and any(map(leads, topology.members)):
+        return DataVerdict(obstacles, next=suggest_refill(topology, name))
 
     steps = suggest_new_data(name, data.folders)
     wait = wait_for_newcomers(topology, newcomers_in(topology), topology.member_id(facts))

@@ -8,15 +8,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from zkprov.checks.causes.cause import Cause, CauseKind, Cure
 from zkprov.checks.cluster.absent_members import ALLOW_LONGER_SYNC
 from zkprov.checks.cluster.server_failure import (
-    DAMAGED,
     evidence_of,
     is_hopeless,
     log_advice,
     suggest_for_failure,
-    suggest_new_data,
 )
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
@@ -25,11 +22,11 @@ from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.start_meter import StartMeter, next_question_at
 from zkprov.engine.run.time_limit import TimeLimit, time_limit
-from zkprov.ensemble.surveys.causes import Inquiry, can_ask_about
+from zkprov.engine.steps.failed_start import explain_failed_start
 from zkprov.ensemble.surveys.host_files import LOG_TIME_TOLERANCE_S, read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.server_failure import MOST_CRASHES, FailureKind, ServerFailure
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -37,7 +34,6 @@ from zkprov.plan.step_kinds import StepKind
 if TYPE_CHECKING:
     from zkprov.checks.health import Health
     from zkprov.engine.run.active_run import ActiveRun, BaseRun
-    from zkprov.ensemble.ensemble import Ensemble
     from zkprov.hosts.host import Host
     from zkprov.model.host.disk_facts import ProcessFacts
     from zkprov.system.clock import Clock
@@ -54,19 +50,6 @@ PROCESS_CHECK_INTERVAL_S = 2.0
 """Shortest time between two checks of its process."""
 LOG_READ_INTERVAL_S = 5.0
 """Shortest time between two readings of the log of a server that does not serve yet."""
-CAUSE_S = 20.0
-"""How long the search for the cause of a failed start may delay its undo."""
-_NO_NEWS = frozenset(
-    {
-        CauseKind.EMPTY_DISK,
-        CauseKind.LOGGED_ERROR,
-        CauseKind.STOPPED,
-        CauseKind.STARTING,
-        CauseKind.PENDING,
-        CauseKind.UNKNOWN,
-    }
-)
-"""The causes that add nothing to the report of a failed start."""
 
 _GATE_OF_STEP = {
     StepKind.CREATE: Gate.JOINER,
@@ -94,9 +77,9 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
         raise
     except NotHealthyError as error:
         failure = read_failure(run.ensemble, step.host, began)
-        if found := _cause_beyond_log(run.ensemble, step.host, failure):
+        if found := explain_failed_start(run.ensemble, step.host, failure):
             error.also(found.text)
-            error.next = _suggest_for_cause(found, step.host, has_quorum=True) or error.next
+            error.next = found.next or error.next
         # the host's own message may quote that line of the log already
         elif failure is not None and failure.said not in error.problem:
             host = run.ensemble.inventory_host(step.host)
@@ -105,30 +88,6 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
                 error.next = remedy
         raise
     return began
-
-
-def _cause_beyond_log(ensemble: Ensemble, name: str, logged: ServerFailure | None) -> Cause | None:
-    """The cause as `status` finds it. None if the log has told as much; only the data can confirm a damage that it reports."""
-    if logged is not None and logged.kind not in DAMAGED and (logged.is_fatal or logged.kind is not FailureKind.OTHER):
-        return None
-    topology = topology_of(ensemble.surveys.take_once())
-    facts = topology.survey.by_name(name)
-    if facts is None or facts.serving or not can_ask_about(ensemble, topology, facts):
-        return None
-    inquiry = Inquiry(ensemble, topology, facts, is_routine=True)
-    inquiry.wait_until(ensemble.clock.monotonic() + CAUSE_S)
-    cause = inquiry.cause
-    return cause if cause is not None and cause.kind not in _NO_NEWS else None
-
-
-def _suggest_for_cause(cause: Cause, name: str, *, has_quorum: bool, then: Suggestions = ()) -> Suggestions:
-    if cause.cure is not Cure.NEW_DATA:
-        return (*cause.correction, *then) if cause.correction else ()
-    return (
-        (*cause.correction, *suggest_new_data(name, ()))
-        if has_quorum
-        else (Suggestion("zkprov status", "shows the way to a quorum"),)
-    )
 
 
 def await_serving(
@@ -308,9 +267,14 @@ class StartWatch:
             failed = msgspec.structs.replace(failing_result, verdict=Verdict.FAIL, summary=summary)
 
         lines = evidence_of(cause, host) if cause else ()
-        if failing_result is None and (found := _cause_beyond_log(self._run.ensemble, self._name, cause)):
+        found = (
+            None
+            if failing_result
+            else explain_failed_start(self._run.ensemble, self._name, cause, self._retry_commands)
+        )
+        if found is not None:
             lines = (*lines[:1], found.text)
-            remedy = _suggest_for_cause(found, self._name, has_quorum=self.has_quorum, then=self._retry_commands)
+            remedy = found.next
         elif cause is not None:
             remedy = suggest_for_failure(cause, host, has_quorum=self.has_quorum, then=self._retry_commands)
         else:

@@ -54,3 +54,8 @@ class ServerFailure(msgspec.Struct, frozen=True):
     while_loading: bool = False
     has_exited: bool = False
     is_fatal: bool = False
+
+    @property
+    def is_decisive(self) -> bool:
+        """Whether this error ends a server or keeps it out. Healthy servers log others too."""
+        return self.is_fatal or self.kind is not FailureKind.OTHER

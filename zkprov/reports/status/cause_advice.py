@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.checks.causes.cause import Cause, CauseKind, Cure
+from zkprov.checks.changes.refill import suggest_refill
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
-from zkprov.checks.cluster.newcomers import wait_for_newcomers
-from zkprov.checks.cluster.server_failure import suggest_new_data
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult
@@ -24,16 +23,22 @@ _OF_HOST = frozenset({CauseKind.CANNOT_START, CauseKind.LOGGED_ERROR, CauseKind.
 def with_ways_back(health: Health, of_gates: Sequence[Suggestion], *, has_quorum: bool) -> list[Suggestion]:
     """The advice of the gates, with the steps for each member that is out. A known cause replaces their guesses."""
     causes = [health.causes.get(facts.name) for facts in health.topology.members if not facts.serving]
-    are_known = bool(causes) and all(causes)
     own = [*corrections(health), *(_commands(health) if has_quorum else ())]
 
-    guesses = suggest_bringing_back(health.topology)[:1] if are_known and has_quorum and own else ()
+    is_enough = all(causes) if has_quorum else _needs_no_start(health)
+    guesses = suggest_bringing_back(health.topology)[:1] if causes and own and is_enough else ()
     steps = [step for step in of_gates if step not in guesses]
     steps += [step for step in own if step not in steps]
     may_need_host = any(cause is None or cause.kind in _OF_HOST for cause in causes)
     if may_need_host or not own or unanswered_members(health):
         steps += [step for step in replace_members(health) if step not in steps]
     return steps
+
+
+def _needs_no_start(health: Health) -> bool:
+    """Whether each member that does not answer comes back by its correction alone."""
+    causes = [health.causes.get(facts.name) for facts in health.topology.members if not facts.up]
+    return all(cause is not None and cause.cure is Cure.NOTHING for cause in causes)
 
 
 def is_explained(gate: GateResult, health: Health) -> bool:
@@ -78,8 +83,7 @@ def _cure(health: Health, facts: ServerFacts, cause: Cause) -> Suggestions:
     if line is None or cause.cure is Cure.NOTHING:
         return ()
     if cause.cure is Cure.NEW_DATA:
-        wait = wait_for_newcomers(health.topology, health.newcomers, line.id)
-        return (*wait, *cause.correction, *suggest_new_data(facts.name, ()))
+        return (*cause.correction, *suggest_refill(health.topology, facts.name))
     purpose = "after that" if cause.correction else "starts it again"
     if cause.kind is CauseKind.PENDING:
         purpose = "instead: tries to start it"

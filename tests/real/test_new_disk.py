@@ -114,7 +114,9 @@ def test_an_emptied_static_member_elects_no_leader(make_lab: Any, tmp_path: Path
         taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         taken.bind((host.address, host.client_port))
         taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 0)
-        zkprov("replace-node", host.name, "--same-host", *QUICK).expect(4, "keeps db.autocreate=false")
+        zkprov("replace-node", host.name, "--same-host", "--accept", "next-start", *QUICK).expect(
+            4, "keeps db.autocreate=false"
+        )
     killed(leader)
     wait_for(lambda: not mode(other))
 

@@ -125,3 +125,11 @@ def test_the_empty_server_never_votes_wherever_zkprov_and_the_leader_are_lost(en
             scene.play(REFILL)
         assert is_safe(scene), point
         assert [data.is_damaged for data in scene["zk1"].data_aside.values()] == [True]
+
+
+@pytest.mark.parametrize("before", [("static 3", *DAMAGED), ("healthy 3", *EMPTY)])
+def test_an_unfinished_run_lets_its_server_restore_the_quorum(before: tuple[str, ...]) -> None:
+    scene = Scene(*before, REFILL, "at after start zk1: kill", "wait 15s", "crash zk1, zk3", "wait 15s")
+    assert scene.play("restart zk1 zk3 --accept older-data").exit_code == 0, scene.last
+    scene.play("resume")
+    assert is_safe(scene)

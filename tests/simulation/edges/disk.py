@@ -124,6 +124,7 @@ def _history(data: Data | None, *, is_in_use: bool) -> History:
         epoch_s=data.epoch_at,
         oldest_s=data.created_at,
         newest_s=data.written_at,
+        doubt="its newest transaction log is damaged" if data.is_damaged and not is_in_use else "",
         snapshot_bytes=SNAPSHOT_BYTES,
         was_read=True,
     )

@@ -12,10 +12,13 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.run_state import State
-from zkprov.plan.step_kinds import PASSIVE, RECONFIGURING
+from zkprov.plan.step_kinds import PASSIVE, RECONFIGURING, StepKind
 
-LEAVE_STARTABLE = RECONFIGURING | PASSIVE
-"""Steps that leave the data and the release of their server as they are, wherever they are interrupted."""
+LEAVE_STARTABLE = RECONFIGURING | PASSIVE | {StepKind.RETURN, StepKind.REFILL}
+"""Steps that leave the data and the release of their server as they are, wherever they are interrupted.
+
+The return of a member leaves either the leader's data, or a disk that the rules of a start refuse.
+"""
 
 
 def find_open_run(

@@ -5,6 +5,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from zkprov.checks.changes.refill import (
+    OLDEST,
+    is_static,
     suggest_copying,
     suggest_setting_up,
     why_may_vote_empty,
@@ -58,7 +60,10 @@ def _vote_blocker(topology: Topology, server: Server, start: Fact[StartFacts]) -
         # these hide its release
         return StartBlocker(Rule.ASK_EVERY_SERVER, f"it {verdict.lines[0]}", (*verdict.next, _again(name)))
     if why := why_may_vote_empty(topology, server, verdict.starting):
-        return StartBlocker(Rule.EMPTY_JOINER, why, suggest_copying(name, server))
+        # on an empty disk, a member of a dynamic ensemble gets its release and its files from zkprov
+        can_be_installed = not is_static(topology) and min(verdict.expected, default=OLDEST) >= OLDEST
+        as_new_disk = (manual_step(f"move the folders version-2 on {name} aside"), _again(name))
+        return StartBlocker(Rule.EMPTY_JOINER, why, as_new_disk if can_be_installed else suggest_copying(name, server))
     return None
 
 

@@ -15,17 +15,17 @@ from zkprov.ensemble.surveys.observation import Observation
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.configure.request import render_files
-from zkprov.operations.registry import traits_of
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.rules.capacity import Resources, is_small, started_hosts, with_capacity
 from zkprov.plan.rules.next_start import next_start
 from zkprov.plan.rules.space_for_data import Space
+from zkprov.plan.traits import Traits
 
 GROWN = 1.1
 """A saved plan is judged again if the data has grown by this factor."""
 
 
-def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
+def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Plan | Refusal:
     """The plan with the size of the data, or why it is refused. A repair of a split is never refused for the size."""
     is_new_ensemble = not plan.base.servers
     if plan.split is not None or is_new_ensemble:
@@ -34,10 +34,10 @@ def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan) -> 
     size = data_size(health.topology.survey)
     hosts = started_hosts(plan) if size is not None and not is_small(size) else {}
     resources = _read_resources(ensemble, health, hosts, configure=plan.options.configure)
-    return with_capacity(plan, size, health.topology, resources, traits_of(plan).command(plan))
+    return with_capacity(plan, size, health.topology, resources, traits.command(plan))
 
 
-def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan) -> Refusal | None:
+def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Refusal | None:
     """Why a saved plan is refused after all, because the data has grown since it was made."""
     if plan.data is None:
         return None
@@ -56,7 +56,7 @@ def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan) ->
     if plan.options.inherits_settings:
         for name in empty_hosts:
             inherit_settings_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
-    judged = check_capacity(ensemble, observation, plan)
+    judged = check_capacity(ensemble, observation, plan, traits)
     if not isinstance(judged, Refusal):
         return None
     return msgspec.structs.replace(judged, evidence=(f"the plan was made for {plan.data}", *judged.evidence))

@@ -74,7 +74,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
         partial(_check_backup, topology),
         partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
-        partial(check_capacity, ensemble, observation),
+        partial(check_capacity, ensemble, observation, traits=traits_of(plan)),
         partial(_check_measured, ensemble, observation),
         partial(_check_new_folders, ensemble),
     )

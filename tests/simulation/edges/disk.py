@@ -84,7 +84,7 @@ def read_disk(world: World, host: InventoryHost) -> Fact[Disk]:
     places = _Places(host.zoo_cfg, host.data_dir, host.data_log_dir)
     fact = _read_files(places, tuple(files), server.flags if server else None)
     if fact.value is None:
-        return fact
+        return replace(fact, fence=machine.fence[0] if machine.fence else "")
 
     history = _history(machine.data, is_in_use=server is not None)
     disk = replace(fact.value, history=history, fence=machine.fence[0] if machine.fence else "")

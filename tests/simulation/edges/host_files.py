@@ -53,8 +53,8 @@ def replace_files(machine: Machine, world: World, holder: FenceHolder, places: M
     keep_and_write(machine, world, holder, places)
 
 
-def read_zoo_cfg(machine: Machine) -> str:
-    return _read(machine, machine.host.zoo_cfg)
+def read_zoo_cfg(machine: Machine, moved: str = "") -> str:
+    return _read(machine, moved or machine.host.zoo_cfg)
 
 
 def edit_zoo_cfg(machine: Machine, world: World, holder: FenceHolder, settings: Mapping[str, str]) -> bool:

@@ -54,7 +54,7 @@ class ProgramCall:
             "borrow_fence": lambda: change("fence", host_state.borrow_fence, holder.run),
             "check_files": lambda: read(host_files.check_files, holder, given["files"]),
             "lay_files": lambda: change("replace-files", host_files.replace_files, world, holder, given["files"]),
-            "read_zoo_cfg": lambda: read(host_files.read_zoo_cfg),
+            "read_zoo_cfg": lambda: read(host_files.read_zoo_cfg, given.get("moved", "")),
             "check_dynamic_file": lambda: self._run(host_files.check_dynamic_file, given["text"]),
             "check_voters": lambda: self._run(host_files.check_voters, given["server"], given["others"]),
             "edit_zoo_cfg": lambda: change(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from tests.simulation.edges.container_facts import recreation
 from tests.simulation.edges.disk import FREE_BYTES
 from tests.simulation.edges.host_releases import has_drop_in, has_foreign_unit, linked_release
@@ -67,10 +69,14 @@ def jvm(machine: Machine) -> Jvm:
     server = machine.server
     if server is None:
         return Jvm(None, MEMORY_KB, has_foreign_unit(machine))
-    logins = tuple(filter(is_login_flag, server.flags))
-    described = describe_flags(list(server.flags))
+    return _jvm_with(machine, server.flags)
+
+
+def _jvm_with(machine: Machine, started: Sequence[str]) -> Jvm:
+    logins = tuple(filter(is_login_flag, started))
+    described = describe_flags(list(started))
     left_out = (f"-Xmx{DEFAULT_HEAP}", *logins)
-    flags = tuple(flag for flag in server.flags if flag not in left_out and not flag.startswith(PROPERTY_FLAGS))
+    flags = tuple(flag for flag in started if flag not in left_out and not flag.startswith(PROPERTY_FLAGS))
     digests = tuple(described["digests"])
     return Jvm(flags, MEMORY_KB, has_foreign_unit(machine), digests, logins, described["properties"])
 
@@ -115,6 +121,7 @@ def next_start(machine: Machine, change: StartChange) -> StartFacts:
         listeners=listeners,
         settings=_data_settings(machine, change),
         data=_data_facts(machine),
+        jvm=None if server else _jvm_with(machine, flags_of_start(host, machine.files)),
     )
 
 

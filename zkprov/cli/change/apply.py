@@ -43,6 +43,7 @@ def apply(args: ApplyArguments) -> None:
     from zkprov.engine.journal.plan_file import load_plan
     from zkprov.ensemble.surveys.observation import Observation
     from zkprov.operations.capacity import refuse_outgrown
+    from zkprov.operations.registry import traits_of
 
     args.run.check_one_stdout()
     plan = load_plan(args.file)
@@ -51,6 +52,6 @@ def apply(args: ApplyArguments) -> None:
         check_journal(ensemble)
         survey = ensemble.survey()
         check_no_unfinished_run(ensemble, survey, plan, needs_lock_now=args.run.needs_lock_now)
-        if refusal := refuse_outgrown(ensemble, Observation(survey), plan):
+        if refusal := refuse_outgrown(ensemble, Observation(survey), plan, traits_of(plan)):
             exit_refused(refusal, args.run.output)
         exit_with(confirm_and_run(ensemble, survey, plan, args.run))

@@ -195,14 +195,17 @@ def status(name: str, output: str) -> None:
 def _end_runs(removed: Lab) -> None:
     """Record that the unfinished runs on a removed lab have ended. A new lab may get its name, and must not seem to have them."""
     from zkprov.model.repair.recovery import ADDITIONS, UNFINISHED
+    from zkprov.plan.kinds import PlanKind
     from zkprov.plan.run_state import OPEN_STATES, State
 
+    inventory = str(removed.inventory_path)
     with contextlib.suppress(ZkprovError), open_journal() as journal:
         for run in journal.runs(removed.name, tuple(OPEN_STATES)):
-            if str(removed.inventory_path) in sources_of(run.inventory):
+            if inventory in sources_of(run.inventory):
                 journal.finish(run.id, State.ABORTED, time.time())
-        # a run that remains belongs to another ensemble with this name
-        if not journal.runs(removed.name, tuple(OPEN_STATES)):
+        rebuilds = journal.runs(removed.name, kinds=(PlanKind.RECOVER, PlanKind.RESTORE))
+        last = max(rebuilds, key=lambda run: run.began, default=None)
+        if last is not None and inventory in sources_of(last.inventory):
             journal.drop(UNFINISHED, removed.name)
             journal.drop(ADDITIONS, removed.name)
 

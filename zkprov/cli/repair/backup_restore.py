@@ -23,8 +23,8 @@ from zkprov.reports.terminal import say
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.rebuild.confirmations import Attested
     from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-    from zkprov.operations.recover.confirmations import Attested
     from zkprov.plan.plan import Refusal
 
 
@@ -133,7 +133,8 @@ def _plan(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, replaces: UnfinishedRecovery | None = None
 ) -> Recovery | Refusal:
     from zkprov.model.repair.recovery import Recovery
-    from zkprov.operations.restore.arguments import OTHER_HISTORY, RestoreRequest
+    from zkprov.operations.rebuild.confirmations import OTHER_HISTORY
+    from zkprov.operations.restore.arguments import RestoreRequest
     from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.request import request_restore
     from zkprov.operations.restore.source import read_backup
@@ -163,9 +164,8 @@ def _is_unnamed_yes(args: RestoreArguments) -> bool:
 
 
 def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool) -> None:
-    from zkprov.model.repair.recovery import Recovery
+    from zkprov.model.repair.recovery import Recovery, needs_sending
     from zkprov.operations.rebuild.first_host import lacking_notes
-    from zkprov.operations.restore.plan import needs_sending
 
     begun = None if isinstance(plan, Recovery) else plan
     recovery = plan if isinstance(plan, Recovery) else plan.recovery

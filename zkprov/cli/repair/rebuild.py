@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.rebuild.confirmations import Attested
     from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-    from zkprov.operations.recover.confirmations import Attested
 
 
 _LONGEST_STATEMENT = 500
@@ -48,7 +48,7 @@ class LostServerOptions(NamedTuple):
 
     def attested(self) -> Attested:
         """Raises `BadInput` unless each value is HOST=WHY, with different hosts."""
-        from zkprov.operations.recover.confirmations import Attested
+        from zkprov.operations.rebuild.confirmations import Attested
 
         return Attested(_reasons_by_host("--dead", self.dead), _reasons_by_host("--wiped", self.wiped))
 
@@ -95,7 +95,7 @@ def show_copies(recovery: Recovery, *, is_begun: bool) -> None:
 
 def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *, wait: bool) -> None:
     """Print the steps up to the start of the first server, those that add the others, and the proof."""
-    from zkprov.operations.recover.plan import joins_of
+    from zkprov.operations.rebuild.joins import joins_of
 
     steps = list(first_steps)
     joins = joins_of(recovery, ensemble.inventory, wait=wait)

@@ -28,8 +28,8 @@ from zkprov.reports.terminal import say
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.rebuild.confirmations import Attested
     from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-    from zkprov.operations.recover.confirmations import Attested
     from zkprov.plan.plan import Refusal
 
 

@@ -11,13 +11,13 @@ from zkprov.checks.overall import Condition
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED
-from zkprov.model.suggestion import Suggestion, Suggestions
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.model.survey.ledger_entries import LEFT_BEHIND
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, RECOVERED
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
 from zkprov.plan.step_kinds import WITHOUT_QUORUM
-from zkprov.reports.status.repair_advice import UnfinishedRepair
+from zkprov.reports.status.repair_advice import UnfinishedRepair, rebuild_fences
 from zkprov.reports.status.run_advice import RunsHere, fence_holders
 
 if TYPE_CHECKING:
@@ -33,7 +33,9 @@ def runs_here(health: Health) -> RunsHere:
     """
     survey = health.topology.survey
     ledger = ledger_of(survey)
-    shows_run = (ledger is not None and ledger.open_run is not None) or bool(fence_holders(survey))
+    shows_run = (ledger is not None and ledger.open_run is not None) or bool(
+        fence_holders(survey) or rebuild_fences(survey)
+    )
     may_hide_fence = any(facts.disk.outcome is FactOutcome.TIMEOUT for facts in survey.servers)
     if shows_run or may_hide_fence or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal() as journal:
@@ -53,6 +55,8 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
     from zkprov.operations.registry import HANDLERS
 
     if repair := _unfinished_recovery(journal, survey) or _unfinished_own_run(journal, survey):
+        return RunsHere(repair=repair)
+    if repair := _rebuild_elsewhere(journal, survey):
         return RunsHere(repair=repair)
     run = find_open_run(survey, journal, survey.ensemble, HANDLERS)
     if run is None:
@@ -89,6 +93,25 @@ def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair |
         may_abort=not begun.moving,
         running=record is not None and journal.with_actual_state(record).state is State.RUNNING,
     )
+
+
+def _rebuild_elsewhere(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
+    """Another machine's recovery or restore, while no server serves. The disks then say nothing about the data."""
+    from zkprov.engine.admission.left_fences import attempt_to_release, remedy_of_unknown_run
+    from zkprov.operations.registry import HANDLERS
+
+    fences = rebuild_fences(survey)
+    unknown = [run for run in fences.values() if attempt_to_release(run, survey, journal, HANDLERS) is None]
+    if not unknown or any(facts.serving for facts in survey.servers):
+        return None
+    run = unknown[0]
+    names = ", ".join(name for name in fences if fences[name] == run)
+    advice = (
+        manual_step(f"run {run} rebuilds the ensemble, and has fenced {names}"),
+        manual_step(f"it moves their data to folders named *.{RECOVERED}*"),
+        *remedy_of_unknown_run(run, names),
+    )
+    return UnfinishedRepair(f"run {run}", command="", hosts=(), elsewhere=advice)
 
 
 def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | None:

@@ -99,7 +99,7 @@ class LocalReader(HostReader):
         flags = _flags_of(process) if process else None
         fact = read_host(host, LocalFiles(walk=process is None, pid=process.pid if process else 0), flags)
         if fact.value is None:
-            return fact
+            return replace(fact, fence=_fence_holder(local_host))
 
         is_active = local_host.service.is_active() if host.is_active_command else process is not None
         disk = replace(

@@ -60,9 +60,10 @@ class SetAside(HostAct[list[str]], tag="set_aside", frozen=True):
 
 
 class ReadZooCfg(HostAct[str], tag="read_zoo_cfg", frozen=True):
-    """With `holder`, an edit follows."""
+    """With `holder`, an edit follows. `moved`: the path of one that was moved aside."""
 
     holder: FenceHolder | None = None
+    moved: str = ""
 
 
 class FindDynamicFile(HostAct[dict[str, str]], tag="newest_dynamic_file", frozen=True): ...

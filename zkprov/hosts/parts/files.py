@@ -68,9 +68,9 @@ class MemberFiles:
 
     # -- zoo.cfg
 
-    def read_zoo_cfg(self) -> str:
-        """The text of zoo.cfg, with its secrets."""
-        return self._transport.perform(acts.ReadZooCfg())
+    def read_zoo_cfg(self, moved: str = "") -> str:
+        """The text of zoo.cfg, with its secrets. `moved`: the path of one that was moved aside."""
+        return self._transport.perform(acts.ReadZooCfg(moved=moved))
 
     def edit_zoo_cfg(self, settings: Mapping[str, str], holder: FenceHolder) -> bool:
         """Put `settings` into zoo.cfg and leave its other lines as they are. Returns whether the file changed.

@@ -9,6 +9,7 @@ import msgspec
 
 from zkprov.model.host.data_settings import DataSettings
 from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.volatile import VolatilePlace
 
 
@@ -134,6 +135,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     `sync_limit_ms`: tickTime × syncLimit in zoo.cfg; 0 if it was not read
     `learner`: as in `LoginFiles`
     `ports`: the settings and system properties that will decide its ports; None if they were not read
+    `jvm`: its flags, with their secrets hidden; None if a server runs, or if some are unknown
     `passed`: None unless a trial has just passed
     """
 
@@ -155,6 +157,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     ports: Mapping[str, str] | None = None
     passed: PassedTrial | None = None
     volatile: tuple[VolatilePlace, ...] = ()
+    jvm: Jvm | None = None
 
 
 class StartChange(msgspec.Struct, frozen=True):

@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.repair.backup import Backup, DataExtent
+from zkprov.model.repair.backup import Backup, BackupContent, DataExtent
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import shell_command
@@ -65,6 +65,7 @@ class Restore(msgspec.Struct, frozen=True):
     `epoch`: the highest epoch that was seen anywhere
     `cleared`: the servers that keep no data in place, each with its host
     `retired`: the removed servers in today's ledger; None if it could not be read
+    `taken`: what the first server takes from the members, if it has no files of its own
     `on_disks`: the configurations that the servers had when the restore was planned
     `unrelated`: the servers of other ensembles that ran then
     `fence`: the name in its fences. A plan has one only if it replaces an unfinished restore, whose fences it keeps
@@ -103,6 +104,7 @@ class Recovery(msgspec.Struct, frozen=True):
     `release`: the one that the first server ran last, and keeps; empty if unknown
     `restore`: set if the data comes from a backup. Then there are no survivors
     `for_data`: the former settings that the first server keeps, because its data may need them
+    `setups`: host → what its server had besides the inventory's values, and keeps
     `fence`: the name in the fences of a recovery whose first server has changed; otherwise empty
     `dead_others`: host → the operator's reason, for lost hosts that no known configuration names
     `copies`: the lines of the plan's table
@@ -122,6 +124,7 @@ class Recovery(msgspec.Struct, frozen=True):
     release: str = ""
     restore: Restore | None = None
     for_data: TakenSettings = msgspec.field(default_factory=TakenSettings)
+    setups: dict[str, TakenSettings] = {}
     fence: str = ""
     dead_others: dict[str, str] = {}
     copies: tuple[str, ...] = ()
@@ -162,3 +165,8 @@ UNFINISHED = "recovery"
 """The kind of the journal's document for a recovery that has begun. Its key is the ensemble."""
 ADDITIONS = "rebuilt"
 """The same for one that only has to add the other servers."""
+
+
+def needs_sending(restore: BackupContent | Restore, first: str) -> bool:
+    """Whether the backup must be copied to the host `first`, because it is elsewhere."""
+    return bool(restore.folder) or restore.backup.host != first

@@ -83,6 +83,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
 
     `has_forbidden_part`: whether `detail` names a znode or a file that zkprov's user has no right to read
     `has_no_route`: whether the network has refused the connection, and not the host
+    `fence`: for a host without files, the run that has its fence
     """
 
     source: str
@@ -93,6 +94,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     asked: float = 0.0
     has_forbidden_part: bool = False
     has_no_route: bool = False
+    fence: str = ""
 
     def __post_init__(self) -> None:
         if (self.outcome is FactOutcome.OK) != (self.value is not None):

@@ -191,7 +191,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: HostAnswer, act
     server = answer.own_server
     if disk.value is None:
         if disk.outcome is not FactOutcome.ABSENT or not others or server is not None:
-            return disk
+            return msgspec.structs.replace(disk, fence=_fence_holder(answer.fence))
         detail = f"{disk.detail}, and {others[0]}"
         return msgspec.structs.replace(disk, outcome=FactOutcome.ANOTHERS, detail=detail)
 

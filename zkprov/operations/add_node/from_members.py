@@ -130,6 +130,10 @@ def _settings_to_share(disks: Sequence[Disk], host: InventoryHost, topology: Top
         # two followers cannot listen on one port
         for settings in member_settings:
             settings.pop(PORT_SETTING, None)
+    elif topology.live is not None and len(member_settings) == 1:
+        # several members would differ in a setting that has their own address
+        addresses = {address.host for server in topology.live.servers for address in server.addresses}
+        return [{key: value for key, value in member_settings[0].items() if value not in addresses}]
     return member_settings
 
 

@@ -29,7 +29,7 @@ from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage
 from zkprov.operations.bootstrap.run import CONTINUE, BootstrapRun
 from zkprov.operations.rebuild.additions import add_others
 from zkprov.operations.rebuild.first_server import resumable
-from zkprov.operations.recover.plan import Joins
+from zkprov.operations.rebuild.joins import Joins
 from zkprov.plan.plan import Options
 
 ADD_NODE = "zkprov add-node"

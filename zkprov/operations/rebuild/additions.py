@@ -22,13 +22,12 @@ from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
+from zkprov.operations.rebuild.confirmations import OTHER_HISTORY
 from zkprov.operations.rebuild.first_host import apply_kept_setup
 from zkprov.operations.rebuild.first_server import refusal_text
-from zkprov.operations.rebuild.progress import health_without_unrelated
+from zkprov.operations.rebuild.joins import Joins, joins_of
+from zkprov.operations.rebuild.progress import health_without_unrelated, serves
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.plan import Joins, joins_of
-from zkprov.operations.restore.arguments import OTHER_HISTORY
-from zkprov.operations.restore.data_holders import serves
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -44,6 +43,7 @@ class Rebuilt(msgspec.Struct, frozen=True):
 
     begun: UnfinishedRecovery
     at: float
+    format: int = 1
 
 
 def note_additions(runner: Runner, begun: UnfinishedRecovery) -> None:
@@ -95,7 +95,8 @@ def add_members(runner: Runner, begun: UnfinishedRecovery, options: Options) -> 
     recovery = begun.recovery
     survey = ensemble.survey(clients=False)
     reachable = tuple(name for name in recovery.others if was_read(survey.by_name(name)))
-    apply_kept_setup(ensemble, begun, reachable)
+    for name in reachable:
+        apply_kept_setup(ensemble, begun, name)
     joins = joins_of(msgspec.structs.replace(recovery, others=reachable), ensemble.inventory, wait=options.wait)
     voters = joins_of(recovery, ensemble.inventory, wait=True).voters
     joins = joins._replace(later=tuple(name for name in voters if name not in joins.voters))
@@ -169,7 +170,7 @@ def _plan_to_add(runner: Runner, survey: Survey, names: Sequence[str], options: 
     ensemble = runner.ensemble
     planned, observation = request_add(ensemble, names, options, runner.who, survey)
     if isinstance(planned, Plan):
-        planned = check_capacity(ensemble, observation, planned)
+        planned = check_capacity(ensemble, observation, planned, runner.traits_of(planned))
     if isinstance(planned, Refusal):
         problem = f"the first server has started, but {', '.join(names)} could not be added: {refusal_text(planned)}"
         remedy = planned.next

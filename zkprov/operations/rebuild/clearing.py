@@ -23,8 +23,7 @@ from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
-from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import (
+from zkprov.operations.rebuild.confirmations import (
     REPLACE_WHY,
     Attested,
     confirmed_as_lost,
@@ -32,6 +31,7 @@ from zkprov.operations.recover.confirmations import (
     match_confirmations,
     options_for,
 )
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.rules.server_lines import lost_address_notes

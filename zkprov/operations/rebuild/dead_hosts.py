@@ -15,15 +15,15 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.rebuild.progress import health_without_unrelated, is_silent, serving_elsewhere, with_stages
-from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import (
+from zkprov.operations.rebuild.confirmations import (
     REPLACE_WHY,
     Attested,
     confirmed_as_lost,
     confirming_options,
     match_confirmations,
 )
+from zkprov.operations.rebuild.progress import health_without_unrelated, is_silent, serving_elsewhere, with_stages
+from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
 

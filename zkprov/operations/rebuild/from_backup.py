@@ -10,14 +10,13 @@ from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.data_copy import where_moved
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NoAnswerError, UnreachableError, ZkprovError
-from zkprov.model.repair.recovery import Restore
+from zkprov.model.repair.recovery import Restore, needs_sending
 from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.rebuild.additions import RESTART_CLIENTS
 from zkprov.operations.rebuild.first_server import FirstSession
 from zkprov.operations.rebuild.run import RebuildRun
-from zkprov.operations.restore.plan import needs_sending
 
 
 class FromBackup(RebuildRun):

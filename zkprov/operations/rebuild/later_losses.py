@@ -7,9 +7,9 @@ from zkprov.checks.copies.all_copies import copies_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.election_ports import try_silent_servers
 from zkprov.operations.rebuild.clearing import refuse_alive
+from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.dead_hosts import with_new_losses
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import Attested
 from zkprov.plan.plan import Refusal
 
 

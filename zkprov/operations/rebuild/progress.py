@@ -18,7 +18,6 @@ from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.restore.data_holders import serves, surveyed_config
 
 
 def health_without_unrelated(recovery: Recovery, survey: Survey) -> Health:
@@ -176,3 +175,17 @@ def emptied_voters(survey: Survey, inventory: Inventory) -> list[str]:
     wiped = {retired.host for retired in ledger.retired if retired.fate == "wiped"}
     voters = (host for host in inventory.present_hosts if host.role is Role.PARTICIPANT and host.name in wiped)
     return [host.name for host in voters if not any(map(host.is_server, live.servers))]
+
+
+def serves(health: Health) -> bool:
+    """Whether clients can use the ensemble now."""
+    return any(facts.serving for facts in health.topology.members)
+
+
+def surveyed_config(health: Health) -> Members | None:
+    """The configuration that the survey has found: that of the serving members, otherwise the newest on a disk.
+
+    `topology.live` is either. None if there is neither.
+    """
+    live = health.topology.live
+    return live if live is not None and live.servers else None

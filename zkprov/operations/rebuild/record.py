@@ -43,6 +43,13 @@ def end_earlier_records(runner: Runner, ensemble: str) -> None:
         runner.journal.finish(record.id, State.ABORTED, runner.clock.now())
 
 
+def end_interrupted_runs(runner: Runner, ensemble: str) -> None:
+    """Record that the runs from before a rebuild are aborted. Their plans describe other members."""
+    for record in runner.journal.unfinished(ensemble):
+        if record.inventory == runner.ensemble.inventory.path:
+            runner.journal.finish(record.id, State.ABORTED, runner.clock.now())
+
+
 @contextlib.contextmanager
 def recorded(
     runner: Runner, begun: UnfinishedRecovery, options: Options, say: Callable[[str], None]

@@ -35,6 +35,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import RECOVERED, LedgerMember, Retired
 from zkprov.operations.rebuild.additions import HEAL, note_additions
 from zkprov.operations.rebuild.clearing import REACH_CLIENT_PORT
+from zkprov.operations.rebuild.confirmations import BACKUPS
 from zkprov.operations.rebuild.fences import read_fences, release_hosts
 from zkprov.operations.rebuild.first_epoch import first_epoch, highest_epoch, with_version
 from zkprov.operations.rebuild.first_host import apply_kept_setup
@@ -44,12 +45,12 @@ from zkprov.operations.rebuild.progress import (
     health_without_unrelated,
     reachable_hosts,
     returned_servers,
+    serves,
     serving_elsewhere,
     why_outdated,
 )
+from zkprov.operations.rebuild.record import end_interrupted_runs
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery, continuation
-from zkprov.operations.recover.unusable_disks import BACKUPS
-from zkprov.operations.restore.data_holders import serves
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.run_state import OPEN_STATES
 
@@ -98,8 +99,9 @@ class RebuildRun(FirstServerRun):
         """
         if not (self.recovery.restore or self.recovery.survivors):
             raise self.end_as_outdated("all hosts with data have died")
-        apply_kept_setup(self.ensemble, self.begun, [self.recovery.host])
         health = self._check()
+        for note in apply_kept_setup(self.ensemble, self.begun, self.recovery.host):
+            self.say(note)
         survey = health.topology.survey
         if self.begun.restored:
             self._check_restored_data(survey)
@@ -254,6 +256,7 @@ class RebuildRun(FirstServerRun):
         survey = self._check().topology.survey
         if self.recovery.restore:
             drop_received(self.first)
+        end_interrupted_runs(self.runner, self.recovery.ensemble)
         self._advance(fenced=False)
         note_additions(self.runner, self.begun)
         for note in self._release(survey):

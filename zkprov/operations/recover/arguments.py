@@ -8,7 +8,7 @@ from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.recover.confirmations import Attested
+from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.plan.rules.refusals import AGAIN
 
 

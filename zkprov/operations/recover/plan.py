@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import combinations, islice
-from typing import NamedTuple
 
 import msgspec
 
@@ -35,13 +34,14 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.text.durations import utc
 from zkprov.operations.rebuild.clearing import Clearing, plan_clearing, superseded_notes
-from zkprov.operations.rebuild.one_quorum import prove_one_quorum
-from zkprov.operations.recover.arguments import RecoverRequest
-from zkprov.operations.recover.confirmations import (
+from zkprov.operations.rebuild.confirmations import (
+    BACKUPS,
     describe_missing,
 )
+from zkprov.operations.rebuild.one_quorum import prove_one_quorum
+from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.operations.recover.kept_copy import choose_copy
-from zkprov.operations.recover.unusable_disks import BACKUPS, RECOVER, refuse_damaged, refuse_half_disk, refuse_unread
+from zkprov.operations.recover.unusable_disks import RECOVER, refuse_damaged, refuse_half_disk, refuse_unread
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.proof.possible_configs import ServerUnderProof
@@ -304,23 +304,3 @@ def _refuse_unsafe(health: Health) -> Refusal:
         evidence=tuple(map(str, evidence[:5])),
         next=(Suggestion("zkprov heal --plan", "compares the sides and shows the repair"), STATUS),
     )
-
-
-class Joins(NamedTuple):
-    """The servers that join the first one. `later`: the voters that the operator must add afterwards."""
-
-    voters: tuple[str, ...]
-    observers: tuple[str, ...]
-    later: tuple[str, ...]
-
-
-def joins_of(recovery: Recovery, inventory: Inventory, *, wait: bool) -> Joins:
-    """Which servers `recover` adds. Two newcomers would be a quorum of three voters, so the second must `wait` (R2)."""
-    roles = {host.name: host.role for host in inventory.hosts}
-    if recovery.restore:
-        roles |= {name: server.role for name, server in recovery.restore.cleared}
-    observers = tuple(name for name in recovery.others if roles.get(name) is Role.OBSERVER)
-    voters = tuple(name for name in recovery.others if name not in observers)
-    if wait:
-        return Joins(voters, observers, later=())
-    return Joins(voters[:1], observers, later=voters[1:])

@@ -14,7 +14,8 @@ from zkprov.model.errors import NotHealthyError, NotSwitchable, UnreachableError
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.repair.recovery import Recovery
 from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.rebuild.data_settings import read_present_properties, with_data_settings
+from zkprov.operations.rebuild.data_settings import read_present_properties
+from zkprov.operations.rebuild.first_host import with_kept_setups
 from zkprov.operations.rebuild.reading import read_beyond_survey
 from zkprov.operations.rebuild.release import keeping_release, with_release
 from zkprov.operations.recover.arguments import RecoverRequest
@@ -53,7 +54,7 @@ def request_recovery(ensemble: Ensemble, request: RecoverRequest) -> Recovery | 
     if why_unread:
         note = f"the Java flags of {planned.host} are unknown ({why_unread}); zkprov_jvm_flags must have those for its data"
         planned = msgspec.structs.replace(planned, notes=(*planned.notes, note))
-    return with_data_settings(ensemble, survey, planned, former, listed)
+    return with_kept_setups(ensemble, health.topology, planned, former)
 
 
 def release_on(ensemble: Ensemble, name: str) -> str:

@@ -10,11 +10,11 @@ from zkprov.model.repair.recovery import Survivor
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.rebuild.confirmations import BACKUPS
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
 
 RECOVER = Suggestion("zkprov recover", AGAIN)
-BACKUPS = Suggestion("zkprov backup restore --dry-run", "shows how the newest backup would be restored")
 
 
 def refuse_damaged(all_damaged: list[Survivor], sound: list[Survivor], inventory: Inventory) -> Refusal:

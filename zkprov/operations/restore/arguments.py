@@ -11,12 +11,9 @@ from zkprov.model.repair.backup import BackupContent
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.rebuild.confirmations import OTHER_HISTORY, Attested
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import Attested
 from zkprov.plan.rules.refusals import AGAIN
-
-OTHER_HISTORY = "other-history"
-"""The word for `--accept` that allows a backup of another ensemble."""
 
 
 class RestoreRequest(msgspec.Struct, frozen=True):

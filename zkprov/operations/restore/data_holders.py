@@ -9,21 +9,8 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.operations.rebuild.progress import serves, surveyed_config
 from zkprov.operations.restore.arguments import RestoreRequest
-
-
-def serves(health: Health) -> bool:
-    """Whether clients can use the ensemble now."""
-    return any(facts.serving for facts in health.topology.members)
-
-
-def surveyed_config(health: Health) -> Members | None:
-    """The configuration that the survey has found: that of the serving members, otherwise the newest on a disk.
-
-    `topology.live` is either. None if there is neither.
-    """
-    live = health.topology.live
-    return live if live is not None and live.servers else None
 
 
 def newest_known_config(

@@ -21,8 +21,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
-from zkprov.model.repair.backup import BackupContent
-from zkprov.model.repair.recovery import Recovery, Restore
+from zkprov.model.repair.recovery import Recovery, Restore, needs_sending
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import HistoryIdentity
@@ -31,13 +30,9 @@ from zkprov.model.text.shell import plain_name
 from zkprov.operations.rebuild.clearing import is_unrelated, order_of_start, plan_clearing
 from zkprov.operations.rebuild.first_epoch import highest_epoch
 from zkprov.operations.rebuild.one_quorum import prove_one_quorum
+from zkprov.operations.rebuild.progress import serves, surveyed_config
 from zkprov.operations.restore.arguments import RestoreRequest
-from zkprov.operations.restore.data_holders import (
-    former_members,
-    newest_known_config,
-    serves,
-    surveyed_config,
-)
+from zkprov.operations.restore.data_holders import former_members, newest_known_config
 from zkprov.plan.plan import Refusal
 
 RESERVE = 100_000_000
@@ -300,11 +295,6 @@ def _refuse_unreadable(first: Copy, request: RestoreRequest) -> Refusal | None:
         evidence=(f"{first.name}: {why}",),
         next=(OTHER_BACKUPS, manual_step("or upgrade the members first")),
     )
-
-
-def needs_sending(restore: BackupContent | Restore, first: str) -> bool:
-    """Whether the backup must be copied to the host `first`, because it is elsewhere."""
-    return bool(restore.folder) or restore.backup.host != first
 
 
 def _refuse_without_space(returning: list[Copy], request: RestoreRequest) -> Refusal | None:

@@ -20,17 +20,14 @@ from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity, Survey
-from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.rebuild.data_settings import overridden, with_data_settings
 from zkprov.operations.rebuild.fences import read_fences
-from zkprov.operations.rebuild.first_host import complete_first_host
-from zkprov.operations.rebuild.progress import health_without_unrelated, reachable_hosts, why_outdated
+from zkprov.operations.rebuild.first_host import with_kept_setups
+from zkprov.operations.rebuild.progress import health_without_unrelated, reachable_hosts, serves, why_outdated
 from zkprov.operations.rebuild.reading import read_beyond_survey
 from zkprov.operations.rebuild.release import with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.request import release_on
 from zkprov.operations.restore.arguments import RestoreRequest
-from zkprov.operations.restore.data_holders import serves
 from zkprov.operations.restore.plan import plan_restore
 from zkprov.plan.plan import Refusal
 
@@ -59,9 +56,9 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
 
     listed = ensemble.inventory_host(recovery.host)
     recovery = with_release(recovery, request.releases, listed.release or "")
-    recovery = complete_first_host(ensemble, health.topology, recovery)
-    recovery = with_data_settings(ensemble, survey, recovery, request.content.properties, listed)
-    replace_host(ensemble, overridden(ensemble.inventory_host(recovery.host), recovery.for_data))
+    if earlier:
+        recovery = msgspec.structs.replace(recovery, setups=earlier.setups)
+    recovery = with_kept_setups(ensemble, health.topology, recovery, request.content.properties)
     if serves(health) or ensemble.credentials.are_configured:
         return recovery
     note = "the inventory has no super user; without one, zkprov may be unable to add the other members"

@@ -166,7 +166,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "check_dynamic_file": lambda: check_same_dynamic_file(zoo_cfg, arguments["text"]),
         "check_voters": lambda: check_same_voters(zoo_cfg, arguments["server"], arguments["others"]),
         "lay_files": lambda: replace_files(kept, arguments["files"], unit),
-        "read_zoo_cfg": lambda: read_zoo_cfg(zoo_cfg),
+        "read_zoo_cfg": lambda: read_zoo_cfg(arguments.get("moved") or zoo_cfg),
         "edit_zoo_cfg": lambda: edit_zoo_cfg(kept, zoo_cfg, arguments["text"], arguments["was"]),
         "newest_dynamic_file": lambda: newest_dynamic_file(zoo_cfg, arguments["list_folders"]),
         "write_dynamic_file": lambda: write_dynamic_file(zoo_cfg, arguments["version"], arguments["text"]),

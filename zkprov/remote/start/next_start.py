@@ -14,8 +14,9 @@ from ..links.ports import listeners_beside
 from ..logins.names import LOGIN_CONFIG, jaas_path, login_properties, properties_in, setting_of
 from ..problem import Problem
 from ..process.java import memory_kb
+from ..read.jvm import describe_flags
 from ..read.volatile_places import volatile_places
-from ..secrets.disclosure import public_value
+from ..secrets.disclosure import public_flag, public_value
 from ..shell.trace import SERVER_CLASS
 from ..shell.words import UNKNOWN, file_test
 from ..software.server_software import variables_of_process
@@ -88,7 +89,7 @@ class StartSurvey(StartCommand):
         if self.wanted["is_tried"]:
             parts.append(self.try_start)
         if not self.wanted["is_new"]:
-            parts += [self.read_ports, self.read_history, self.read_settings, self.read_places]
+            parts += [self.read_ports, self.read_history, self.read_settings, self.read_places, self.read_flags]
         if self.server:
             parts += [self.read_unit, self.read_limits, self.read_lost_flags]
         for read_part in parts:
@@ -105,6 +106,11 @@ class StartSurvey(StartCommand):
             except subprocess.TimeoutExpired as late:
                 self.add_obstacle("unanswered", "{} did not end within {:.0f} s".format(late.cmd[0], late.timeout))
         return self.facts
+
+    def read_flags(self) -> None:
+        flags = self.next_flags()
+        if flags is not None and not self.server and "java" in self.facts:
+            self.facts["jvm"] = describe_flags([public_flag(flag) for flag in flags if UNKNOWN not in flag])
 
     def read_limits(self) -> None:
         """The options for the heap, if they differ from those of the running server."""

@@ -11,7 +11,9 @@ from typing import NamedTuple
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.health import Health
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
+from zkprov.model.suggestion import Suggestion, Suggestions
+from zkprov.model.survey.facts import Survey
 
 
 class UnfinishedRepair(NamedTuple):
@@ -20,6 +22,7 @@ class UnfinishedRepair(NamedTuple):
     `needs_leader`: whether the command can only continue while the ensemble has a leader
     `may_abort`: whether `abort` can still end it
     `running`: whether a process of this machine is at work on it
+    `elsewhere`: the advice instead, if another machine has the run
     """
 
     name: str
@@ -28,10 +31,13 @@ class UnfinishedRepair(NamedTuple):
     needs_leader: bool = False
     may_abort: bool = True
     running: bool = False
+    elsewhere: Suggestions = ()
 
 
 def about_repair(health: Health, repair: UnfinishedRepair) -> list[Suggestion]:
     """What the command needs comes first."""
+    if repair.elsewhere:
+        return list(repair.elsewhere)
     if repair.running:
         return [Suggestion("zkprov status", f"again in 10 s: {repair.name} is running")]
     first = steps_before(health, repair)
@@ -49,3 +55,9 @@ def steps_before(health: Health, repair: UnfinishedRepair) -> list[Suggestion]:
     if repair.needs_leader and not health.leaders:
         return list(suggest_bringing_back(health.topology))
     return []
+
+
+def rebuild_fences(survey: Survey) -> dict[str, str]:
+    """Host → the recovery or restore that has its fence, also if that has moved all files aside."""
+    holders = {facts.name: (facts.disk.value or facts.disk).fence for facts in survey.servers}
+    return {name: run for name, run in holders.items() if run.startswith((FENCE, RESTORE_FENCE))}

@@ -14,11 +14,11 @@ from zkprov.model.errors import BadInput
 from zkprov.model.repair.backup import DataExtent, SoundPart
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.operations.rebuild.confirmations import BACKUPS, Attested
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.arguments import RecoverRequest
-from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import plan_recovery
-from zkprov.operations.recover.unusable_disks import BACKUPS, RECOVER
+from zkprov.operations.recover.unusable_disks import RECOVER
 from zkprov.plan.plan import Refusal
 
 FIVE = members(range(1, 6))

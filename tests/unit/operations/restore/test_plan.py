@@ -16,9 +16,9 @@ from zkprov.model.repair.backup import Backup, BackupContent
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity
 from zkprov.model.survey.ledger_entries import Retired
+from zkprov.operations.rebuild.confirmations import Attested
+from zkprov.operations.rebuild.joins import joins_of
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import Attested
-from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.plan import plan_restore
 from zkprov.plan.plan import Refusal

@@ -13,12 +13,12 @@ from tests.unit.operations.restore.test_plan import BACKUP, NAME, accepted, lost
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.data_settings import with_taken
 from zkprov.operations.rebuild.dead_hosts import with_new_losses
 from zkprov.operations.rebuild.first_host import lacking_notes, taken_by
 from zkprov.operations.rebuild.progress import health_without_unrelated, why_outdated
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.restore.request import check_replaceable
 from zkprov.operations.restore.source import is_other_source
 

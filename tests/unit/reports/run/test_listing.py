@@ -19,6 +19,7 @@ from zkprov.cli.inspect.history import _print_json
 from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.engine.journal.process_lock import ProcessLock
 from zkprov.engine.journal.store import Journal
+from zkprov.model.repair.recovery import UNFINISHED
 
 
 @pytest.mark.parametrize("count", [0, 1, 3])
@@ -62,6 +63,22 @@ def test_the_runs_of_a_removed_lab_have_ended(tmp_path: Path, monkeypatch: pytes
         done = CliRunner().invoke(zkprov, ["--journal", str(path), "lab", "down"], catch_exceptions=False)
         assert "stopped and removed" in done.output
         assert [run.id for run in journal.unfinished(made.ensemble)] == ["bbb"]
+
+
+@pytest.mark.parametrize("is_of_lab", [True, False])
+def test_an_unfinished_restore_ends_with_its_lab(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_of_lab: bool
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    made = msgspec.structs.replace(plan("aaa"), kind="restore")
+    path = tmp_path / "journal.db"
+    folder = tmp_path / "zkprov" / "labs" / made.ensemble
+    folder.mkdir(parents=True)
+    with contextlib.closing(Journal(path)) as journal:
+        journal.begin(made, str(folder / "inventory.yml") if is_of_lab else "hosts.yml", "you@here", 0)
+        journal.keep(UNFINISHED, made.ensemble, b"{}")
+        CliRunner().invoke(zkprov, ["--journal", str(path), "lab", "down"], catch_exceptions=False)
+        assert bool(journal.documents(UNFINISHED, made.ensemble)) is not is_of_lab
 
 
 @pytest.mark.programs

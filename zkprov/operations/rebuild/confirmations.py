@@ -17,6 +17,9 @@ from zkprov.model.text.shell import shell_command
 DEAD = "--dead"
 WIPED = "--wiped"
 REPLACE_WHY = "replace each WHY by how you know that the data will not come back"
+OTHER_HISTORY = "other-history"
+"""The word for `--accept` that allows a backup of another ensemble."""
+BACKUPS = Suggestion("zkprov backup restore --dry-run", "shows how the newest backup would be restored")
 
 
 class Attested(msgspec.Struct, frozen=True):

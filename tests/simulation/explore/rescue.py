@@ -28,7 +28,7 @@ from zkprov.operations.heal.plan import HEAL
 
 MOST_COMMANDS = 40
 READ = f"wait {READING_S:.0f}s"
-NOT_TYPED = ONLY_LOOK | {"salvage", "bootstrap"}
+NOT_TYPED = ONLY_LOOK | {"salvage", "bootstrap", "retired"}
 _HOSTS = r"(zk\d+(?:, zk\d+)*)"
 _SWITCH_OFF = re.compile(rf"switch {_HOSTS} off")
 _REMOVE_FENCE = re.compile(rf"on {_HOSTS}, rm ")

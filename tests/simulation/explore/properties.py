@@ -18,6 +18,7 @@ from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
 from tests.simulation.outcome import CommandOutcome
+from tests.simulation.world.machine import Data
 from tests.simulation.world.oracle import (
     has_lost_writes,
     is_healthy,
@@ -39,6 +40,7 @@ FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list"})
 DAMAGED_FILES = frozenset({"lose myid", "outdate config"})
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
+REBUILDS = frozenset({"recover", "restore"})
 PREVIEWS = frozenset({"--plan", "--dry-run"})
 REMOVALS = frozenset({"remove-node", "replace-node", "set-role", "sync"})
 RECORDS = (
@@ -133,6 +135,7 @@ class CheckedStage(SimulatedStage):
         """The hosts that zkprov could read ever since the present command began."""
         self._surveys_at_fault = -1
         self._kept_side: frozenset[int] = frozenset()
+        self._kept_divergence = 0
         self._kept_writes = KeptWrites()
         self._restored: RestoredData | None = None
         self._is_founding = setup.empty
@@ -242,7 +245,7 @@ class CheckedStage(SimulatedStage):
         self._write_off(words)
         self.faults_seen = faults_before
         self._readable = readable_hosts(world)
-        right = right_servers(world, self._owed_writes.rightful) if words[0] == "heal" else frozenset()
+        right = right_servers(world, self._owed_writes.rightful, self._kept_divergence)
         watcher = _Watcher(self, words, listener)
         on_disks = acknowledged_on_disks(world) if _kind_of(words) in REPAIRS else {}
         divergences = {name: world.machines[name].data.divergence for name in on_disks if words[0] == "heal"}
@@ -312,8 +315,13 @@ class CheckedStage(SimulatedStage):
         kept = [machine for name, machine in self.world.machines.items() if name in _kept_side(outcome)]
         if outcome.plan is not None and outcome.plan.split is not None:
             self._kept_side = outcome.plan.split.kept.ids & truth.working_servers(self.world)
-        if histories := [machine.data.last for machine in kept if machine.data is not None]:
-            self._owed_writes.keep_only(max(histories, key=lambda last: last.zxid))
+        if disks := [machine.data for machine in kept if machine.data is not None]:
+            self._keep_only(max(disks, key=lambda data: data.last.zxid))
+
+    def _keep_only(self, data: Data) -> None:
+        """The data that the operator has chosen is the right one from now on, even if it is damaged."""
+        self._owed_writes.keep_only(data.last)
+        self._kept_divergence = data.divergence
 
     def _hosts_to_respect(self) -> frozenset[str]:
         """The readable hosts whose data the operator has not given up."""
@@ -328,7 +336,8 @@ class CheckedStage(SimulatedStage):
             return
         if purpose == "recover":
             self._note_lost(self._owed_writes.ahead_of(server.data.last, self._hosts_to_respect()))
-        self._owed_writes.keep_only(server.data.last)
+        self._keep_only(server.data)
+        self.newcomers.note_first_server(server)
 
     def _note_lost(self, copies: Sequence[Copy]) -> None:
         if copies and self._violation is None and self._may_lose_writes:
@@ -339,7 +348,7 @@ class CheckedStage(SimulatedStage):
         self.note_purpose(words)
         if self.world.is_at_rest and self.world.surveys > self._surveys_at_fault:
             self._owed_writes.note_act(self._hosts_to_respect())
-        self.newcomers.note(founders=words[0] == "recover" or not truth.has_ledger(self.world))
+        self.newcomers.note(founders=not truth.has_ledger(self.world))
         self._before = self._now()
 
     def after_act(self, act: str) -> bool:
@@ -347,8 +356,8 @@ class CheckedStage(SimulatedStage):
         before = self._before
         after = self._now()
         purpose = self._purpose[0] if self._purpose else ""
-        self.newcomers.note(founders=purpose in REPAIRS)
-        if purpose in ("recover", "restore") and act.startswith("start "):
+        self.newcomers.note(founders=purpose in REPAIRS - REBUILDS)
+        if purpose in REBUILDS and act.startswith("start "):
             self._note_first_server(act.removeprefix("start "), purpose)
         if self._violation is None and (promise := self._broken_by(act, purpose, before, after)):
             self._violation = Violation(promise, f"after {act}")
@@ -365,7 +374,8 @@ class CheckedStage(SimulatedStage):
         is_loss_unseen = self._surveys_at_loss == self.world.surveys
         if purpose == "heal" and self._ends_kept_quorum(before, after) and not is_loss_unseen:
             return Promise.QUORUM_KEPT
-        if before.config is None or after.config is None or purpose in REPAIRS:
+        adds_member_again = purpose in REBUILDS and act == "reconfig"
+        if before.config is None or after.config is None or (purpose in REPAIRS and not adds_member_again):
             return None  # a repair stops a quorum, or begins with one voter, on purpose
         if "--override" in self._purpose:
             return None  # the operator has switched a rule off

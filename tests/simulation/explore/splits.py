@@ -9,10 +9,11 @@ from tests.simulation.world.world import World
 from zkprov.model.repair.split_brain import Split
 
 
-def right_servers(world: World, rightful: Transaction) -> frozenset[str]:
-    """The machines that have undamaged data with all writes up to `rightful`."""
+def right_servers(world: World, rightful: Transaction, divergence: int) -> frozenset[str]:
+    """The machines that have all writes up to `rightful`, and no other damage than `divergence`."""
     disks = {name: machine.data for name, machine in world.machines.items() if machine.data is not None}
-    return frozenset(name for name, data in disks.items() if not data.divergence and data.last.contains(rightful))
+    undamaged = {name: data for name, data in disks.items() if data.divergence == divergence}
+    return frozenset(name for name, data in undamaged.items() if data.last.contains(rightful))
 
 
 def is_proposal_wrong(split: Split, right: frozenset[str]) -> bool:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from math import inf
+
 from tests.simulation.edges.znodes import ledger_of
 from tests.simulation.journal import JournalFile
 from tests.simulation.world.links import passes
-from tests.simulation.world.machine import Data, Machine, Server
+from tests.simulation.world.machine import Machine, Server
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.server_files import DoesNotStart, read_startup
 from tests.simulation.world.world import World
@@ -130,7 +132,8 @@ class Newcomers:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._since: dict[str, tuple[Data, float]] = {}
+        self._since: dict[str, tuple[float, float]] = {}
+        """Machine → when its data was created, and since when it votes. An image of a disk is no new disk."""
         self.note(founders=True)
 
     def note(self, *, founders: bool = False) -> None:
@@ -139,8 +142,11 @@ class Newcomers:
         for machine in self._world.machines.values():
             known = self._since.get(machine.name)
             votes = config is not None and machine.host.id in config.voters
-            if votes and machine.data is not None and (known is None or known[0] is not machine.data):
-                self._since[machine.name] = machine.data, float("-inf") if founders else self._world.now
+            if votes and machine.data is not None and (known is None or known[0] != machine.data.created_at):
+                self._since[machine.name] = machine.data.created_at, -inf if founders else self._world.now
+
+    def note_first_server(self, server: Server) -> None:
+        self._since[server.name] = server.data.created_at, -inf
 
     @property
     def machines(self) -> list[Machine]:

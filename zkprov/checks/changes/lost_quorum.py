@@ -189,9 +189,23 @@ def ways_to_quorum(
     if startable and (silent := silent_quorum(topology, live, recorded)):
         return manual_step(silent.summary), *ways_despite_silence(topology, silent, startable)
 
-    is_quorum = partial(_can_elect, topology, live)
-    if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
+    if _can_elect(topology, live, ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
         return _start_a_quorum(topology, live, parts)
+    return _regain_voters(topology, live, parts)
+
+
+def ways_without_start(topology: Topology) -> Suggestions:
+    """What to do if no member may be started with its files. Empty unless too few voters have readable data."""
+    if topology.live is None or not lacks_quorum(topology):
+        return ()
+    parts = member_states(topology)
+    parts |= dict.fromkeys(ids_with(parts, MemberState.STARTABLE), MemberState.UNFIT)
+    return _regain_voters(topology, topology.live, parts)
+
+
+def _regain_voters(topology: Topology, live: Members, parts: dict[int, MemberState]) -> Suggestions:
+    """Empty if a quorum needs no voter that is unread or has lost its data."""
+    is_quorum = partial(_can_elect, topology, live)
     if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE, MemberState.UNFIT)):
         return ()
     if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE, MemberState.UNFIT, MemberState.UNREAD)):

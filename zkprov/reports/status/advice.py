@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum
+from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum, ways_without_start
 from zkprov.checks.changes.removed_servers import (
     can_finish_removal,
     suggest_ending,
@@ -97,6 +97,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     remedies = [gate.next for gate in failing if gate.next and not is_explained(gate, health)]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         # other advice would start servers with the wrong zoo.cfg
+        if to_quorum := ways_without_start(topology):
+            return list(to_quorum)  # the repair of zoo.cfg needs a quorum with data
         for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
         otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
         return [*for_reinstalled, *otherwise, REPAIR_ZOO_CFG]

@@ -49,6 +49,7 @@ class SimulatedCommand(Surroundings):
     """One command with its surroundings. Use it in place of `run` to watch its events or to interrupt it.
 
     `readers`: get each event after the journal. `inventory`: by default that of all machines of the world.
+    `outcome`: what the command has shown so far
     """
 
     reads_config_file = False
@@ -67,7 +68,7 @@ class SimulatedCommand(Surroundings):
         self._journal = journal
         self._inventory = inventory
         self._transcript = Transcript()
-        self._outcome = CommandOutcome(words, render=self._transcript.text)
+        self.outcome = CommandOutcome(words, render=self._transcript.text)
         self._handles_signal = False
         self._is_unwinding = False
 
@@ -75,12 +76,12 @@ class SimulatedCommand(Surroundings):
         self.process.watchers.append(lambda _: self._raise_if_interrupted())
         try:
             with self._transcript.recording(), hidden(), suppress(Killed):
-                exit_code = run_command_line(list(self._outcome.words), self)
+                exit_code = run_command_line(list(self.outcome.words), self)
                 self.process.check_alive()
-                self._outcome.exit_code = exit_code
+                self.outcome.exit_code = exit_code
         finally:
             self.process.exit()
-        return self._outcome
+        return self.outcome
 
     def after(self, seconds: float, action: Callable[[], object]) -> None:
         """Do that after so much simulated time, unless the process has ended by then."""
@@ -102,7 +103,7 @@ class SimulatedCommand(Surroundings):
         with suppress(Killed):
             for last_act in self.on_forced_exit:
                 last_act()
-            self._outcome.exit_code = INTERRUPTED
+            self.outcome.exit_code = INTERRUPTED
         self.process.kill()
 
     def _raise_if_interrupted(self) -> None:
@@ -151,7 +152,7 @@ class SimulatedCommand(Surroundings):
 
         def read(event: Event) -> None:
             self.process.check_alive()
-            self._outcome.events.append(event)
+            self.outcome.events.append(event)
             self._transcript.defer(lambda: display()(event))
             for reader in self.readers:
                 reader(event)
@@ -165,5 +166,5 @@ class SimulatedCommand(Surroundings):
             self._raise_if_interrupted()
         elif not isinstance(value, EXPECTED):
             raise value
-        self._outcome.shown.append(value)
+        self.outcome.shown.append(value)
         self._transcript.defer(print_it)

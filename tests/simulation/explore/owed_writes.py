@@ -31,7 +31,8 @@ def copies_on(machine: Machine) -> Iterator[Copy]:
     """Its server's data, the data that a rebuild has moved aside, and its complete backups."""
     moved = [data for folder, data in machine.data_aside.items() if MOVED_BY_REBUILD in folder]
     for data in filter(None, (machine.data, *moved)):
-        yield Copy(machine.name, data.last)
+        if not data.is_damaged:
+            yield Copy(machine.name, data.last)
     for name, backup in machine.backups.items():
         if backup.manifest is not None and backup.data is not None:
             yield Copy(machine.name, backup.data.last, name)
@@ -89,7 +90,8 @@ class OwedWrites:
         return not last.contains(self._last_in(copy.last, self._owed_ends()))
 
     def _is_overwritten(self, copy: Copy) -> bool:
-        data = self._world.machines[copy.host].data
+        machine = self._world.machines.get(copy.host)
+        data = machine.data if machine else None
         if copy.backup or data is None or data.last.contains(copy.last):
             return False
         owed = self._last_in(copy.last, self._owed_ends())

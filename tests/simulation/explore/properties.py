@@ -605,7 +605,7 @@ class _Watcher:
         if act == "journal begin":
             self._stage.note_purpose(self._words)
             if self._words[0] == "heal" and not self.acts:
-                self._stage.begin_heal(running._outcome)
+                self._stage.begin_heal(running.outcome)
             if self.restored is None and _kind_of(self._words) == "restore":
                 self.restored = self._stage.begin_restore(self._words)
         if self.restored is not None and when == "after":

@@ -23,6 +23,7 @@ from zkprov.engine.run.early_install import EarlyInstall
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.foreign_server import check_not_foreign
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, promoted_recently, record_newcomer
 from zkprov.engine.steps.readiness import ReadinessGate
@@ -93,6 +94,7 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
         # the work on the host has taken so long that the ensemble may have changed
         health = run.gates.wait_until_passed()
     if run.is_retry and had_fence and host.data.has_folders():
+        check_not_foreign(run, step, health.topology.survey)
         _clear_earlier_attempt(run, host, step)
 
     before = live_of(health)

@@ -8,6 +8,7 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.foreign_server import foreign_server_in_undo
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
@@ -103,8 +104,8 @@ def _request_removal(run: ActiveRun, server_id: int, live: Members) -> None:
 def _clear_host(run: ActiveRun, host: Host, step: Step) -> str:
     """Stops the joiner, moves its data aside, and removes the fence. Returns that in words; empty if there were no files."""
     host.fence.take(run.holder)
-    undone = ""
-    if host.data.has_folders():
+    undone = foreign_server_in_undo(run, step)
+    if not undone and host.data.has_folders():
         start_step = run.plan.start_step_for(step)
         run.confirm_ownership(start_step)
         host.service.stop(STOP_S)

@@ -36,8 +36,9 @@ from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
-from zkprov.operations.heal.proposal import identity_text, propose
+from zkprov.operations.heal.proposal import HealSurvey, identity_text, propose
 from zkprov.operations.heal.removals import find_removals
+from zkprov.operations.heal.request import copies_in_split
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
@@ -351,6 +352,9 @@ def healed(made: FakeSurvey, words: list[str]) -> Plan | Refusal:
     known = tuple(h for h in listed.hosts if h.name.removeprefix("zk") not in unknown)
     listed = msgspec.structs.replace(listed, hosts=known)
     options = Options(settle_s=0.0, season_s=seconds(given.get("season", "15m")), reason=given.get("reason", ""))
+    for leader in made.health().leaders if "fenced" in given else ():
+        # it has noticed which followers are gone
+        made = made.having(leader.id, mntr={"zk_synced_followers": str(len(leader.names) - 1)})
     health = made.health()
     by = "data" if "data" in words else "leaders"
     sides = by_data(health.topology) if by == "data" else sides_of(health.topology)
@@ -360,8 +364,9 @@ def healed(made: FakeSurvey, words: list[str]) -> Plan | Refusal:
     removals = find_removals(sides, health.topology.survey)
     proposal = propose(sides, removals, unread=unread, remembered=remembered, by_data=by == "data")
     attested = dict.fromkeys(given["fenced"].split(","), given.get("reason", "")) if "fenced" in given else {}
-    request = HealRequest(PROVENANCE, check_options(options, listed), given.get("keep", ""), attested, by)
-    return plan_heal(health, sides, proposal, listed, request)
+    request = HealRequest(PROVENANCE, check_options(options, listed), given.get("keep", ""), attested)
+    copies = copies_in_split(health.topology, sides, listed, {})
+    return plan_heal(HealSurvey(health, tuple(sides), proposal, by, copies), listed, request)
 
 
 def split_lines(split: Split) -> list[str]:

@@ -24,8 +24,10 @@ from tests.incidents.ways_out import (
     salvaged,
     to_keep,
 )
+from tests.pace import patient
 from tests.real.driver import Done, Zkprov, wait_for
 from zkprov.engine.journal.store import Journal
+from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.incident import Incident
 from zkprov.lab.lab import Lab
 from zkprov.lab.shapes.registry import SHAPES
@@ -64,6 +66,31 @@ def test_each_split_is_detected_and_healed_without_a_loss(broken: Broken, tmp_pa
         zkprov("heal", "--plan").expect(0, "zkprov heal --keep zk4,zk5,zk6")
     _, row = led_out(lab, incident, zkprov, tmp_path, to_keep(lab, incident))
     outcomes.keep(shape=name, named=NAMED[name], seen_s=seen_s, **row)
+
+
+def test_the_stopped_old_servers_of_the_outage_are_a_side(broken: Broken, tmp_path: Path) -> None:
+    lab, incident = broken("outage")
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    for number in (1, 2, 3):
+        LocalHost(lab.host(number)).service.stop(patient(30))
+    seen_by_name(zkprov, "second-leader")
+    zkprov("heal", "--plan").expect(0, "zkprov heal --keep zk1,zk2,zk3")
+    led_out(lab, incident, zkprov, tmp_path, "zk1")
+
+
+@pytest.mark.parametrize("name", ["outage", "static-3-5"])
+def test_an_overwritten_file_of_the_kept_side_is_corrected(broken: Broken, tmp_path: Path, name: str) -> None:
+    lab, incident = broken(name)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    keep = to_keep(lab, incident)
+    host = next(host for host in lab.hosts if host.name == keep)
+    zoo_cfg = Path(host.zoo_cfg)
+    lines = [line for line in zoo_cfg.read_text().splitlines() if not line.startswith(("server.", "dynamicConfigFile"))]
+    lines += [f"server.{number}={lab.host(number).server_address}" for number in (host.id, 4, 5)]
+    zoo_cfg.write_text("\n".join(lines) + "\n")
+    healed, _ = led_out(lab, incident, zkprov, tmp_path, keep)
+    assert f"the zoo.cfg of {keep} has the static members" in healed.out
+    zkprov("restart", "--only", keep, "--yes", "--settle", "0", "--samples", "1", timeout_s=120).expect(0)
 
 
 def test_the_outage_is_refused_by_recover_and_healed_without_a_truncation(broken: Broken, tmp_path: Path) -> None:

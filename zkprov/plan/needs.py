@@ -54,7 +54,7 @@ def _needs_from(whole: Plan, step: Step, number: int, traits: Traits) -> Needs:
         unneeded |= UNNEEDED_FOR_REFILL
     return Needs(
         excused=excused_ids(plan, number),
-        leaving=whole.only_removed,
+        leaving=whole.only_removed if whole.split is None else whole.split.unread_ids,
         unneeded=unneeded,
         restarts=_restarts_from(plan, number),
         releases=_allowed_releases(plan, number),

@@ -254,7 +254,8 @@ class Plan(msgspec.Struct, frozen=True):
     def hosts(self) -> tuple[str, ...]:
         """The inventory hosts that the run acts on."""
         if self.split is not None:
-            return self.split.hosts
+            # an earlier repair may have emptied a host, which is then on no side
+            return tuple(dict.fromkeys((*self.split.hosts, *(step.host for step in self.steps if step.host))))
         hosts = (
             *(joiner.host for joiner in self.joiners),
             *(leaver.host for leaver in self.leavers if leaver.host),

@@ -221,6 +221,11 @@ def _freeze_title(step: Step) -> str:
     return f"back up all {len(step.hosts)} servers"
 
 
+def _alone_title(step: Step) -> str:
+    title = TITLES[step.kind]
+    return f"correct zoo.cfg, {title}" if step.files else title
+
+
 def _elect_title(step: Step) -> str:
     title = "check that the kept side has one leader"
     if step.files:
@@ -238,5 +243,6 @@ _DETAILED_TITLES = {
     StepKind.BACKUP: _backup_title,
     StepKind.FLAG: _flag_title,
     StepKind.FREEZE: _freeze_title,
+    StepKind.ALONE: _alone_title,
     StepKind.ELECT: _elect_title,
 }

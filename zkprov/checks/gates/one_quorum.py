@@ -36,9 +36,17 @@ class StageProof(NamedTuple):
     proof: prove.ProofResult
 
 
-def one_quorum(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
-    """The gate: no two disjoint sets of the servers seen can each elect a leader (R1)."""
-    servers = servers_of(topology)
+def one_quorum(
+    topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(), fenced: Set[int] = frozenset()
+) -> GateResult:
+    """The gate: no two disjoint sets of the servers seen can each elect a leader (R1).
+
+    `fenced`: the ids of servers that have no files any more, which is why none were read
+    """
+    servers = tuple(
+        msgspec.structs.replace(server, gone=True) if server.id in fenced and not server.seen else server
+        for server in servers_of(topology)
+    )
     if not servers:
         return GateResult(gate=Gate.ONE_QUORUM, verdict=Verdict.UNKNOWN, summary=prove.NOTHING_READ, sources=SOURCES)
 
@@ -67,12 +75,14 @@ def one_quorum(topology: Topology, purpose: Purpose, excused: Set[int] = frozens
     )
 
 
-def one_quorum_for_repair(topology: Topology, accepted: Collection[str]) -> GateResult:
+def one_quorum_for_repair(
+    topology: Topology, accepted: Collection[str], excused: Set[int] = frozenset(), fenced: Set[int] = frozenset()
+) -> GateResult:
     """The gate in an emergency. The operator may accept that a disk gives no answer, because it may never give one."""
-    without_disks = one_quorum(topology, Purpose.CHANGE, excused={server.id for server in topology.live_servers})
+    without_disks = one_quorum(topology, Purpose.CHANGE, {server.id for server in topology.live_servers}, fenced)
     if NEXT_START in accepted or without_disks.verdict is not Verdict.PASS:
         return without_disks
-    gate = one_quorum(topology, Purpose.CHANGE)
+    gate = one_quorum(topology, Purpose.CHANGE, excused, fenced)
     waiver = manual_step(f"if you know that its configuration is the same, add --accept {NEXT_START}")
     return msgspec.structs.replace(gate, next=(*gate.next, waiver)) if gate.unanswered else gate
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from zkprov.checks.cluster.server_reports import our_ids_in
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.disk_space import (
@@ -52,7 +53,14 @@ class UnderOneLeader:
         self.suspected: list[Evidence] = []
 
     def first_incident(self) -> Incident | None:
-        return self._epoch_loop() or self._takeover() or self._left_alone() or self._lost_data() or self._stuck_leader()
+        return (
+            self._epoch_loop()
+            or self._takeover()
+            or self._left_alone()
+            or self._lost_data()
+            or self._stopped_ensemble()
+            or self._stuck_leader()
+        )
 
     def _proved(self, signs: Signs) -> tuple[Evidence, ...]:
         """What the signs prove. The rest is kept as suspected."""
@@ -110,6 +118,22 @@ class UnderOneLeader:
             if not any(facts.name in side.servers for facts in keepers for side in sides):
                 sides = with_left_over(sides, keepers)
         return make_incident(Shape.WIPED, what, sides, evidence)
+
+    def _stopped_ensemble(self) -> Incident | None:
+        """Stopped members that are a quorum of their own, while the leader has a static or an older configuration."""
+        live = self._topology.live
+        for side in self._sides:
+            own = side.members
+            if live is None or own is None or side.leader or len(own.voters) < 2 or not side.is_quorum:
+                continue
+            has_new_servers = not live.version and own.ids.isdisjoint(self._leader.followers)
+            has_old_disks = 0 < live.version < own.version and own.voters != live.voters
+            if our_ids_in(own, live) and (has_new_servers or has_old_disks):
+                shape = Shape.RESTORED_FOUNDERS if has_old_disks else Shape.SECOND_LEADER
+                what = f"{listed(side.servers)} do not serve, and would elect another leader than {self._leader.name}"
+                evidence = [Evidence(name, f"its disk has data, and {own.config_text}") for name in side.servers]
+                return make_incident(shape, what, self._sides, evidence)
+        return None
 
     def _stuck_leader(self) -> Incident | None:
         topology = self._topology

@@ -45,6 +45,7 @@ class SplitSide(msgspec.Struct, frozen=True):
     `zxid`: the highest that one of them shows
     `has_closed_znodes`: whether ACLs hide the identity on one of them
     `why_data_unknown`: set for a single server that may have the data of any other side
+    `lacks_writes`: whether it has continued without committed writes of its own history that another side has
     """
 
     name: str
@@ -60,11 +61,17 @@ class SplitSide(msgspec.Struct, frozen=True):
     clients: tuple[SideClient, ...] = ()
     has_closed_znodes: bool = False
     why_data_unknown: str = ""
+    lacks_writes: bool = False
 
     @property
     def is_identity_unread(self) -> bool:
         """Whether it may have permanent znodes although `identity` is None. A side without a leader opens no session."""
         return self.identity is None and (self.has_closed_znodes or not self.leader)
+
+    @property
+    def is_quorum(self) -> bool:
+        """Whether its servers are a quorum of their own configuration."""
+        return self.members is not None and self.members.quorums.contains_quorum(self.ids)
 
     def __str__(self) -> str:
         led = f"led by {self.leader}" if self.leader else "without a leader"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from zkprov.hosts.acts import files as acts
@@ -82,6 +82,12 @@ class MemberFiles:
         for act in changes:
             self._transport.perform(act)
         return any(isinstance(act, acts.EditZooCfg) for act in changes)
+
+    def rewrite_zoo_cfg(self, change: Callable[[str], str], holder: FenceHolder) -> None:
+        """Like `edit_zoo_cfg`, for a change that also removes lines. It must add no secret."""
+        before = self._read_for_edit(holder)
+        text = change(before.decode(CHARSET))
+        self._transport.perform(acts.EditZooCfg(holder, text, was=hashlib.sha256(before).hexdigest()))
 
     def _read_for_edit(self, holder: FenceHolder) -> bytes:
         return self._transport.perform(acts.ReadZooCfg(holder)).encode(CHARSET)

@@ -25,6 +25,7 @@ class SideServer(msgspec.Struct, frozen=True):
     `host`: its inventory host; empty if there is none
     `clients`: its sessions, each as `address session`
     `gone`: the operator's reason, if the server is confirmed as switched off
+    `unread`: whether it is kept although its disk was not read. The run does without its host
     """
 
     name: str
@@ -34,6 +35,7 @@ class SideServer(msgspec.Struct, frozen=True):
     zxid: int = 0
     clients: tuple[str, ...] = ()
     gone: str = ""
+    unread: bool = False
 
     def __str__(self) -> str:
         return self.name
@@ -110,9 +112,18 @@ class Split(msgspec.Struct, frozen=True):
 
     @property
     def hosts(self) -> tuple[str, ...]:
-        """The inventory hosts of all sides, without servers that the operator has confirmed as switched off."""
-        servers = [server for side in self.sides for server in side.servers]
+        """The inventory hosts of all sides, without those that are unread, or confirmed as switched off."""
+        servers = [server for side in self.sides for server in side.servers if not server.unread]
         return tuple(dict.fromkeys(server.host for server in servers if server.host and not server.gone))
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The servers of all sides."""
+        return frozenset(server.name for side in self.sides for server in side.servers)
+
+    @property
+    def unread_ids(self) -> frozenset[int]:
+        return frozenset(server.id for server in self.kept.servers if server.unread and server.id is not None)
 
 
 def _fencing_order(server: SideServer) -> tuple[int, bool, bool, int, str]:

@@ -7,7 +7,7 @@ older data than that side, so it cannot lead.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Collection, Iterator, Sequence, Set
 from typing import NamedTuple
 
 import msgspec
@@ -19,22 +19,25 @@ from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.unheard import sign_of_another_server
+from zkprov.checks.copies.copy import may_be_running, was_read
 from zkprov.checks.gates.one_quorum import one_quorum_for_repair, state_within_step
-from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import SplitSide
-from zkprov.checks.verdict import Verdict
+from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.repair.split_brain import SideSeen, SideServer
+from zkprov.model.repair.split_brain import BY_DATA, SideSeen, SideServer, Split
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.choice import keep_value
-from zkprov.operations.heal.proposal import describe_identity, identity_text
+from zkprov.operations.heal.idle_sides import would_lose_data
+from zkprov.operations.heal.kept_files import as_corrected, is_overwritten, other_configurations
+from zkprov.operations.heal.proposal import HealSurvey, describe_identity, identity_text
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import Refusal, Restarted
 from zkprov.plan.provenance import Request
@@ -54,7 +57,6 @@ class HealRequest(Request, frozen=True):
 
     keep: str
     attested: dict[str, str]
-    told_by: str = "leaders"
 
 
 class SideToKeep(NamedTuple):
@@ -73,20 +75,25 @@ class Fencing:
     `refusal`: why the repair is not safe; None if it is
     """
 
-    def __init__(
-        self, health: Health, sides: Sequence[SplitSide], keep: SideToKeep, inventory: Inventory, request: HealRequest
-    ) -> None:
-        self.health = health
+    def __init__(self, found: HealSurvey, keep: SideToKeep, inventory: Inventory, request: HealRequest) -> None:
+        self.found = found
+        self.health = found.health
         self.kept = keep.side
         self.members = keep.members
         self.inventory = inventory
         self.request = request
-        self.survey = health.topology.survey
+        self.survey = found.health.topology.survey
 
-        self._assigned = {name for side in sides for name in side.servers}  # no server is on two sides
-        self.sides = tuple(self._describe_side(side) for side in sides)
-        lost_sides = [side for side in self.sides if side.name != self.kept.name]
-        self.losers = tuple(server for side in lost_sides for server in side.servers)
+        self._assigned = {name for side in found.sides for name in side.servers}  # no server is on two sides
+        self.split = Split(
+            sides=tuple(self._describe_side(side) for side in found.sides),
+            keep=self.kept.name,
+            proposed=found.proposal.side,
+            evidence=found.proposal.evidence,
+            label=f"heal-{request.provenance.plan_id}",
+            told_by=found.told_by,
+        )
+        self.losers = tuple(server for side in self.split.lost for server in side.servers)
         self.returning = self._find_returning()
         self.seeds = self._choose_seeds()
         self.refusal = self._why_cannot_fence() or self._why_unsafe_afterwards()
@@ -112,14 +119,18 @@ class Fencing:
         name = facts.name
         state = facts.srvr.value or facts.zabstate.value
         clients = [f"{address} {session}" for server, address, session in side.clients if server == name and session]
+        is_listed = self.inventory.host(name) is not None
+        copy = self.found.copies.named(name)
+        on_disk = copy.zxid if copy else 0
         return SideServer(
             name=name,
-            host=name if self.inventory.host(name) is not None else "",
+            host=name if is_listed else "",
             id=facts.id,
             up=facts.up,
-            zxid=state.zxid if state else 0,
+            zxid=state.zxid if state else on_disk,
             clients=tuple(clients),
             gone=self.request.attested.get(name, ""),
+            unread=is_listed and side.name == self.kept.name and facts.disk.is_unanswered,
         )
 
     def _describe_unseen(self, server: Server) -> SideServer:
@@ -142,8 +153,11 @@ class Fencing:
         return claimed
 
     def _belongs_to_kept_side(self, server: Server, facts: ServerFacts | None, other: Members) -> bool:
-        """Whether the server is a member of the kept side, and its files do not show the `other` configuration."""
+        """Whether the server is a member of the kept side, and has neither other data nor the `other` configuration."""
         if not _shares_address(self.members.get(server.id), server):
+            return False
+        copy = self.found.copies.named(facts.name) if facts else None
+        if copy is not None and would_lose_data(copy, self.kept, self.found.copies):
             return False
         has_other_on_disk = facts is not None and _has_on_disk(facts, other)
         return not has_other_on_disk or other.same_servers(self.members)
@@ -169,17 +183,21 @@ class Fencing:
         """Host → its configuration on disk, if the kept side has no leader and this one differs from the kept one (`epoch-loop`)."""
         if self.kept.leader:
             return {}
-        configurations = {}
-        for facts in self._kept_facts:
-            start_config = facts.disk.value.start_config if facts.disk.value else None
-            if start_config is not None and not start_config.members.same_servers(self.members):
-                configurations[facts.name] = start_config.members
-        return configurations
+        return other_configurations(self.survey, set(self.kept.servers) - set(self.overwritten), self.members)
+
+    @property
+    def overwritten(self) -> tuple[str, ...]:
+        """The kept servers whose zoo.cfg is corrected while they run."""
+        names = [facts.name for facts in self._kept_facts if facts.serving and is_overwritten(facts, self.members)]
+        return tuple(name for name in names if self.inventory.host(name) is not None)
 
     def without_losers(self) -> Topology:
-        """The topology after the fencing: the hosts of fenced servers are empty."""
+        """The topology after the fencing: the hosts of fenced servers are empty, and overwritten files are corrected."""
         fenced = {loser.name for loser in self.losers}
         remaining = [facts for facts in self.survey.servers if facts.name not in fenced]
+        remaining = [
+            as_corrected(facts, self.members) if facts.name in self.overwritten else facts for facts in remaining
+        ]
         emptied = [_as_emptied(facts) for facts in self.survey.servers if facts.name in fenced]
         survey = msgspec.structs.replace(self.survey, servers=(*remaining, *emptied))
         return topology_of(survey, self.members)
@@ -273,18 +291,34 @@ class Fencing:
         )
 
     def _refuse_confirmed_but_running(self) -> Refusal | None:
-        running = next((loser for loser in self.losers if loser.gone and loser.up), None)
+        running = next((loser for loser in self.losers if loser.gone and self._sign_of_life(loser)), None)
         if running is None:
             return None
         suggestions = list(step_then(f"stop {running.name}", self._command()))
-        if running.host:
+        if not self._why_unreachable(running):
             suggestions.append(Suggestion(self._command(without=running.name), f"or let zkprov stop {running.name}"))
         return Refusal(
             Rule.ONE_QUORUM,
             f"{running.name} is still running.",
-            evidence=("it answers, although --fenced confirms that it is off",),
+            evidence=(f"{self._sign_of_life(running)}, although --fenced confirms that it is off",),
             next=tuple(suggestions),
         )
+
+    def _sign_of_life(self, loser: SideServer) -> str:
+        """A host that zkprov cannot reach may be well. The other servers often show that."""
+        facts = self.survey.by_name(loser.name)
+        if facts is not None and may_be_running(facts):
+            return "it answers" if facts.up else "its process runs"
+        if seen_from := self.found.copies.open_ports.get(loser.name):
+            return f"its election port accepts connections from {seen_from}"
+        side = next(side for side in self.split.lost if loser in side.servers)
+        if was_read(facts) or not side.leader or self.split.told_by == BY_DATA:
+            return ""
+        names = {server.name for server in side.servers}
+        own = msgspec.structs.replace(
+            self.survey, servers=tuple(one for one in self.survey.servers if one.name in names)
+        )
+        return sign_of_another_server(topology_of(own, side.members))
 
     def _refuse_unreachable_losers(self) -> Refusal | None:
         names = []
@@ -315,15 +349,18 @@ class Fencing:
         return ""
 
     def _refuse_unread_kept_disks(self) -> Refusal | None:
+        """One copy of the kept side is enough, if the other hosts merely give no answer."""
         in_inventory = [facts for facts in self._kept_facts if self.inventory.host(facts.name) is not None]
         unread = [facts for facts in in_inventory if facts.disk.value is None]
+        if len(unread) < len(in_inventory):
+            unread = [facts for facts in unread if not facts.disk.is_unanswered]
         if not unread:
             return None
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "a disk of the side to keep cannot be copied.",
             evidence=tuple(f"{facts.name}: {facts.disk}" for facts in unread),
-            next=(manual_step("make them readable: every disk is copied before a server is stopped"), self._again),
+            next=(manual_step("make them readable: each side is copied before a server is stopped"), self._again),
             exit_code=ExitCode.NOT_HEALTHY,
         )
 
@@ -366,7 +403,8 @@ class Fencing:
         )
 
     def _refuse_second_quorum(self) -> Refusal | None:
-        gate = one_quorum_for_repair(self.without_losers(), self.request.options.accepted)
+        returning = {one.server.id for one in self.returning}
+        gate = one_quorum_after_fencing(self.split, self.without_losers(), returning, self.request.options.accepted)
         if gate.verdict is Verdict.PASS:
             return None
         is_unsafe = gate.verdict is Verdict.FAIL
@@ -469,6 +507,18 @@ def _as_emptied(facts: ServerFacts) -> ServerFacts:
         listed_as=facts.listed_as,
         disk=ABSENT,
     )
+
+
+def one_quorum_after_fencing(
+    split: Split, topology: Topology, returning: Set[int], accepted: Collection[str]
+) -> GateResult:
+    """R1 without the fenced servers. A repair that starts no server cannot make the file of an unread host more dangerous."""
+    losers = {loser.name for loser in split.losers}
+    # two sides may use the same ids
+    in_use = {topology.member_id(facts) for facts in topology.members if facts.name not in losers}
+    fenced = {server_id for side in split.lost for server_id in side.ids - in_use}
+    excused = frozenset() if returning else split.unread_ids
+    return one_quorum_for_repair(topology, accepted, excused, fenced | returning)
 
 
 def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> ProofResult:

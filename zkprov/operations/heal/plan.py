@@ -1,6 +1,6 @@
 """Plans the repair of a split: keep one side, fence the servers of the others, and add them again.
 
-Every disk is copied before a server is stopped. No server comes back before one quorum is proved (R1).
+Each side is copied before a server is stopped. No server comes back before one quorum is proved (R1).
 Fenced servers come back empty, one at a time, and never so many at once that they are a quorum (R2).
 Nothing is merged or deleted.
 """
@@ -12,11 +12,10 @@ from collections.abc import Iterator, Sequence, Set
 import msgspec
 
 from zkprov.checks.cluster.newcomers import newcomers_rule
-from zkprov.checks.cluster.server_reports import member_at, own_config
+from zkprov.checks.cluster.server_reports import config_on_disk, member_at, own_config
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
-from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
@@ -27,9 +26,10 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
+from zkprov.operations.heal.balance import given_up_notes, left_out_notes
 from zkprov.operations.heal.choice import SideChoice, suggest_keeping
 from zkprov.operations.heal.fencing import Fencing, HealRequest, SideToKeep
-from zkprov.operations.heal.proposal import Proposal, histories_differ, identity_text
+from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal, Restarted
 from zkprov.plan.provenance import plan_of
@@ -61,18 +61,21 @@ def split_of(plan: Plan) -> Split:
     return plan.split
 
 
-def plan_heal(
-    health: Health, sides: Sequence[SplitSide], proposal: Proposal, inventory: Inventory, request: HealRequest
-) -> Plan | Refusal:
-    """Plan the repair. `health` must be checked for `Purpose.LOOK`, by the same survey as `sides`."""
-    kept = SideChoice(health.topology.survey, sides, proposal).find(request.keep)
+def returning_in(plan: Plan) -> dict[str, int]:
+    """Host → id, for the servers that come back empty."""
+    return {step.host: step.server for step in plan.steps if step.kind in (StepKind.SEED, StepKind.RETURN)}
+
+
+def plan_heal(found: HealSurvey, inventory: Inventory, request: HealRequest) -> Plan | Refusal:
+    """Plan the repair. The health in `found` must be checked for `Purpose.LOOK`."""
+    kept = SideChoice(found.health.topology.survey, found.sides, found.proposal).find(request.keep)
     if isinstance(kept, Refusal):
         return kept
     if kept.members is None or not kept.members.servers:
-        return _refuse_unknown_configuration(kept, sides)
+        return _refuse_unknown_configuration(kept, found.sides)
 
-    planner = _HealPlanner(health, sides, SideToKeep(kept, kept.members), inventory, request)
-    return planner.refusal or planner.plan(proposal)
+    planner = _HealPlanner(found, SideToKeep(kept, kept.members), inventory, request)
+    return planner.refusal or planner.plan()
 
 
 def _refuse_unknown_configuration(kept: SplitSide, sides: Sequence[SplitSide]) -> Refusal:
@@ -120,17 +123,10 @@ class _StepList:
 class _HealPlanner(Fencing):
     """Makes the steps and notes."""
 
-    def plan(self, proposal: Proposal) -> Plan:
+    def plan(self) -> Plan:
         topology = topology_of(self.survey, self.members)
         health = msgspec.structs.replace(self.health, topology=topology)
-        split = Split(
-            sides=self.sides,
-            keep=self.kept.name,
-            proposed=proposal.side,
-            evidence=(*proposal.evidence, *self._data_evidence()),
-            label=f"heal-{self.request.provenance.plan_id}",
-            told_by=self.request.told_by,
-        )
+        split = msgspec.structs.replace(self.split, evidence=(*self.split.evidence, *self._data_evidence()))
         steps = self._steps(split, topology)
         down = self._members_left_down(topology)
         leader = next((facts.id for facts in self.survey.servers if facts.name == self.kept.leader), None)
@@ -158,7 +154,7 @@ class _HealPlanner(Fencing):
     def _data_evidence(self) -> tuple[Weighed, ...]:
         """How much data each side has. `zkprov salvage` compares the znodes."""
         texts = {}
-        for side in self.sides:
+        for side in self.split.sides:
             surveyed = [self.survey.by_name(server.name) for server in side.servers]
             counts = sorted({facts.srvr.value.znodes for facts in surveyed if facts and facts.srvr.value})
             if counts:
@@ -184,7 +180,8 @@ class _HealPlanner(Fencing):
         for loser in split.losers:
             if not loser.gone:
                 steps.add(StepKind.FENCE, -1 if loser.id is None else loser.id, loser.host)
-        steps.add(StepKind.ALONE, proofs=(Proof("after", "safe"),))
+        files = ("zoo.cfg",) if self.overwritten else ()
+        steps.add(StepKind.ALONE, hosts=self.overwritten, files=files, proofs=(Proof("after", "safe"),))
 
     def _add_election(self, steps: _StepList) -> None:
         steps.up = self.kept_voters
@@ -192,7 +189,7 @@ class _HealPlanner(Fencing):
             steps.up |= {seed.server.id}
             steps.add(StepKind.SEED, seed.server.id, seed.host)
 
-        hosts = tuple(name for name in self.kept.servers if self.inventory.host(name))
+        hosts = tuple(name for name in self.kept.servers if name in self.split.hosts)
         files = ("zoo.cfg",) if self.other_configurations else ()
         steps.add(StepKind.ELECT, hosts=hosts, files=files)
 
@@ -217,15 +214,20 @@ class _HealPlanner(Fencing):
     def _notes(self, split: Split, steps: Sequence[Step], down: Sequence[Restarted]) -> tuple[str, ...]:
         options = self.request.options
         confirmed_off = [loser for loser in split.losers if loser.gone]
-        unlisted = [server.name for side in self.sides for server in side.servers if not server.host]
+        unlisted = [server.name for side in self.split.sides for server in side.servers if not server.host]
+        unread = [server.name for server in split.kept.servers if server.unread]
+        handled = {*split.names, *(one.host for one in down)}
 
-        notes = [f"{loser.name} stays off, as you confirmed: {loser.gone}" for loser in confirmed_off]
+        notes = list(given_up_notes(self.found.sides, self.kept, self.found.copies, split.told_by))
+        notes += [f"{loser.name} stays off, as you confirmed: {loser.gone}" for loser in confirmed_off]
         notes += client_notes(split)
         notes += self._seed_notes()
         notes += brokers_elsewhere(split, self.survey)
         notes += self._correction_notes()
         notes += self._non_member_notes(split)
         notes += [self._down_note(one.host) for one in down]
+        notes += left_out_notes(self.found.copies, handled)
+        notes += [f"no backup of {name}, and its zoo.cfg is not checked: its host gives no answer" for name in unread]
         notes += [f"no backup of {name}: it is not in the inventory" for name in unlisted]
         if split.told_by == "leaders" and self.returning and not self.members.version:
             notes.append("R12: the configuration is static; servers that come back have it in zoo.cfg, like the others")
@@ -242,10 +244,20 @@ class _HealPlanner(Fencing):
             yield "writes that only the other servers had stay on their disks, which are moved aside"
 
     def _correction_notes(self) -> Iterator[str]:
+        for facts in self.survey.servers:
+            if facts.name in self.overwritten:
+                now = f"the zoo.cfg of {facts.name} has the static members {config_on_disk(facts)}"
+                yield f"{now}; it gets {self.members.config_text} again, without a restart"
+        if self.overwritten:
+            yield "first stop the program that writes zoo.cfg (R10)"
+            if self.members.version:
+                yield "afterwards, zkprov adopt restores the other lines that zkprov needs there"
         for name, members in self.other_configurations.items():
             yield f"{name} has the configuration {members} now"
         if self.other_configurations:
             yield f"these servers get the configuration {self.members}, and start together"
+            if any(facts.serving for facts in self._kept_facts):
+                yield f"all servers of side {self.kept.name} stop for that, so its clients lose it meanwhile"
 
     def _non_member_notes(self, split: Split) -> Iterator[str]:
         """How to add the fenced servers that are no members of the kept side."""

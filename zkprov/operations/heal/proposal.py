@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.copies.all_copies import Copies
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.members import Members
@@ -43,6 +44,7 @@ class HealSurvey(msgspec.Struct, frozen=True):
     sides: tuple[SplitSide, ...]
     proposal: Proposal
     told_by: str
+    copies: Copies
 
 
 def propose(
@@ -64,9 +66,11 @@ def propose(
     sides = [side for side in sides if side.name not in unknown]
     outdated = {side.name for side in sides if any(_may_be_earlier_state(side, other) for other in sides)}
     removed = frozenset(removal.side for removal in removals)
+    behind = {side.name for side in sides if side.lacks_writes}
+    outdated |= behind
     identity = _not_for(outdated | removed, _weigh_identity(sides, unread, remembered))
     history = _not_for(outdated | removed, _weigh_history(sides, unread))
-    configuration = _not_for(removed, _weigh_configuration(sides, older_side=history.favours))
+    configuration = _not_for(behind | removed, _weigh_configuration(sides, older_side=history.favours))
     strong = [identity, configuration]
     if removals:
         strong.insert(0, _weigh_removals(sides, removals))
@@ -208,8 +212,9 @@ def _weigh_quorum(sides: Sequence[SplitSide]) -> Weighed:
     with_quorum = []
     for side in sides:
         voters = str(len(side.members.voters)) if side.members else "?"
-        texts[side.name] = f"{len(side.servers)} of {voters} voters"
-        if side.members is not None and side.members.quorums.contains_quorum(side.ids):
+        voting = side.ids & side.members.voters if side.members else side.servers
+        texts[side.name] = f"{len(voting)} of {voters} voters"
+        if side.is_quorum:
             with_quorum.append(side.name)
     return Weighed(VOTERS, texts, favours=with_quorum[0] if len(with_quorum) == 1 else "")
 

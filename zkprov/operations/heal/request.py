@@ -12,28 +12,36 @@ from zkprov.checks.cluster.server_reports import member_at, own_config
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
+from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
+from zkprov.checks.copies.copy import may_be_running
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.incident import Shape
-from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, lettered, sides_of, unknown_data
+from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, sides_of, unknown_data
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.preflight import check_configurable
 from zkprov.ensemble.surveys.dependents import watch_brokers
-from zkprov.ensemble.surveys.next_digest import trigger_new_digest
+from zkprov.ensemble.surveys.election_ports import open_election_ports
+from zkprov.ensemble.surveys.next_digest import cause_next_digest, trigger_new_digest
 from zkprov.hosts import backups
 from zkprov.hosts.acts.backup import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.split_brain import BY_DATA
 from zkprov.model.suggestion import STATUS, Suggestion, only_if
 from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
+from zkprov.operations.heal.balance import weigh_own_writes
 from zkprov.operations.heal.fencing import HealRequest
-from zkprov.operations.heal.plan import plan_heal
-from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text, propose
+from zkprov.operations.heal.idle_sides import with_idle_sides
+from zkprov.operations.heal.kept_side import runs_with_data
+from zkprov.operations.heal.plan import plan_heal, returning_in
+from zkprov.operations.heal.proposal import HealSurvey, propose
 from zkprov.operations.heal.removals import find_removals
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step_kinds import StepKind
@@ -58,7 +66,7 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
     earlier = ensemble.survey()
     watch_brokers(ensemble, earlier)
     suspected = check_health(earlier).suspected
-    for _ in range(SURVEYS):
+    for surveys_left in reversed(range(SURVEYS)):
         ensemble.clock.wait(ensemble.stop, SURVEY_INTERVAL_S)
         survey = ensemble.survey()
         # a leader that opens no session becomes an incident only after a while
@@ -68,7 +76,11 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         suspected = health.suspected
         split = _survey_split(ensemble, earlier, health, remembered)
         if split is not None:
-            return split
+            if not surveys_left or not _has_member_without_digest(split):
+                return split
+            cause_next_digest(ensemble, health)
+            earlier = survey
+            continue
 
         is_one_side = has_no_incident(health)
         trigger_new_digest(ensemble, health)
@@ -93,6 +105,12 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
     return None
 
 
+def _has_member_without_digest(split: HealSurvey) -> bool:
+    """Whether the next digest would show the side of a member, such as one that has just restarted."""
+    unknown = {name for side in split.sides if side.why_data_unknown for name in side.servers}
+    return any(facts.name in unknown and facts.hash.value is not None for facts in split.health.topology.members)
+
+
 def has_no_incident(health: Health) -> bool:
     """Raises NotHealthyError for an incident that has no other side to fence."""
     _check_no_one_sided_incident(health)
@@ -113,16 +131,14 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
     sides = sides_of(topology, earlier)
     _check_leaders_known(sides, health, earlier)
 
-    # stopped servers do not count, because the proofs show that they cannot elect a leader
     looking = servers_without_leader(survey) & servers_without_leader(earlier)
-    disks = _read_histories(ensemble, looking)
-    sides = with_disks(sides, topology, looking, disks)
-    told_by = "leaders"
+    disks = _read_histories(ensemble, survey)
+    copies = copies_in_split(topology, sides, ensemble.inventory, disks)
+    sides = with_idle_sides(sides, copies, looking)
     if len(sides) < 2:
-        # one side of a lost history may only be on the disk of a server that is down
         sides = _sides_of_incident(health) or sides
-        disks |= _read_histories(ensemble, _on_sides_without_leader(sides) - disks.keys())
-        sides = tuple(side if side.leader else _with_history(side, disks) for side in sides)
+    sides = tuple(side if side.leader else with_history(side, disks) for side in sides)
+    told_by = "leaders"
     if len(sides) < 2:
         sides = _sides_by_data(topology, earlier)
         _check_data_was_read(topology, has_sides=len(sides) > 1)
@@ -135,7 +151,20 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
     unread = frozenset(side.name for side in sides if _is_unread(side, disks))
     removals = find_removals(sides, survey)
     proposal = propose(sides, removals, unread=unread, remembered=remembered, by_data=told_by == BY_DATA)
-    return HealSurvey(health=health, sides=sides, proposal=proposal, told_by=told_by)
+    evidence = (*proposal.evidence, weigh_own_writes(sides, copies, told_by))
+    return HealSurvey(health, sides, msgspec.structs.replace(proposal, evidence=evidence), told_by, copies)
+
+
+def copies_in_split(
+    topology: Topology, sides: Sequence[SplitSide], inventory: Inventory, disks: Mapping[str, DataHistory]
+) -> Copies:
+    """All copies, also those that only another leader counts. `disks`: server → the history of its data."""
+    lines = [server for side in sides if side.leader and side.members for server in side.members.servers]
+    identities = {name: identity for name, history in disks.items() if (identity := _identity_of(history))}
+    # the survey has read the end of a log only if its server is stopped
+    running = [facts.name for facts in topology.survey.servers if facts.name in disks and may_be_running(facts)]
+    extents = {name: DataExtent(zxid=disks[name].zxid) for name in running}
+    return copies_of(topology, BeyondSurvey(inventory.hosts, extents, identities, former=lines))
 
 
 def _check_leaders_known(sides: Sequence[SplitSide], health: Health, earlier: Survey) -> None:
@@ -239,77 +268,21 @@ def _silent_leader_of(facts: ServerFacts, survey: Survey) -> str:
 
 def servers_without_leader(survey: Survey) -> frozenset[str]:
     """The names of servers that run and have data, but do not serve."""
-    return frozenset(facts.name for facts in survey.servers if not facts.serving and _runs_with_data(facts))
+    return frozenset(facts.name for facts in survey.servers if not facts.serving and runs_with_data(facts))
 
 
-def silent_with_data(survey: Survey) -> frozenset[str]:
-    """The names of servers that run and have data, but give no answer."""
-    silent = (facts for facts in survey.servers if not facts.up and not facts.is_port_closed)
-    return frozenset(facts.name for facts in silent if _runs_with_data(facts))
-
-
-def _runs_with_data(facts: ServerFacts) -> bool:
-    disk = facts.disk.value
-    if disk is None or not disk.has_data:
-        return False
-    # a server that a leader rejects does not always answer, so its process counts too
-    return facts.up or disk.active is True
-
-
-def _read_histories(ensemble: Ensemble, names: Set[str]) -> dict[str, DataHistory]:
+def _read_histories(ensemble: Ensemble, survey: Survey) -> dict[str, DataHistory]:
     """Server → the history of its data, for servers that open no session. Unreadable disks are left out."""
     histories = {}
-    for name in sorted(names):
-        if ensemble.inventory.host(name) is not None:
+    for facts in survey.servers:
+        has_data = facts.disk.value is not None and facts.disk.value.has_data
+        if has_data and not facts.serving and ensemble.inventory.host(facts.name) is not None:
             with contextlib.suppress(ZkprovError):
-                histories[name] = backups.history(ensemble.host(name))
+                histories[facts.name] = backups.history(ensemble.host(facts.name))
     return histories
 
 
-def with_disks(
-    sides: Sequence[SplitSide], topology: Topology, looking: Set[str], disks: Mapping[str, DataHistory]
-) -> tuple[SplitSide, ...]:
-    """The sides with a leader, those of `looking` servers, and those with another history on disk, with new names.
-
-    `disks`: server → the history of its data
-    """
-    led = [side for side in sides if side.leader]
-    electing = [_with_history(side, disks) for side in sides if not side.leader and looking & set(side.servers)]
-    on_sides = {name for side in (*led, *electing) for name in side.servers}
-
-    by_identity: dict[HistoryIdentity, list[str]] = {}
-    for name in sorted(looking - on_sides):
-        identity = _identity_of(disks.get(name))
-        if identity is not None and _differs_from_any(identity, led):
-            by_identity.setdefault(identity, []).append(name)
-    on_disk = [_side_on_disks(identity, names, topology.survey, disks) for identity, names in by_identity.items()]
-
-    return lettered([*led, *electing, *on_disk])
-
-
-def _differs_from_any(identity: HistoryIdentity, sides: Sequence[SplitSide]) -> bool:
-    return any(histories_differ(identity_text(identity), identity_text(side.identity)) for side in sides)
-
-
-def _side_on_disks(
-    identity: HistoryIdentity, names: Sequence[str], survey: Survey, disks: Mapping[str, DataHistory]
-) -> SplitSide:
-    """The unnamed side of these servers, whose disks have this history."""
-    surveyed = [facts for facts in map(survey.by_name, names) if facts is not None]
-    ids = frozenset(facts.id for facts in surveyed if facts.id is not None)
-    members = next((own for own in map(own_config, surveyed) if own is not None), None)
-    if members is not None:
-        # the other members of that configuration have the other history
-        for other_id in members.ids - ids:
-            members = members.without(other_id)
-
-    zxid = max(disks[name].zxid for name in names)
-    return SplitSide(
-        name="", servers=tuple(names), ids=ids, members=members, epoch=zxid >> 32, zxid=zxid, identity=identity
-    )
-
-
-def _with_history(side: SplitSide, disks: Mapping[str, DataHistory]) -> SplitSide:
+def with_history(side: SplitSide, disks: Mapping[str, DataHistory]) -> SplitSide:
     """The side with the newest data on its disks."""
     histories = [disks[name] for name in side.servers if name in disks]
     if not histories:
@@ -341,16 +314,16 @@ def request_heal(  # noqa: PLR0913, PLR0917 - the arguments of every `request_�
     made_by: str | None = None,
 ) -> Plan | Refusal:
     """Plan to repair the split. For `keep` and `attested`, see `HealRequest`."""
-    request = HealRequest(
-        new_provenance(ensemble, made_by), options, keep=keep, attested=dict(attested), told_by=survey.told_by
-    )
-    plan = plan_heal(survey.health, survey.sides, survey.proposal, ensemble.inventory, request)
+    request = HealRequest(new_provenance(ensemble, made_by), options, keep=keep, attested=dict(attested))
+    if attested:
+        copies = msgspec.structs.replace(survey.copies, open_ports=open_election_ports(ensemble, survey.copies))
+        survey = msgspec.structs.replace(survey, copies=copies)
+    plan = plan_heal(survey, ensemble.inventory, request)
     if isinstance(plan, Plan):
         check_configurable(ensemble, _hosts_that_get_files(plan))
     return plan
 
 
 def _hosts_that_get_files(plan: Plan) -> list[str]:
-    returning = [step.host for step in plan.steps if step.kind in (StepKind.SEED, StepKind.RETURN)]
     corrected = [name for step in plan.steps if step.kind is StepKind.ELECT and step.files for name in step.hosts]
-    return returning + corrected
+    return [*returning_in(plan), *corrected]

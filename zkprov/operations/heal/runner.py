@@ -10,7 +10,9 @@ import msgspec
 
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Verdict, failed_gate
+from zkprov.checks.health import Health
+from zkprov.checks.incidents.incident import HEAL
+from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.admission.write_access import paused_error
 from zkprov.engine.handler import Handler, StepHandler, UndoCause, reject_quorumless_step
 from zkprov.engine.journal.result import Result, RunOutcome
@@ -28,6 +30,8 @@ from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovErr
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, each_once
 from zkprov.operations.heal.brokers import record_brokers_to_restart
+from zkprov.operations.heal.kept_side import returned_losers, second_side
+from zkprov.operations.heal.plan import returning_in, split_of
 from zkprov.operations.heal.request import HEAL_AGAIN, survey_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end
 from zkprov.operations.heal.steps import HealSteps
@@ -117,10 +121,11 @@ class HealRun(HealSteps):
         failure = report_failure(self, error)
         if self.touched or isinstance(error, InterruptedRun) or self.stop.is_set():
             return RunStop(failure._replace(stands=self.stands, next=_how_to_continue(error)))
+        plan_again = [HEAL] if isinstance(error, GateFailed) else []
         outcome = failure._replace(
             exit_code=ExitCode.NOT_HEALTHY if isinstance(error, GateFailed) else error.exit_code,
             stands="no server was stopped",
-            next=each_once(*suggestions_for(error)),
+            next=each_once(*suggestions_for(error), *plan_again),
         )
         return End(State.ABORTED, lambda _: outcome)
 
@@ -153,11 +158,12 @@ def _how_to_continue(error: RunError) -> Suggestions:
 
 def confirm(run: ActiveRun, step: Step) -> str:
     """Confirm a repair: one leader, one history, equal digests, and a write through every server."""
-    health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
+    alone = partial(_why_not_alone, run.plan)
+    health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after, also=alone)
     reports_digests = any(facts.hash.value for facts in health.topology.members)
     if health.gate(Gate.DIGESTS).verdict is not Verdict.PASS and reports_digests:
         _write_until_digest(run)
-        health = run.gates.wait_until_passed(expect=step.after)
+        health = run.gates.wait_until_passed(expect=step.after, also=alone)
     live = live_of(health)
 
     serving = {facts.name: facts.client for facts in health.topology.members if facts.serving and facts.client}
@@ -178,6 +184,12 @@ def confirm(run: ActiveRun, step: Step) -> str:
     if unlisted:
         result += f"; none was tried through {', '.join(unlisted)}, which the inventory does not list"
     return result
+
+
+def _why_not_alone(plan: Plan, health: Health) -> GateResult | None:
+    """The gates of a change only warn of a server that looks unrelated, as one of a fenced side does."""
+    split = split_of(plan)
+    return returned_losers(split, health.topology.survey, returning_in(plan)) or second_side(split, health.topology)
 
 
 def _check_write_through(run: ActiveRun, name: str, address: HostPort) -> None:

@@ -7,10 +7,7 @@ copied. No server comes back before one quorum is proved, because fenced servers
 from __future__ import annotations
 
 import contextlib
-import re
-from collections.abc import Mapping, Sequence
-
-import msgspec
+from collections.abc import Callable, Mapping, Sequence
 
 from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
@@ -18,13 +15,13 @@ from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.changes.start_again import second_quorum_by_start
 from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.leaders import leaders_of
-from zkprov.checks.gates.one_quorum import one_quorum_for_repair
+from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
-from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
+from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
@@ -33,6 +30,7 @@ from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.effects import prove_on
+from zkprov.engine.steps.foreign_server import check_not_foreign
 from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.reconfiguration import check_one_quorum
@@ -42,6 +40,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
+from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.repair.split_brain import Split
@@ -52,9 +51,17 @@ from zkprov.operations.add_node.members_release import inherit_release_from_memb
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import BackupOfRun, copies_at_once, copy_disks
 from zkprov.operations.heal.brokers import with_brokers
-from zkprov.operations.heal.fencing import prove_correction
-from zkprov.operations.heal.plan import split_of, why_sides_differ
-from zkprov.operations.heal.request import HEAL_AGAIN, silent_with_data
+from zkprov.operations.heal.fencing import one_quorum_after_fencing, prove_correction
+from zkprov.operations.heal.kept_files import is_overwritten, other_configurations, with_members
+from zkprov.operations.heal.kept_side import (
+    fence_blocker,
+    other_leader,
+    returned_losers,
+    seed_blocker,
+    silent_outside_plan,
+)
+from zkprov.operations.heal.plan import returning_in, split_of, why_sides_differ
+from zkprov.operations.heal.request import HEAL_AGAIN
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import PlannedStart
@@ -63,6 +70,7 @@ from zkprov.plan.step_kinds import StepKind
 from zkprov.system.waiting import Deadline
 
 SURVEY_EVERY_S = 0.2
+DYNAMIC_SETTINGS = {"reconfigEnabled": "true", "standaloneEnabled": "false"}
 MOST_LOGS = 3
 """How many servers' logs a failed election names."""
 ELECTION_S = 10.0
@@ -94,6 +102,10 @@ class HealSteps(QuorumlessRun):
     @property
     def _fence_steps(self) -> list[Step]:
         return [step for step in self.plan.steps if step.kind is StepKind.FENCE]
+
+    @property
+    def _election(self) -> Step:
+        return next(step for step in self.plan.steps if step.kind is StepKind.ELECT)
 
     @property
     def _backup_name(self) -> str:
@@ -133,16 +145,26 @@ class HealSteps(QuorumlessRun):
 
         topology = check_health(survey).topology
         has_fenced = any(step.number < self.current_step.number for step in self._fence_steps)
-        may_lead = self._silent_outside_plan(survey)
+        may_lead = silent_outside_plan(self.split, survey)
         led = [side for side in sides_of(topology) if side.leader or may_lead.intersection(side.servers)]
         if why := why_sides_differ(self.split, led, topology, begun=has_fenced):
             raise StaleError(why, place=f"plan {self.plan.id}", remedy=(STATUS, HEAL_AGAIN))
         return survey
 
-    def _silent_outside_plan(self, survey: Survey) -> frozenset[str]:
-        """The servers that run with data, give no answer, and are on no side of the plan. Each may lead."""
-        planned = {server.name for side in self.split.sides for server in side.servers}
-        return silent_with_data(survey) - planned
+    def _await(self, blocker: Callable[[], GateResult | None]) -> None:
+        """Wait until no gate fails. Raises GateFailed when time runs out."""
+        limit = time_limit(self)
+        reported = ""
+        while gate := blocker():
+            if gate.summary != reported:
+                reported = gate.summary
+                self._report_blocking(gate, limit.seconds)
+            if limit.is_over:
+                raise GateFailed(gate, limit)
+            self.pause(limit.pause_s(SURVEY_EVERY_S))
+
+    def _seeds_until(self, number: int) -> set[int]:
+        return {step.server for step in self.plan.steps[:number] if step.kind is StepKind.SEED}
 
     # Back up
 
@@ -157,7 +179,7 @@ class HealSteps(QuorumlessRun):
 
         # raises now if a later step could not change a configuration
         for later in self.plan.steps:
-            if later.files:
+            if later.kind is StepKind.ELECT and later.files:
                 self._corrected_zoo_cfgs([hosts[name] for name in later.hosts if name in hosts])
 
         size = sum(part.size for part in sealed.values())
@@ -203,8 +225,8 @@ class HealSteps(QuorumlessRun):
 
     def _fence(self, step: Step) -> str:
         """Disable a server, so that nothing starts it again, then stop it and move its data aside."""
-        self._survey_same_sides()
         host = self.ensemble.host(step.host)
+        self._await(lambda: self._fence_blocker(step))
         take_fence(self, host, step)
         self.raise_if_interrupted()
         self.has_begun_fencing = True
@@ -214,6 +236,10 @@ class HealSteps(QuorumlessRun):
         prove_on(self, step.host, why_not_stopped)
         where = self._move_aside(host)
         return f"stopped and disabled; its data was moved to {where}"
+
+    def _fence_blocker(self, step: Step) -> GateResult | None:
+        topology = topology_of(self._survey_same_sides(), self.members)
+        return fence_blocker(self.split, topology, step.host, self._seeds_until(self.plan.last_number))
 
     def _move_aside(self, host: Host) -> str:
         where = host.data.set_aside(self.split.label)
@@ -241,6 +267,8 @@ class HealSteps(QuorumlessRun):
 
     def _await_alone(self, step: Step) -> str:
         """Wait until it is proved that only the kept side can elect a leader (R1)."""
+        if step.hosts:
+            self._correct_overwritten(step)
         limit = time_limit(self)
         limit_s = limit.seconds
         while True:
@@ -251,6 +279,21 @@ class HealSteps(QuorumlessRun):
             if limit.is_over:
                 raise GateFailed(gate, limit)
             self.pause(SURVEY_EVERY_S)
+
+    def _correct_overwritten(self, step: Step) -> None:
+        """Write the configuration that these servers use back into their zoo.cfg. They keep running."""
+        for facts in self._survey_same_sides().servers:
+            if facts.name not in step.hosts or not is_overwritten(facts, self.members):
+                continue
+            host = self.ensemble.host(facts.name)
+            take_fence(self, host, step)
+            self.events.emit(Acting(what=f"{facts.name}: write the configuration {self.members} into zoo.cfg"))
+            if self.members.version:
+                pointer = host.files.add_dynamic_file(self.members, self.holder)
+                host.files.edit_zoo_cfg({POINTER: pointer, **DYNAMIC_SETTINGS}, self.holder)
+            else:
+                host.files.rewrite_zoo_cfg(lambda text: with_members(text, self.members), self.holder)
+            host.files.drop_replaced(self.holder)
 
     def _report_blocking(self, gate: GateResult, limit_s: float) -> None:
         self.events.emit(GateBlocking(gate=gate.name, verdict=str(gate.verdict), summary=gate.summary, limit_s=limit_s))
@@ -267,17 +310,12 @@ class HealSteps(QuorumlessRun):
 
     def _check_one_quorum(self) -> GateResult:
         topology = self._survey_topology()
-        kept = {server.name for server in self.split.kept.servers}
-        others = [leader.name for leader in leaders_of(topology) if not leader.stranger and leader.name not in kept]
-        if others:
-            summary = f"{', '.join(others)} leads, but is not on side {self.split.keep}"
-            evidence = [Evidence(name, "claims to lead") for name in others]
-            return failed_gate(Gate.ONE_LEADER, summary, evidence=evidence, remedy=STATUS)
-        on_sides = {name for side in sides_of(topology) for name in side.servers}
-        if silent := sorted(self._silent_outside_plan(topology.survey) & on_sides):
-            summary = f"{', '.join(silent)} gives no answer, and may lead outside side {self.split.keep}"
-            return failed_gate(Gate.ONE_LEADER, summary, remedy=STATUS)
-        return one_quorum_for_repair(topology, self.plan.options.accepted)
+        returning = returning_in(self.plan)
+        return (
+            returned_losers(self.split, topology.survey, returning)
+            or other_leader(self.split, topology)
+            or one_quorum_after_fencing(self.split, topology, set(returning.values()), self.plan.options.accepted)
+        )
 
     # Elect a leader
 
@@ -287,7 +325,11 @@ class HealSteps(QuorumlessRun):
         server = self.plan.server(step.server)
         since = self.clock.monotonic()
         take_fence(self, host, step)
+        if self.is_retry:
+            check_not_foreign(self, step, self.ensemble.survey(clients=False))
         if not (host.service.is_active() and host.data.has_folders()):
+            if self._election.files:
+                self._correct_configuration(self._election)
             topology = self._survey_topology()
             check_one_quorum(topology, self.members, self.members, server)
             if inherit_release_from_members(self.ensemble, step.host, topology):
@@ -309,7 +351,23 @@ class HealSteps(QuorumlessRun):
         self.events.emit(Acting(what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start"))
         self.meters.start("installing", step.host)
         host.new_server.install()
+        self._await(lambda: self._prepare_vote(step))
         host.new_server.configure_and_start(dict(files), self.holder)
+
+    def _prepare_vote(self, step: Step) -> GateResult | None:
+        """Start the stopped servers of the kept side. Returns the failed gate while the empty server must not vote."""
+        topology = self._survey_topology()
+        if other_leader(self.split, topology) is None:
+            self._start_stopped(topology.survey)
+        seeds = self._seeds_until(self.plan.last_number)
+        return seed_blocker(self.split, topology, seeds, voting=self._seeds_until(step.number))
+
+    def _start_stopped(self, survey: Survey) -> bool:
+        """Returns whether a server of the kept side was stopped."""
+        read = [name for name in self._election.hosts if survey.disk(name) is not None]
+        stopped = [name for name in read if not self.ensemble.host(name).service.is_active()]
+        self._start_again(self.current_step, survey, stopped, stop_first=False)
+        return bool(stopped)
 
     def _elect(self, step: Step) -> str:
         """Correct the configurations of the kept side if necessary, and wait for its leader."""
@@ -322,7 +380,7 @@ class HealSteps(QuorumlessRun):
         return f"{leader} leads a quorum of {self.members}"
 
     def _await_leader(self, step: Step) -> str:
-        """Wait until a quorum follows one leader, and return its name. Start servers again if necessary."""
+        """Wait until a quorum follows a leader of the kept side, and return its name. Start servers again if necessary."""
         limit = time_limit(self)
         loading_s = time_for_data_s(self.ensemble.surveys.data_size())
         election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + loading_s
@@ -333,30 +391,35 @@ class HealSteps(QuorumlessRun):
         while True:
             topology = self._survey_topology()
             leaders = [leader for leader in leaders_of(topology) if not leader.stranger]
-            if len(leaders) == 1 and leaders[0].has_quorum:
+            rival = other_leader(self.split, topology)
+            if not rival and len(leaders) == 1 and leaders[0].has_quorum:
                 return leaders[0].name
 
-            names = ", ".join(leader.name for leader in leaders)
-            summary = f"{names} leads without a quorum of {self.members}" if leaders else "no server leads"
-            if summary != reported:
-                reported = summary
-                self._report_blocking(failed_gate(Gate.ONE_LEADER, summary), limit_s)
+            gate = rival or self._without_quorum(step, topology, leaders)
+            if gate.summary != reported:
+                reported = gate.summary
+                self._report_blocking(gate, limit_s)
             if limit.is_over:
-                logs = "; ".join(log_advice(self.ensemble.inventory_host(name)) for name in step.hosts[:MOST_LOGS])
-                raise GateFailed(failed_gate(Gate.ONE_LEADER, summary, remedy=logs), limit)
+                raise GateFailed(gate, limit)
 
-            stopped = [name for name in step.hosts if not self.ensemble.host(name).service.is_active()]
-            if stopped:
-                self._start_again(step, topology.survey, stopped, stop_first=False)
-            elif election.is_over and not has_restarted:
+            # a kept server that starts beside another leader would drop its data
+            if not rival and not self._start_stopped(topology.survey) and election.is_over and not has_restarted:
                 has_restarted = True
                 self._start_again(step, topology.survey, step.hosts, stop_first=True)
             self.pause(SURVEY_EVERY_S)
 
+    def _without_quorum(self, step: Step, topology: Topology, leaders: Sequence[Leader]) -> GateResult:
+        names = ", ".join(leader.name for leader in leaders)
+        summary = f"{names} leads without a quorum of {self.members}" if leaders else "no server leads"
+        if unread := [name for name in step.hosts if topology.survey.disk(name) is None]:
+            return failed_gate(Gate.ONE_LEADER, summary, remedy=suggest_reaching(unread))
+        logs = "; ".join(log_advice(self.ensemble.inventory_host(name)) for name in step.hosts[:MOST_LOGS])
+        return failed_gate(Gate.ONE_LEADER, summary, remedy=logs)
+
     def _correct_configuration(self, step: Step) -> None:
         """Write the kept configuration into each zoo.cfg that has another one, while all servers are stopped."""
         topology = self._survey_topology()
-        differing = self._other_configurations(step.hosts, topology.survey)
+        differing = other_configurations(topology.survey, step.hosts, self.members)
         if differing:
             self._prove_correction(topology, before=next(iter(differing.values())))
         hosts = {name: self.ensemble.host(name) for name in step.hosts}
@@ -375,15 +438,6 @@ class HealSteps(QuorumlessRun):
         for name in differing:
             self.events.emit(Acting(what=f"{name}: write the configuration {self.members} into zoo.cfg"))
             hosts[name].files.replace({"zoo.cfg": corrected[name]}, self.holder)
-
-    def _other_configurations(self, names: Sequence[str], survey: Survey) -> dict[str, Members]:
-        """Host → the configuration on its disk, if that is not the kept one."""
-        configurations = {}
-        for name in names:
-            disk = survey.disk(name)
-            if disk and disk.start_config and not disk.start_config.members.same_servers(self.members):
-                configurations[name] = disk.start_config.members
-        return configurations
 
     def _prove_correction(self, topology: Topology, before: Members) -> None:
         """Raises GateFailed if two quorums could exist while some servers still have the configuration `before`."""
@@ -432,22 +486,3 @@ class HealSteps(QuorumlessRun):
             if stop_first:
                 host.service.stop(STOP_S)
             start_with_members(self.ensemble, host, server, self.members)
-
-
-MEMBER_LINE = re.compile(r"\s*(server|group|weight)\.")
-
-
-def with_members(zoo_cfg: str, members: Members) -> str:
-    """The file with these members. Present server lines are kept; new ones have no client address."""
-    present = {_key_of(line): line for line in zoo_cfg.splitlines() if MEMBER_LINE.match(line)}
-    lines = [line for line in zoo_cfg.splitlines() if not MEMBER_LINE.match(line)]
-
-    servers = tuple(msgspec.structs.replace(server, client=None) for server in members.servers)
-    for line in msgspec.structs.replace(members, servers=servers).lines:
-        is_server = line.startswith("server.")
-        lines.append(present.get(_key_of(line), line) if is_server else line)
-    return "".join(f"{line}\n" for line in lines)
-
-
-def _key_of(line: str) -> str:
-    return line.partition("=")[0].strip()

@@ -23,6 +23,7 @@ from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
+from zkprov.engine.steps.foreign_server import check_not_foreign
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
 from zkprov.engine.steps.reconfiguration import agreement_text, check_one_quorum, live_of
@@ -56,6 +57,7 @@ def bring_back(run: ActiveRun, step: Step) -> str:
 
     began = run.clock.monotonic()
     facts = health.topology.survey.by_name(step.host)
+    check_not_foreign(run, step, health.topology.survey)
     is_started_by_earlier_attempt = facts is not None and facts.serving and host.fence.held_by() == run.plan.id
     if not is_started_by_earlier_attempt:
         _configure_and_start(run, host, step, server, health)
@@ -111,7 +113,7 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server,
 
     live = live_of(health)
     check_one_quorum(health.topology, live, live, server)
-    preflight(run, step, health, server, excused=excused_ids(run.plan, step.number))
+    preflight(run, step, health, server, excused=excused_ids(run.plan, step.number) | run.needs.leaving)
     files = _render_files(run, step, health)
     install(run, host, step, files)
     host.new_server.configure_and_start(dict(files), run.holder)

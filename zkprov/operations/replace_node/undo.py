@@ -8,6 +8,7 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.steps.foreign_server import foreign_server_in_undo
 from zkprov.engine.steps.member_stop import prepare_stop
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
@@ -41,6 +42,8 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> str | None:
     if host.fence.held_by() != run.plan.id:
         return NOTHING_CHANGED
     host.fence.take(run.holder)
+    if foreign := foreign_server_in_undo(run, step):
+        return foreign
     if host.service.is_active() and (obstacle := prepare_stop(run, host)):
         run.report_not_undone(f"{step.host} keeps running: {obstacle}")
         return None

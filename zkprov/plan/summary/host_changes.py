@@ -61,6 +61,8 @@ def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, *, witho
             yield host.zoo_cfg + "*", "is written"
             # the overwritten file no longer tells where its dynamic configurations were
             yield f"{host.own_config_dir}/zoo.cfg*", "is written, if zoo.cfg is a link to it"
+        elif step.kind in (StepKind.ALONE, StepKind.ELECT) and step.files and host.name in step.hosts:
+            yield host.zoo_cfg + "*", "is written"
         elif step.host == host.name or (step.kind is StepKind.REUNITE and host.name in step.hosts):
             yield from _changes_by_own_step(host, step, without_unit=without_unit)
     if any(moved.host == host.name and not moved.up for moved in plan.moved):

@@ -13,7 +13,7 @@ from tests.support.plans import PROVENANCE
 from tests.support.surveys import disk_of, found, inventory, members, outage
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import check_health
-from zkprov.checks.incidents.sides import sides_of
+from zkprov.checks.incidents.sides import SplitSide, sides_of
 from zkprov.engine.journal.result import Result
 from zkprov.ensemble.server_files import as_static
 from zkprov.hosts.acts.backup import DataHistory
@@ -21,11 +21,12 @@ from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity
 from zkprov.operations.heal.fencing import HealRequest
+from zkprov.operations.heal.idle_sides import with_idle_sides
+from zkprov.operations.heal.kept_files import with_members
 from zkprov.operations.heal.plan import plan_heal, why_sides_differ
-from zkprov.operations.heal.proposal import propose
-from zkprov.operations.heal.request import with_disks
+from zkprov.operations.heal.proposal import HealSurvey, propose
+from zkprov.operations.heal.request import copies_in_split, with_history
 from zkprov.operations.heal.set_aside_disks import SetAsideDisk, with_disk_notes
-from zkprov.operations.heal.steps import with_members
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import State
 from zkprov.plan.step_kinds import StepKind
@@ -37,7 +38,8 @@ def planned(made=None, **more: object) -> Plan | Refusal:  # type: ignore[no-unt
     health = check_health(survey)
     sides = sides_of(health.topology)
     request = HealRequest(PROVENANCE, Options(settle_s=0), str(more.pop("keep", "")), {})
-    return plan_heal(health, sides, propose(sides), inventory(9), request)
+    copies = copies_in_split(health.topology, sides, inventory(9), {})
+    return plan_heal(HealSurvey(health, sides, propose(sides), "leaders", copies), inventory(9), request)
 
 
 def test_fences_after_the_backup_and_servers_with_clients_first() -> None:
@@ -80,14 +82,19 @@ def test_a_leaderless_server_with_another_history_is_a_side() -> None:
         )
     topology = topology_of(made.survey)
     disks = {f"zk{i}": DataHistory(old.path, old.czxid, old.ctime_ms, 0x2000000AA) for i in (1, 2, 3)}
-    sides = with_disks(sides_of(topology), topology, {"zk1", "zk2", "zk3"}, disks)
+
+    def sides_with(read: dict[str, DataHistory]) -> list[SplitSide]:
+        copies = copies_in_split(topology, sides_of(topology), inventory(9), read)
+        return [with_history(side, read) for side in with_idle_sides(sides_of(topology), copies, set(read))]
+
+    sides = sides_with(disks)
     kept = next(s for s in sides if not s.leader)
     assert kept.ids == {1, 2, 3} and kept.identity == old and kept.members is not None
     assert kept.members.voters == {1, 2, 3}, "the list without those that hold the other history"
     assert propose(sides).side == kept.name
     # the same history: no other side
     same = {name: DataHistory(young.path, young.czxid, young.ctime_ms, 1) for name in disks}
-    assert len(with_disks(sides_of(topology), topology, set(disks), same)) == 1
+    assert len(sides_with(same)) == 1
 
 
 def test_writing_members_into_zoo_cfg_changes_nothing_else() -> None:
@@ -186,8 +193,11 @@ def test_a_disk_of_another_side_that_cannot_be_reached_is_refused(outcome: FactO
     assert any("--fenced zk5" in command for command, _ in refused.next)
 
 
-def test_a_disk_of_the_side_to_keep_that_cannot_be_copied_is_refused() -> None:
-    refused = planned(outage().having(2, disk=found("disk", FactOutcome.TIMEOUT)), keep="A")
+def test_a_side_to_keep_of_which_no_disk_can_be_copied_is_refused() -> None:
+    made = outage()
+    for number in (1, 2, 3):
+        made = made.having(number, disk=found("disk", FactOutcome.TIMEOUT))
+    refused = planned(made, keep="A")
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R8", 4)
 
 

@@ -35,7 +35,7 @@ from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, only_if
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.host_texts import group_by_text
@@ -311,11 +311,12 @@ def _refuse_absent(
         f"all members of {config.config_text} must restart together",
     )
     add_them = manual_step(f"add every member to {inventory.path}, and make its host reachable")
+    if_lost = () if has_quorum else only_if("these members are lost for good", "zkprov recover")
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         "the repair needs a member that zkprov cannot restart.",
         evidence=evidence,
-        next=(add_them, ONCE_FIXED),
+        next=(add_them, ONCE_FIXED, *if_lost),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 

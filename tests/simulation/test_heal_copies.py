@@ -1,0 +1,199 @@
+"""`heal` sees every copy of the data, and acts only while the kept one is there."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.simulation.outcome import CommandOutcome
+from tests.simulation.scene import Scene
+from tests.simulation.test_heal_choice import NEW_SERVERS, OLD_DISKS, OLD_SERVERS, OUTAGE, kept, scene_of
+
+DIVERGED = "healthy 3|diverge zk2|wait 5s"
+ONLY_ZK3 = "healthy 3|crash zk1|wait 1h|diverge zk2|wait 5s"
+FIVE_NEW = "healthy 3|spare zk4, zk5, zk6, zk7, zk8|outage zk4, zk5, zk6, zk7, zk8"
+HEAL = "zkprov heal --keep zk3 --step-timeout 15s"
+
+
+def fenced(outcome: CommandOutcome) -> set[str]:
+    assert outcome.plan is not None, outcome
+    return {server.name for server in outcome.plan.split.losers}
+
+
+def words(outcome: CommandOutcome) -> str:
+    return " ".join(outcome.text.split())
+
+
+def leaders(scene: Scene) -> set[str]:
+    return {leader.machine.name for leader in scene.world.leaders}
+
+
+def assert_heals(scene: Scene, command: str = HEAL) -> CommandOutcome:
+    healed = scene.play(command)
+    assert healed.exit_code == 0 and len(leaders(scene)) == 1, healed
+    assert scene.play("status").exit_code == 0, scene.last
+    return healed
+
+
+@pytest.mark.parametrize(
+    ("split", "fault"),
+    [
+        (DIVERGED, "power off zk1"),
+        (DIVERGED, "crash zk1"),
+        (OUTAGE, "power off zk1, zk2"),
+        (OUTAGE, "crash zk1, zk2, zk3; wipe zk1, zk2, zk3; crash zk1, zk2, zk3"),
+        (f"{OUTAGE}|back up zk1, zk2, zk3|wait 1h", "crash zk1, zk2, zk3; restore zk1, zk2, zk3; wait 10s"),
+    ],
+)
+def test_no_server_is_fenced_once_the_kept_side_is_gone(split: str, fault: str) -> None:
+    scene = scene_of(split)
+    stopped = scene.play(HEAL, f"after step 1: {fault}")
+    assert stopped.exit_code == 4 and not scene.acts and not scene.has_unfinished_run, stopped
+    assert stopped.commands[-1] == "heal --plan"
+
+
+@pytest.mark.parametrize("fault", ["power off zk3; start zk1", "partition zk3; start zk1", "power off zk3"])
+def test_no_empty_server_votes_while_it_could_elect_an_outdated_one(fault: str) -> None:
+    scene = scene_of(ONLY_ZK3)
+    stopped = scene.play(HEAL, f"at after set-aside zk2: {fault}")
+    assert stopped.exit_code == 7 and scene["zk2"].server is None, stopped
+    scene.play("mend", "start zk3", "wait 20s")
+    assert_heals(scene, "resume")
+    assert leaders(scene) == {"zk3"}
+
+
+def test_a_stopped_kept_server_starts_before_the_empty_one() -> None:
+    scene = scene_of(ONLY_ZK3)
+    healed = scene.play(HEAL, "at after set-aside zk2: crash zk3; start zk1")
+    assert healed.exit_code == 0 and leaders(scene) == {"zk3"}, healed
+
+
+def test_a_leader_without_the_kept_data_stops_the_run_and_the_kept_server_stays_down() -> None:
+    scene = scene_of(ONLY_ZK3)
+    stopped = scene.play(HEAL, "at before start zk2: crash zk3; start zk1")
+    assert "zk1 leads, and may lack the data" in words(stopped) and scene["zk3"].server is None, stopped
+
+
+def test_a_member_that_has_joined_the_kept_side_may_lead_it() -> None:
+    scene = scene_of(f"{OUTAGE}|crash zk3|wait 20s")
+    healed = scene.play("zkprov heal --keep zk1", "after step 5: start zk3; wait 20s; bounce zk2; wait 20s")
+    assert healed.exit_code == 0 and leaders(scene) == {"zk3"}, healed
+
+
+@pytest.mark.parametrize("step", [5, 8])
+def test_a_leader_that_looks_unrelated_is_no_success(step: int) -> None:
+    scene = scene_of("healthy 3|spare zk4, zk5, zk6, zk7, zk8|outage zk4, zk5, zk6, zk7")
+    assert scene.play(HEAL, f"after step {step}: outage zk8").exit_code != 0
+
+
+def test_a_confirmation_is_refused_if_other_servers_see_the_server() -> None:
+    refused = scene_of(f"{FIVE_NEW}|cut off zk4").play(f"{HEAL} --fenced zk4 --reason off")
+    assert refused.exit_code == 3 and "zk4 is still running" in refused.text, refused
+
+
+def test_a_later_answer_voids_a_confirmation() -> None:
+    scene = scene_of(f"{FIVE_NEW}|power off zk4|wait 20s")
+    stopped = scene.play(f"{HEAL} --fenced zk4 --reason off", "after step 5: start zk4; wait 5s")
+    assert "zk4 must stay off" in words(stopped)
+    scene.play("follow")
+    assert fenced(assert_heals(scene)) == {"zk4"}
+
+
+@pytest.mark.parametrize(
+    "split",
+    [
+        "static 5|restart zk1|old list zk1, zk2, zk3|crash zk1, zk2|start zk1, zk2|wait 30s",
+        "healthy 5|restart zk1|old list zk1, zk2, zk3|crash zk1, zk2|start zk1, zk2|wait 30s",
+        "healthy 5|spare zk7, zk8|outage zk7, zk8|old list zk3, zk4|wait 30s",
+        "healthy 5|diverge zk5|old list zk3, zk5|wait 30s",
+    ],
+)
+def test_overwritten_files_of_the_kept_side_are_corrected_without_a_restart(split: str) -> None:
+    scene = scene_of(split)
+    process = scene["zk3"].server
+    assert "the zoo.cfg of zk3 has the static members" in words(assert_heals(scene))
+    assert scene["zk3"].server is process
+    scene.play("bounce zk3", "wait 20s")
+    assert scene["zk3"].server.serves
+
+
+def test_one_readable_copy_of_the_kept_side_is_enough() -> None:
+    scene = scene_of(f"{OUTAGE}|no ssh zk1")
+    healed = scene.play(HEAL)
+    assert healed.exit_code == 0 and "no backup of zk1" in words(healed), healed
+
+
+def test_a_server_returns_beside_an_unread_file_only_if_the_operator_accepts_that() -> None:
+    scene = scene_of(f"{DIVERGED}|no ssh zk1")
+    assert "--accept next-start" in words(scene.play(HEAL)) and not scene.acts
+    assert scene.play(f"{HEAL} --accept next-start").exit_code == 0, scene.last
+
+
+@pytest.mark.parametrize(
+    "before", ["healthy 3|spare zk4, zk5, zk6, zk7|restart zk1", "static 3|spare zk4, zk5, zk6, zk7"]
+)
+def test_stopped_servers_with_another_history_are_a_side(before: str) -> None:
+    scene = scene_of(f"{before}|outage zk4, zk5, zk6, zk7|crash zk1, zk2, zk3|wait 15s")
+    assert scene.play("status").commands == ("heal --plan",), scene.last
+    shown = scene.play("follow")
+    assert kept(shown) == OLD_SERVERS
+    assert "(zk1, zk2, zk3 stopped)" in words(shown) and "given up on side B" in words(shown)
+    assert_heals(scene)
+
+
+def test_stopped_removed_servers_that_could_elect_a_leader_are_a_side() -> None:
+    assert fenced(assert_heals(scene_of(f"{OLD_DISKS}|crash zk1, zk2|wait 10s"))) == {"zk1", "zk2"}
+
+
+@pytest.mark.parametrize(
+    "faults", ["crash zk1|wait 1h|bounce zk5", "crash zk5", "crash zk6|wait 1m", "old list zk1, zk2|crash zk1, zk2"]
+)
+def test_stopped_members_that_are_only_behind_are_no_side(faults: str) -> None:
+    outcome = scene_of(f"healthy 5 observers 1|{faults}|wait 20s").play("zkprov heal --plan")
+    assert "nothing to heal" in outcome.text, outcome
+
+
+@pytest.mark.parametrize(
+    ("split", "losers"),
+    [
+        (f"{OUTAGE}|slow sync zk1 8s|crash zk1|start zk1", NEW_SERVERS),
+        ("healthy 5|idle|diverge zk2|wait 5s|bounce zk1|wait 5s", {"zk2"}),
+    ],
+    ids=["not in sync yet", "no digest yet"],
+)
+def test_a_member_that_has_just_restarted_is_not_fenced(split: str, losers: set[str]) -> None:
+    assert fenced(scene_of(split).play(f"{HEAL} --plan")) == losers
+
+
+def test_the_plan_names_a_host_that_was_not_read() -> None:
+    scene = scene_of("healthy 3|spare zk4|power off zk4|diverge zk2|wait 5s")
+    assert "not read, and not fenced: zk4" in words(scene.play("zkprov heal --plan"))
+
+
+def test_the_operator_sees_which_writes_each_side_lacks_before_choosing() -> None:
+    scene = scene_of("healthy 3|back up zk2, zk3|wait 1h|crash zk1|crash zk2, zk3|restore zk2, zk3|wait 30s")
+    last = scene["zk1"].data.last.zxid
+    assert re.search(rf"only here: A: its writes after zxid \w+, up to {last:#x}", words(scene.play("zkprov heal")))
+
+
+def test_old_disks_are_not_proposed_for_their_dynamic_file() -> None:
+    old_disks = "healthy 3|back up zk1, zk2|wait 1h|crash zk1, zk2, zk3|restore zk1, zk2"
+    assert "favours no side" in scene_of(f"{old_disks}|overwrite zk3|wait 30s").play("zkprov heal --plan").text
+
+
+def test_all_stopped_members_with_lost_writes_are_fenced_also_after_an_abort() -> None:
+    scene = scene_of(
+        "healthy 5|back up zk1, zk4, zk5|wait 1h|crash zk1, zk2, zk3, zk4, zk5|restore zk1, zk4, zk5|wait 30s"
+    )
+    assert fenced(scene.play("zkprov heal --keep zk5", "after step 2: kill")) == {"zk2", "zk3"}
+    scene.play("abort")
+    assert_heals(scene, "zkprov heal --keep zk5")
+    assert not scene.fenced
+
+
+def test_status_names_heal_if_old_disks_lead_and_the_present_members_are_stopped() -> None:
+    replaced = "healthy 3|spare zk4|back up zk1, zk3|power off zk3|wait 20s|replace zk3 zk4"
+    scene = scene_of(f"{replaced}|crash zk1, zk2, zk4|restore zk3, zk1|start zk3|wait 1h")
+    assert scene.play("status").commands == ("heal --plan",), scene.last
+    assert kept(assert_heals(scene, "zkprov heal --keep zk4")) == {"zk2", "zk4"}

@@ -166,6 +166,8 @@ class Surveyor:
                 facts["new_mismatches"] = Fact(f"mismatches@{at}", FactOutcome.OK, 1)
         if by_admin:
             facts |= _facts_of(by_admin, _admin_answers(server))
+        if server.release.startswith("3.4."):
+            facts |= _before_reconfig(facts) | _without_values(by_admin, FactOutcome.REFUSED)
         facts |= self._withheld(
             facts, server.name, is_for_pace=not want_sessions and target.gets_session and "mntr" in words
         )
@@ -201,6 +203,20 @@ def _duration_s(servers: Sequence[ServerFacts], timeout_s: float, dead: Collecti
     have_members_answered = bool(members) and members <= {s.id for s in servers if s.serving}
     are_silent = all(s.is_marked_absent and s.disk.outcome is FactOutcome.TIMEOUT for s in late)
     return ANSWER_S + PATIENCE_S if have_members_answered and are_silent else timeout_s
+
+
+def _before_reconfig(facts: dict[str, Any]) -> dict[str, Any]:
+    """The answers that differ in 3.4, which reports its members nowhere, and counts all followers as one number."""
+    answered = {name: fact for name, fact in facts.items() if fact.value is not None}
+    differing = {}
+    if config := answered.get("config"):
+        differing["config"] = Fact(config.source, FactOutcome.ABSENT)
+    if conf := answered.get("conf"):
+        differing["conf"] = replace(conf, value=replace(conf.value, members=None))
+    if mntr := answered.get("mntr"):
+        known = ("zk_version", "zk_server_state", "zk_approximate_data_size", "zk_synced_followers")
+        differing["mntr"] = replace(mntr, value={key: mntr.value[key] for key in known if key in mntr.value})
+    return differing
 
 
 def _named_facts(facts: ServerFacts) -> dict[str, Fact[Any]]:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import (
+    config_in_force,
     config_on_disk,
     epoch_of,
     is_at,
@@ -189,7 +190,7 @@ class StandingClassifier:
 
     def _follows_by_config(self, facts: ServerFacts) -> bool | None:
         """For a server that does not report its leader."""
-        own = facts.config.value
+        own = facts.config.value or config_in_force(facts)
         if own is None:
             return False
         if own.same_list(self._live):
@@ -210,7 +211,7 @@ class StandingClassifier:
 
     def _has_only_added_itself(self, facts: ServerFacts) -> bool:
         """Whether its static configuration is ours with one more server: itself. So it can follow only one of our members."""
-        own = reported_config(facts)
+        own = reported_config(facts) or config_in_force(facts)
         return own is not None and own.ids - self._live.ids == {facts.id} and differs_by_one(own, self._live)
 
     def _may_lag_behind(self, facts: ServerFacts) -> bool:

@@ -166,6 +166,12 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
         return [voter for voter in sorted(self.voters) if not self.quorums.contains_quorum(self.voters - {voter})]
 
     @property
+    def sole_quorum(self) -> int | None:
+        """The voter whose weight makes it a quorum without the other voters; None if there is none."""
+        alone = (voter for voter in self.voters if self.quorums.contains_quorum({voter}))
+        return next(alone, None) if len(self.voters) > 1 else None
+
+    @property
     def seats(self) -> str:
         """`seated` as text: `group 1 {1,2}, group 2 {3*2,4}`."""
         return ", ".join(f"group {g} {voters}" for g, voters in self.seated.items())

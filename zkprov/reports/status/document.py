@@ -36,6 +36,7 @@ class EnsembleRow(msgspec.Struct, frozen=True):
 
     `groups`: of a list with groups, who votes in which: `{1*3,2}`, with the weights that are not 1; only those that count.
     `indispensable`: of a list with groups, the voters that every quorum needs.
+    `sole_quorum`: the voter that is a quorum without the other voters.
     `histories`: what the permanent znode is → the servers that hold it. `clients_beside`: client sessions on rogues.
     `run`: the last run as JSON, with `run` (its id), `state` and `head` (its step).
     `unfinished`: the id of a run that was interrupted and has not been resumed or aborted.
@@ -65,6 +66,7 @@ class EnsembleRow(msgspec.Struct, frozen=True):
     run: str | None
     groups: dict[int, str] = {}
     indispensable: list[str] = []
+    sole_quorum: str | None = None
     unfinished: str | None = None
     quorum: QuorumState = QuorumState.UNKNOWN
     severity: Severity = Severity.UNKNOWN
@@ -218,6 +220,7 @@ def _ensemble_row(health: Health) -> EnsembleRow:
         run=_run(ledger.run) if ledger else None,
         groups=live.seated if live else {},
         indispensable=[topology.name_of(voter) for voter in live.indispensable] if live and live.groups else [],
+        sole_quorum=topology.name_of(live.sole_quorum) if live and live.sole_quorum is not None else None,
         unfinished=ledger.open_run.run if overall.unfinished and ledger and ledger.open_run else None,
         quorum=overall.quorum,
         severity=overall.severity,

@@ -20,10 +20,19 @@ from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.pod import zookeeper_container
 from zkprov.model.kubernetes.pod_state import PodObstacle, PodPhase, PodState
 from zkprov.model.kubernetes.statefulset import StatefulSet, UpdateStrategy
-from zkprov.model.suggestion import Suggestion, manual_step, parse_suggestions, remedy_text, suggestion_lines, without
+from zkprov.model.suggestion import (
+    Precondition,
+    Suggestion,
+    manual_step,
+    parse_suggestions,
+    remedy_text,
+    suggestion_lines,
+    without,
+)
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.removals import find_removals
+from zkprov.operations.restart.recreation import is_outdated
 from zkprov.reports.status.advice import status_advice
 from zkprov.reports.status.document import StatusDocument
 from zkprov.reports.status.run_advice import RunsHere, about_unfinished_run
@@ -31,6 +40,8 @@ from zkprov.reports.status.run_advice import RunsHere, about_unfinished_run
 MOST_PODS = 3
 """For how many pods a command is suggested."""
 ON_DELETE = '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'
+RETAIN_SCALED = '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}'
+_CHECK_REFUSES = manual_step("until that is done, skip the check of the manifest: it refuses any during a split")
 
 
 class Workload(NamedTuple):
@@ -76,6 +87,7 @@ def _advice(usual: Sequence[Suggestion], health: Health, here: RunsHere, workloa
     # what starts a server on a host cannot start one that Kubernetes fails to start
     about_pods = (
         *_about_stopped_pods(workload),
+        *_repair_of_stopped_pod(health, workload),
         *_about_scaled_members(health, workload),
         *_about_unread_pods(health, workload),
     )
@@ -120,15 +132,44 @@ def _stop_rollout(workload: Workload) -> Iterator[Suggestion]:
 def _repair_of_split(sides: Sequence[SplitSide], health: Health, workload: Workload) -> Iterator[Suggestion]:
     yield from _stop_rollout(workload)
     for side in sides:
-        yield from _save_data(side.leader or side.servers[0], health, workload)
+        # without a leader, any server of the side may have its newest data
+        for pod in (side.leader,) if side.leader else side.servers:
+            yield from _save_data(pod, health, workload)
 
+    alone = _sole_quorum(health)
+    if alone and any(side.servers == (alone,) for side in sides):
+        yield from _refill(alone, workload)
+        return
     kept = _side_with_oldest_data(sides)
     removed = {removal.side for removal in find_removals(sides, health.topology.survey)}
     if kept is None or kept.members is None or kept.name in removed:
         yield manual_step("choose the side that has your data, and apply a manifest with only its members")
         yield manual_step("then delete the claims and the pods of the other side")
+        yield _CHECK_REFUSES
         return
     yield from _return_to(kept, len(kept.members.servers), sides, workload)
+
+
+def _sole_quorum(health: Health) -> str:
+    live = health.topology.live
+    return health.topology.name_of(live.sole_quorum) if live and live.sole_quorum is not None else ""
+
+
+def _refill(pod: str, workload: Workload) -> Iterator[Suggestion]:
+    """The others are no quorum without `pod`, and it never takes their data. So no manifest can repair that."""
+    statefulset = workload.statefulset
+    yield manual_step(f"{pod} is a quorum alone; if it has lost its data, it needs a copy of the newest disk")
+    yield manual_step("in the logs of the other pods, the highest `proposed zxid` shows that disk")
+    if statefulset.deletes_scaled_claims:
+        retain = shell_command("patch statefulset {} -p {}", workload.name.name, RETAIN_SCALED)
+        yield workload.kubectl(retain, "first: keeps the claims of stopped pods")
+    yield workload.kubectl(_scale(workload, 0), "stops all servers")
+    yield manual_step(f"on the volume of {pod}, replace each folder version-2 by that of the newest disk; copy no myid")
+    yield workload.kubectl(_scale(workload, statefulset.replicas), "after that")
+
+
+def _scale(workload: Workload, replicas: int) -> str:
+    return shell_command("scale statefulset {} --replicas={}", workload.name.name, replicas)
 
 
 def _return_to(kept: SplitSide, size: int, sides: Sequence[SplitSide], workload: Workload) -> Iterator[Suggestion]:
@@ -138,7 +179,7 @@ def _return_to(kept: SplitSide, size: int, sides: Sequence[SplitSide], workload:
     others = [name for side in sides if side is not kept for name in side.servers]
     kept_names = ", ".join(kept.servers)
     if size < statefulset.replicas and set(kept.servers) <= set(staying):
-        scale = shell_command("scale statefulset {} --replicas={}", workload.name.name, size)
+        scale = _scale(workload, size)
         purpose = f"keeps {kept_names}, which have the older data"
         if statefulset.deletes_scaled_claims:
             purpose += "; deletes the claims of the further pods"
@@ -147,6 +188,7 @@ def _return_to(kept: SplitSide, size: int, sides: Sequence[SplitSide], workload:
     if taken_over := [name for name in others if name in staying]:
         names = ", ".join(taken_over)
         yield manual_step(f"then delete the claims and the pods of {names}, one at a time: they have the other data")
+        yield _CHECK_REFUSES
     if beyond := [name for name in others if name not in staying]:
         yield manual_step(f"delete the claims of {', '.join(beyond)} before you add a server again")
 
@@ -192,6 +234,31 @@ def _about_stopped_pods(workload: Workload) -> Iterator[Suggestion]:
             yield workload.kubectl(logs, "shows why its server has ended")
 
 
+def _repair_of_stopped_pod(health: Health, workload: Workload) -> Iterator[Suggestion]:
+    """For the only member that does not run. Kubernetes replaces neither its pod nor its claims."""
+    stopped = [pod for pod, state in workload.pods.items() if not state.is_running]
+    members = {facts.name: facts for facts in health.topology.members}
+    if len(stopped) != 1 or stopped[0] not in members or workload.statefulset.owner:
+        return
+    (pod,) = stopped
+    do_others_serve = health.spare >= 0 and all(facts.serving for name, facts in members.items() if name != pod)
+    if is_outdated(health.topology, pod) and do_others_serve:
+        yield Suggestion("zkprov restart", f"replaces the outdated pods, {pod} first")
+    claims = [f"{claim}-{pod}" for claim in workload.statefulset.claim_names]
+    if workload.pods[pod].phase is not PodPhase.PENDING or not claims:
+        return
+    if do_others_serve:
+        yield Precondition(command="", purpose=f"only if the events say that the volume of {pod} is lost for good:")
+        delete = shell_command("delete persistentvolumeclaim {} --wait=false", claims)
+        yield workload.kubectl(delete, "gives up its data")
+        yield workload.kubectl(
+            shell_command("delete pod {}", pod), "after that: its new pod gets the data from the leader"
+        )
+    elif pod == _sole_quorum(health):
+        yield manual_step(f"do not let {pod} start on an empty volume")
+        yield from _refill(pod, workload)
+
+
 def _about_scaled_members(health: Health, workload: Workload) -> Iterator[Suggestion]:
     """For members whose pods are scaled away, although the template still lists them."""
     statefulset = workload.statefulset
@@ -200,7 +267,7 @@ def _about_scaled_members(health: Health, workload: Workload) -> Iterator[Sugges
     if not scaled or health.topology.change is not None or min(ordinals) < statefulset.first_ordinal:
         return
     replicas = max(ordinals) + 1 - statefulset.first_ordinal
-    scale = shell_command("scale statefulset {} --replicas={}", workload.name.name, replicas)
+    scale = _scale(workload, replicas)
     yield workload.kubectl(scale, f"starts {', '.join(scaled)} again: the members still count on them")
 
 

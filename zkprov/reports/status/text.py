@@ -148,6 +148,8 @@ def _facts(document: StatusDocument) -> Iterator[str]:
         yield f"a quorum needs most of these groups: {groups}"
     if head.indispensable:
         yield f"writes stop without {' or '.join(head.indispensable)}, even if all other voters run"
+    if head.sole_quorum:
+        yield f"warning: {head.sole_quorum} is a quorum alone, so the loss of its disk can empty the ensemble"
     yield from _incident_lines(document)
     if len(head.histories) > 1 and not document.incidents:
         for history, holders in head.histories.items():

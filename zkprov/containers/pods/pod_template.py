@@ -13,6 +13,8 @@ from zkprov.model.kubernetes.objects import Objects
 from zkprov.model.kubernetes.pod import POD_NAME_LABEL, Claim, Container, Pod, Volume
 from zkprov.model.kubernetes.statefulset import CLUSTER_DOMAIN, StatefulSet, pod_domain
 
+_INDEX_LABEL = "apps.kubernetes.io/pod-index"
+
 
 def pod_of(statefulset: StatefulSet, ordinal: int) -> Pod:
     """The pod that the controller of `statefulset` creates for `ordinal`."""
@@ -21,7 +23,7 @@ def pod_of(statefulset: StatefulSet, ordinal: int) -> Pod:
     labels = {
         **template.metadata.labels,
         POD_NAME_LABEL: name,
-        "apps.kubernetes.io/pod-index": str(ordinal),
+        _INDEX_LABEL: str(ordinal),
     }
     claims = [Volume(claim, persistent_volume_claim=Claim(f"{claim}-{name}")) for claim in statefulset.claim_names]
     other_volumes = [volume for volume in template.spec.volumes if volume.name not in statefulset.claim_names]
@@ -30,6 +32,22 @@ def pod_of(statefulset: StatefulSet, ordinal: int) -> Pod:
         spec=replace(
             template.spec, hostname=name, subdomain=statefulset.service_name, volumes=(*claims, *other_volumes)
         ),
+    )
+
+
+def renamed(pod: Pod, name: str) -> Pod:
+    """The pod `name` of the same template, which has claims of its own."""
+
+    def own(volume: Volume) -> Volume:
+        if volume.persistent_volume_claim != Claim(f"{volume.name}-{pod.metadata.name}"):
+            return volume
+        return replace(volume, persistent_volume_claim=Claim(f"{volume.name}-{name}"))
+
+    labels = pod.metadata.labels | {POD_NAME_LABEL: name, _INDEX_LABEL: name.rpartition("-")[2]}
+    return replace(
+        pod,
+        metadata=replace(pod.metadata, name=name, uid="", labels=labels),
+        spec=replace(pod.spec, hostname=name, volumes=tuple(map(own, pod.spec.volumes))),
     )
 
 

@@ -28,6 +28,11 @@ def changed_texts(former: Pod, new: Pod) -> list[tuple[str, str]] | None:
     return [(old, text) for old, text in zip(_texts(former), _texts(new), strict=True) if old != text]
 
 
+def names_folder(pod: Pod, folder: str) -> bool:
+    """Whether an argument or a variable of the start has exactly this path."""
+    return any(folder in _BETWEEN_ITEMS.split(text) for text in _texts(pod))
+
+
 def size_after(size: int, changes: Iterable[tuple[str, str]], statefulset: StatefulSet) -> int | None:
     """The number of servers after these changes of texts, which had `size` servers. None if they change more."""
     sizes = {_listed(size, old, new, statefulset) or _counted(size, old, new) for old, new in changes}

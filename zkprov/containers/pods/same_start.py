@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
+
 from msgspec.structs import replace
 
 from zkprov.containers.script.lookups import lookup_in
 from zkprov.model.kubernetes.objects import Objects, Reference, uses_of, values_of
-from zkprov.model.kubernetes.pod import Container, Pod, PodSpec, VolumeMount, zookeeper_container
+from zkprov.model.kubernetes.pod import REVISION_LABEL, Container, Pod, PodSpec, VolumeMount, zookeeper_container
 
+_TAG = re.compile(r"[:@][^/]*$")
 _TOKENS = "/var/run/secrets/"
 """Admission mounts the tokens of service accounts here. A template does not have these mounts."""
 
@@ -41,6 +44,22 @@ def has_same_start(former: Pod, new: Pod) -> bool:
         return True
     has_labels = new.metadata.labels.items() <= former.metadata.labels.items()
     return has_labels and new.metadata.annotations.items() <= former.metadata.annotations.items()
+
+
+def has_same_start_but_for_tags(former: Pod, new: Pod) -> bool:
+    """Like `has_same_start`, but each image may be another one of its repository."""
+    return has_same_start(_without_tags(former), _without_tags(new))
+
+
+def _without_tags(pod: Pod) -> Pod:
+    def untagged(containers: tuple[Container, ...]) -> tuple[Container, ...]:
+        return tuple(replace(container, image=_TAG.sub("", container.image)) for container in containers)
+
+    spec = replace(
+        pod.spec, containers=untagged(pod.spec.containers), init_containers=untagged(pod.spec.init_containers)
+    )
+    labels = {key: value for key, value in pod.metadata.labels.items() if key != REVISION_LABEL}
+    return replace(pod, spec=spec, metadata=replace(pod.metadata, labels=labels))
 
 
 def lookup_in_start(spec: PodSpec, objects: Objects) -> str:

@@ -15,8 +15,9 @@ from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
 from zkprov.containers.new_start import NewStart
 from zkprov.containers.pods.kept_files import files_for, start_with_kept_files
 from zkprov.containers.pods.pod_template import pod_of, public_reason, spec_in_pod, why_not_created
-from zkprov.containers.pods.same_start import has_same_start, starting_objects
+from zkprov.containers.pods.same_start import has_same_start, has_same_start_but_for_tags, starting_objects
 from zkprov.containers.pods.volumes import mount_of, volume_of
+from zkprov.ensemble.kubernetes.other_pods import lent_to, witnessed_start
 from zkprov.ensemble.kubernetes.resized_start import Resizing
 from zkprov.ensemble.kubernetes.start_evidence import (
     LastReading,
@@ -24,10 +25,12 @@ from zkprov.ensemble.kubernetes.start_evidence import (
     evidence_for,
     repeated_start,
     why_not_repeated,
+    why_not_static,
     why_objects_differ,
     with_reason,
 )
 from zkprov.model.container.spec import ContainerSpec
+from zkprov.model.host.disk_facts import StartEvidence
 from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, needed_objects, uses_for_variables
 from zkprov.model.kubernetes.pod import REVISION_LABEL, Container, Pod, read_pod, zookeeper_container
 from zkprov.model.kubernetes.pod_state import NO_POD, PodState, pod_state
@@ -112,11 +115,29 @@ class ClusterState:
         """What ZooKeeper starts with in a new container of `pod`, by the strongest evidence. `readings`: by pod."""
         last = readings.get(pod.metadata.name)
         predicted = self.predicted_start(pod, cluster_domain, last)
-        if last is None or last.members is None or predicted.varies:
+        if last is None and predicted.is_not_followed and (lent := self.lent_reading(pod, readings)):
+            start = self._start_after(lent, pod, predicted, readings)
+            evidence = StartEvidence.ASSUMED if start.evidence is StartEvidence.ASSUMED else StartEvidence.OTHER_POD
+            return replace(start, evidence=evidence, why_unknown=predicted.why_unknown) if start.members else predicted
+        return predicted if last is None else self._start_after(last, pod, predicted, readings)
+
+    def lent_reading(self, pod: Pod, readings: Mapping[str, LastReading]) -> LastReading | None:
+        """For a pod in which no server was seen: what another pod of its StatefulSet shows, if possible one like it."""
+        name = pod.metadata.name
+        others = (
+            last for other, last in sorted(readings.items()) if self.statefulset_of(other) is self.statefulset_of(name)
+        )
+        lent = [reading for other in others if (reading := lent_to(name, other))]
+        return max(lent, key=lambda reading: has_same_start(reading.pod, pod), default=None)
+
+    def _start_after(
+        self, last: LastReading, pod: Pod, predicted: NewStart, readings: Mapping[str, LastReading]
+    ) -> NewStart:
+        if last.members is None or predicted.varies:
             return predicted
         if not has_same_start(last.pod, pod):
             why = "the template has changed since the pod was started"
-            return self._resized_start(predicted, last, pod, readings) or with_reason(predicted, why)
+            return self._changed_start(predicted, last, pod, readings) or with_reason(predicted, why)
         if predicted.members is not None and are_alike(predicted.members, last.members):
             return predicted if last.reading.has_old_objects else replace(predicted, evidence=evidence_for(last, pod))
         if predicted.members is not None and last.has_inputs_on_volume:
@@ -125,17 +146,30 @@ class ClusterState:
         objects = self._read(starting_objects(pod.spec))
         highest = self.pods.get(next(reversed(self.wanted), ""))
         if why := why_not_repeated(last, pod, objects, len(self.wanted), highest.pod if highest else None):
-            return self._resized_start(predicted, last, pod, readings) or with_reason(predicted, why)
+            return self._changed_start(predicted, last, pod, readings) or with_reason(predicted, why)
         return repeated_start(last, pod)
 
-    def _resized_start(
+    def _changed_start(
         self, predicted: NewStart, last: LastReading, pod: Pod, readings: Mapping[str, LastReading]
     ) -> NewStart | None:
         if not predicted.is_not_followed or len(self.statefulsets) > 1:
             return None
-        witnesses = [readings[name] for name in self.wanted if name in readings and self._is_present(readings[name])]
+        new = self.wanted.get(pod.metadata.name)
+        is_of_template = new is not None and has_same_start(pod, new)
+        read = [readings[name] for name in self.wanted if name in readings]
+        witnesses = [reading for reading in read if is_of_template and self._is_present(reading)]
         objects = self._read(starting_objects(pod.spec))
-        return Resizing(self.statefulset, objects, witnesses).start_in(pod, last, predicted)
+        if resized := Resizing(self.statefulset, objects, witnesses).start_in(pod, last, predicted):
+            return resized
+
+        keeps_size = last.members is not None and len(last.members.servers) == len(self.wanted)
+        if not keeps_size or any(why_not_static(reading, pod, objects) for reading in (last, *witnesses)):
+            return None
+        if witnesses:
+            return witnessed_start(pod, last, witnesses, predicted)
+        if has_same_start_but_for_tags(last.pod, pod) and not why_objects_differ(last, pod, objects):
+            return replace(repeated_start(last, pod), why_unknown=predicted.why_unknown, evidence=StartEvidence.ASSUMED)
+        return None
 
     def _is_present(self, last: LastReading) -> bool:
         """Whether the reading shows what the present template and the present objects give a pod."""

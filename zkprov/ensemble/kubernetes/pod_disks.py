@@ -17,8 +17,8 @@ from zkprov.observe.host.pod.reading import PodReading
 
 NO_SERVER_YET = "its container runs, but ZooKeeper is not started in it"
 IF_UNKNOWN = (
-    "replace the pods yourself: delete one, and wait until zkprov status shows it as a follower before the next; "
-    "zkprov then knows their start"
+    "if the data folders stay on their volumes, replace the pods yourself, a follower first, "
+    "until zkprov status knows the start of the others; one pod is usually enough"
 )
 GO_BACK = "apply the former manifest again; replace no pod until then"
 

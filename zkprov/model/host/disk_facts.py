@@ -194,7 +194,7 @@ class StartEvidence(StrEnum):
             self.HARMLESS_CHANGE: "no change since their start can affect the members",
             self.PREDICTED: "predicted from their definition",
             self.OTHER_POD: "another pod has started from their definition",
-            self.ASSUMED: "assumed, because only the number of servers has changed",
+            self.ASSUMED: "assumed, because only the number of servers or a tag has changed",
         }[self]
 
 

@@ -62,7 +62,7 @@ def test_resources_probes_and_injected_containers_do_not_affect_the_members(unkn
 
 
 def test_a_changed_template_names_the_line_and_a_way_on(unknown: FakeStatefulSet, zkprov: Commands) -> None:
-    change_template(unknown, image="zookeeper:3.9.8")
+    change_template(unknown, image="other/zookeeper:3.9.8")
     answer = zkprov("ok-to-stop", "zk-0", *SELECTION)
     assert answer.code != 0 and "(line 2 of its command); the template has changed" in answer.text
     assert "replace the pods yourself" in answer.text and "inventory" not in answer.text

@@ -245,10 +245,17 @@ def test_the_result_names_the_replicas_that_may_follow() -> None:
         return statefulset.scene.play(RESTART).result.next
 
     assert next_after(6) == ("to grow further: replicas 7",)
-    assert next_after(5)[0] == "to shrink further: replicas 4"
+    assert "further" not in str(next_after(5))
     shrink, claims = next_after(4)
     assert shrink == "to shrink further: replicas 4, but only 3 servers in the member list"
     assert claims.startswith("delete the claims")
+
+
+@pytest.mark.usefixtures("named_as_statefulset")
+def test_a_growth_to_an_odd_number_is_finished() -> None:
+    statefulset = Deployed(4)
+    statefulset.apply(5, members=5)
+    assert statefulset.scene.play(RESTART).result.next == ()
 
 
 def test_a_growth_is_refused_if_the_new_server_could_not_commit() -> None:

@@ -17,6 +17,8 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.suggestion import manual_step
 
+KEEP_GROUPS = "keep the present members, groups and weights: with groups, zkprov restart cannot change them"
+
 
 class ContainerLoss(NamedTuple):
     """What a server loses in a new container, and what prevents that."""
@@ -111,11 +113,25 @@ def _lost_members(recreation: Recreation, live: Members) -> Iterator[ContainerLo
     write_members = f"write the members {live} into {recreation.source}"
     if not config.members.servers:
         yield ContainerLoss(f"a new container would run standalone ({config.source})", write_members)
+    elif not live.version and _changes_groups(live, config.members):
+        what = (
+            f"a new container would have {config.members.seats or 'no groups'} ({config.source}); "
+            f"the ensemble has {live.seats or 'no groups'}"
+        )
+        yield ContainerLoss(what, KEEP_GROUPS)
     elif config.members.ids == live.ids:
-        yield ContainerLoss(f"a new container would have other addresses or roles ({config.source})", write_members)
+        yield ContainerLoss(
+            f"a new container would have other addresses or roles ({config.source})",
+            f"{write_members}, with their present addresses and roles",
+        )
     elif live.version:
         what = f"a new container would forget any reconfig: it has {config.members} ({config.source}), not {live}"
         yield ContainerLoss(what, write_members)
     else:
         what = f"a new container would start with {config.members} ({config.source}); the ensemble has {live}"
         yield ContainerLoss(what, f"{write_members}; then add or remove one server at a time")
+
+
+def _changes_groups(live: Members, new: Members) -> bool:
+    has_groups = live.hierarchical or new.hierarchical
+    return has_groups and (live.ids, live.seats) != (new.ids, new.seats)

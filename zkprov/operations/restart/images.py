@@ -10,7 +10,9 @@ from collections.abc import Mapping, Set
 
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_step, may_upgrade
 from zkprov.checks.cluster.releases import needs_setting, running_releases
+from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.model.host.disk_facts import Recreation
@@ -29,6 +31,13 @@ def release_of_image(image: str) -> Release | None:
     name = image.partition("@")[0].rpartition("/")[2]
     release = Release.read(name.partition(":")[2].removeprefix("v"))
     return release if release is not None and release.major == ZOOKEEPER_MAJOR else None
+
+
+def release_in(image: str, topology: Topology) -> Release | None:
+    """The release in the tag of the image, or else the one that a member reports from a container of that image."""
+    containers = ((facts, recreation_of(topology, facts.name)) for facts in topology.members)
+    reported = (reported_release(facts) for facts, found in containers if found and found.running_image == image)
+    return release_of_image(image) or next(filter(None, reported), None)
 
 
 def changes_image(recreation: Recreation) -> bool:
@@ -60,7 +69,7 @@ class ImageCheck:
         return None
 
     def _refuse_image(self, server_id: int, recreation: Recreation) -> Refusal | None:
-        target = release_of_image(recreation.image)
+        target = release_in(recreation.image, self._topology)
         if target is None:
             return None if OTHER_RELEASE in self._accepted else self._refuse_unknown(recreation)
 

@@ -48,6 +48,7 @@ from zkprov.operations.restart.recreation import (
     container_differences,
     container_notes,
     is_outdated,
+    recreated_by_restart,
     recreating,
     recreations_of,
 )
@@ -84,6 +85,8 @@ from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step import SWITCHING, Step
 from zkprov.plan.step_kinds import StepKind
 
+_CHANGE_GROUPS = manual_step("change the groups or weights, so that the others are a quorum")
+
 
 class RestartRequest(Request, frozen=True):
     """A request to restart these members, by their names in the survey.
@@ -100,6 +103,7 @@ class RestartRequest(Request, frozen=True):
     `recreates`: whether a container that its restart creates again may get another image, other settings or other members
     `host_notes`, `host_warnings`: what the hosts have reported that may delay the run, and that may stop it
     `new`: the server that a change by one adds, if the plan must first create its container
+    `awaits_extra`: whether that server starts by itself before the first restart, as the pod that a manifest adds
     """
 
     names: tuple[str, ...]
@@ -116,6 +120,7 @@ class RestartRequest(Request, frozen=True):
     host_notes: tuple[str, ...] = ()
     host_warnings: tuple[str, ...] = ()
     new: NewContainer | None = None
+    awaits_extra: bool = False
 
     @property
     def command(self) -> str:
@@ -157,7 +162,7 @@ class RollingRestart:
             self.asked,
             request.options.overrides.keys(),
             request.command,
-            starts_extra=bool(request.new),
+            starts_extra=bool(request.new) or request.awaits_extra,
         )
         return during_change or _refuse_loss_of_quorum(self.draft, self.asked, request)
 
@@ -298,13 +303,12 @@ def _append_recreations(roll: RollingRestart, recreations: Mapping[int, Recreati
     """The restarts, if some of them create new containers. The first server with a new release runs it alone for a while."""
     draft = roll.draft
     topology = draft.health.topology
-    running = running_releases(topology)
-    tried = set(map(str, running.values()))
+    tried = set(map(str, running_releases(topology).values()))
     for member in roll.members:
         server_id = member.server.id
         step = roll.step(member)
         if server_id in recreations:
-            step = recreating(step, recreations[server_id], running.get(server_id))
+            step = recreating(step, recreations[server_id], topology)
         draft.append(step)
 
         is_untried = bool(step.release) and step.release not in tried
@@ -489,7 +493,8 @@ def _refuse_loss_of_quorum(draft: Draft, asked: Sequence[Leaver], request: Resta
                 (add_voters,) if len(live.voters) == 1 else bring_back(live.voters - in_sync, names, request.command)
             )
             if len(live.voters) > 2 and live.voters <= in_sync:
-                first_steps = (manual_step("change the groups or weights, so that the others are a quorum"),)
+                # a restart gives no container other groups
+                first_steps = () if recreated_by_restart(draft.health.topology, member.name) else (_CHANGE_GROUPS,)
             override = Suggestion(f"{request.command} --override R4 --reason …", "stops all writes meanwhile")
             evidence = (f"{quorum_size(live)}; in sync without {member.name}: {listed(others, names)}",)
             return Refusal(

@@ -14,7 +14,7 @@ from zkprov.checks.gates.new_container import recreation_of
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk, Recreation, StartEvidence
 from zkprov.model.release.release import Release
-from zkprov.operations.restart.images import changes_image, release_of_image
+from zkprov.operations.restart.images import changes_image, release_in
 from zkprov.plan.difference import Difference
 from zkprov.plan.plan import Restarted
 from zkprov.plan.step import Step
@@ -51,13 +51,28 @@ def definition_digest(recreation: Recreation) -> str:
     return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:DIGEST_LENGTH]
 
 
-def recreating(step: Step, recreation: Recreation, running: Release | None) -> Step:
-    """The restart `step`, as one that creates the container again. `running`: the server's present release."""
-    release = release_of_image(recreation.image) if changes_image(recreation) else None
+def disk_at_restart(topology: Topology, name: str) -> Disk | None:
+    """The disk of a member that is down. If its container tells no configuration, that of the new one counts."""
+    disk = topology.survey.disk(name)
+    recreation = recreated_by_restart(topology, name)
+    if disk is None or recreation is None or disk.start_config is not None or not recreation.is_outdated:
+        return disk
+    my_id = recreation.my_id if disk.my_id is None else disk.my_id
+    return msgspec.structs.replace(disk, my_id=my_id, start_config=recreation.config)
+
+
+def recreating(step: Step, recreation: Recreation, topology: Topology) -> Step:
+    """The restart `step`, as one that creates the container again."""
+    releases = running_releases(topology)
+    running = releases.get(step.server)
+    release = release_in(recreation.image, topology)
+    # a container that has never served may have the new image already
+    is_untried = running is None and release not in releases.values()
+    is_new = release not in (None, running) and (changes_image(recreation) or is_untried)
     return msgspec.structs.replace(
         step,
         definition=definition_digest(recreation),
-        release="" if release in (None, running) else str(release),
+        release=str(release) if is_new else "",
     )
 
 

@@ -147,7 +147,8 @@ def with_rollback(error: GateFailed, step: Step, before: Survey) -> GateFailed:
     recreation = disk.recreation
     made_from = Evidence(step.host, f"was created from {recreation.source}, with the image {recreation.image}")
     gate = msgspec.structs.replace(error.gate, evidence=(*error.gate.evidence, made_from))
-    suggestions = (*gate.next, RESUME, *_rollback(recreation.source, step, is_other_release=gate.gate == Gate.RELEASE))
+    resume = RESUME._replace(purpose=f"if the cause is not in {recreation.source}")
+    suggestions = (*gate.next, resume, *_rollback(recreation.source, step, is_other_release=gate.gate == Gate.RELEASE))
     error.gate = gate.with_next(suggestions)
     return error
 
@@ -157,7 +158,7 @@ def _rollback(source: str, step: Step, *, is_other_release: bool) -> Suggestions
     if step.release or is_other_release:
         restart += f" --accept {OTHER_RELEASE}"
     return (
-        manual_step(f"for a rollback, restore the former {source}; then:"),
+        manual_step(f"otherwise correct it, or restore the former {source}; then:"),
         ABORT,
         Suggestion(restart, "replaces the containers that this run has created"),
     )

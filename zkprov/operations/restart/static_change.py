@@ -248,10 +248,12 @@ def after_finished_change(plan: Plan, health: Health, inventory: Inventory) -> I
         return
 
     if not removed:
-        yield manual_step(f"to grow further: replicas {size + 1}{_wait_before_growth(topology.live, health)}")
+        # an even number tolerates no more failures than the odd one below it
+        if size % 2 == 0:
+            yield manual_step(f"to grow further: replicas {size + 1}{_wait_before_growth(topology.live, health)}")
     elif change is not None:
         yield manual_step(f"apply replicas {size}, which removes {name}")
-    elif steps := steps_between(size, size - 1):
+    elif size % 2 == 0 and (steps := steps_between(size, size - 1)):
         yield manual_step(f"to shrink further: {steps[0]}")
     if removed:
         yield manual_step(f"delete the claims of {name} before you add a server again")

@@ -36,6 +36,7 @@ from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import ExitWatch, await_serving, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.ensemble.ledger.requests import PATIENCE_S
 from zkprov.hosts.acts.files import CheckVoters
 from zkprov.hosts.acts.server import SwitchRelease, TakeLayout
 from zkprov.hosts.parts.layout import act_to_leave
@@ -56,6 +57,7 @@ from zkprov.operations.restart import recreation_steps
 from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, settings_in
 from zkprov.operations.restart.handover import hand_over_and_stop
 from zkprov.operations.restart.plan import restart_steps
+from zkprov.operations.restart.recreation import disk_at_restart
 from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
 from zkprov.operations.restart.static_change import blocker_during_change
 from zkprov.operations.restart.texts import acts_text, change_text, result_text
@@ -115,12 +117,20 @@ class _Restart:
 
         try:
             time_down = self._await_serving(outage)
-            health = self._confirm(outage)
+            with self._patience_after_outage():
+                health = self._confirm(outage)
         except GateFailed as error:
             if not step.definition:
                 raise
             raise recreation_steps.with_rollback(error, step, run.judged_survey) from None
         return result_text(run, step, health, time_down, handed_over=outage.handed_over)
+
+    def _patience_after_outage(self) -> contextlib.AbstractContextManager[None]:
+        """After an outage that the plan has announced, zkprov's session may return much later than the first server."""
+        run = self._run
+        if Rule.SPARE_VOTER not in run.plan.options.overrides:
+            return contextlib.nullcontext()
+        return run.ledger.patient_for(max(PATIENCE_S, time_limit(run).seconds))
 
     def _continue_after_reboot(self) -> _Outage:
         """An earlier attempt has stopped the server and rebooted its host."""
@@ -503,7 +513,7 @@ def _check_will_start(health: Health, step: Step, meant: Server) -> None:
     facts = health.topology.survey.by_name(step.host)
     if facts is not None and facts.serving:
         return
-    if why := why_not_start(facts.disk.value if facts else None, meant):
+    if why := why_not_start(disk_at_restart(health.topology, step.host), meant):
         remedy = f"check the disk of {step.host}"
         raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=remedy))
     if not step.definition and (blocker := start_blocker(health.topology.survey, step.host, meant, step.before)):

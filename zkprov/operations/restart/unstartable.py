@@ -11,6 +11,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.operations.restart.recreation import disk_at_restart
 from zkprov.plan.plan import Refusal, Restarted
 from zkprov.plan.rules.refusals import AGAIN, refuse_unread_disk
 from zkprov.plan.rules.ways_out import rebuild_static_members
@@ -51,7 +52,7 @@ def _refuse_unstartable_member(topology: Topology, member: Restarted, command: s
     name = member.host
     server = member.server
     facts = topology.survey.by_name(name)
-    disk = facts.disk.value if facts else None
+    disk = disk_at_restart(topology, name)
     problem = why_not_start(disk, server, Release.read(release_of(topology)))
     if not problem:
         return None

@@ -8,8 +8,9 @@ kind: Role
 metadata:
   name: zkprov-look
 rules:
+  # The revisions tell which pods a rollback leaves alone, and what a pod below a partition starts with.
   - apiGroups: [apps]
-    resources: [statefulsets]
+    resources: [statefulsets, controllerrevisions]
     verbs: [get]
   - apiGroups: [""]
     resources: [pods]
@@ -28,7 +29,5 @@ rules:
   # - {apiGroups: [""], resources: [secrets], verbs: [get]}
   # For a dry run of a manifest. This right also allows real changes.
   # - {apiGroups: [apps], resources: [statefulsets], verbs: [patch]}
-  # To check a rolling update with a partition.
-  # - {apiGroups: [apps], resources: [controllerrevisions], verbs: [get]}
   # To show why a container crashes.
   # - {apiGroups: [""], resources: [pods/log], verbs: [get]}

@@ -127,7 +127,7 @@ class SimulatedCommand(Surroundings):
             timeout_s=timeout_s,
             templates=templates,
             playbooks=playbooks,
-            machines=SimulatedMachines(self.process),
+            machines=self.machines(),
             servers=SimulatedServers(self.process),
             clock=self.process.clock,
             ids=Ids(self.process.random),
@@ -138,6 +138,9 @@ class SimulatedCommand(Surroundings):
         ensemble = self.ensemble(inventory_of_addresses(endpoints), timeout_s)
         ensemble.hosts.endpoints = tuple(endpoints)
         return ensemble
+
+    def machines(self) -> SimulatedMachines:
+        return SimulatedMachines(self.process)
 
     def journal(self, path: Path, *, create: bool) -> Journal:
         return SimulatedJournal(self._journal, self.process)

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import msgspec
 
-from zkprov.checks.manifest.judge import ManifestVerdict
 from zkprov.checks.manifest.rollout import Basis
 from zkprov.checks.manifest.sequence import SequenceStep
 from zkprov.checks.overall import Condition
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import parse_suggestion, suggestion_lines
+from zkprov.operations.manifest.judge import ManifestVerdict
 from zkprov.proof.witness import Witness
 from zkprov.reports.words import command_lines, wrapped
 
@@ -22,7 +22,7 @@ _BASES = {
     Basis.COMPARISON: "StatefulSet: zkprov's own comparison; a dry run needs the permission to patch statefulsets",
     Basis.DEFINITION: "members: the variables, files and start script of each pod",
     Basis.RUNNING_PODS: "members: those of the running pods, because the manifest does not change how they start",
-    Basis.ASSUMED: "members: assumed, because the manifest changes only the number of servers",
+    Basis.ASSUMED: "members: assumed, because the manifest changes only the number of servers or an image's tag",
 }
 
 

@@ -29,7 +29,8 @@ def check_acceptance(outlook: Outlook) -> Iterator[Finding]:
             Suggestion(_patch(rollout, _RETAIN), "first: keeps the claims; then check again"),
         )
     if rejections := list(_rejections(rollout)):
-        what = "Kubernetes would reject the StatefulSet, and apply only the other objects"
+        is_certain = acceptance.immutable_fields or acceptance.rejections or _has_both_strategies(rollout)
+        what = f"Kubernetes {'would' if is_certain else 'may'} reject the StatefulSet, and apply only the other objects"
         reasons, remedies = zip(*rejections, strict=True)
         yield _applied_in_part(outlook, what, reasons, remedies).with_workaround(*_new_statefulset(rollout))
     if acceptance.immutable_objects:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.checks.gates.new_container import KEEP_GROUPS
 from zkprov.checks.manifest.finding import Finding
 from zkprov.checks.manifest.sequence import SMALLEST_ENSEMBLE, SequenceStep, steps_between
 from zkprov.checks.manifest.servers import Outlook
@@ -12,11 +13,18 @@ from zkprov.checks.manifest.starts import USE_ON_DELETE
 from zkprov.checks.overall import Condition
 from zkprov.model.kubernetes.statefulset import UpdateStrategy
 from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.shell import shell_command
 
 
 def safe_sequence(outlook: Outlook) -> tuple[SequenceStep, ...]:
     """The manifests that lead to the wanted size, one server at a time; empty if there are none."""
+    if _has_groups(outlook):
+        return ()
     return steps_between(_present_size(outlook), _wanted_size(outlook))
+
+
+def _has_groups(outlook: Outlook) -> bool:
+    return any(members and members.hierarchical for members in (outlook.live, outlook.target))
 
 
 def _is_half_done(outlook: Outlook) -> bool:
@@ -41,6 +49,7 @@ def advice_on_findings(outlook: Outlook, findings: Sequence[Finding]) -> Iterato
     """What to do about a manifest that is not safe."""
     about_members = [finding for finding in findings if finding.is_about_members]
     others = [finding for finding in findings if not finding.is_about_members]
+    yield from _advice_on_failed_joiner(outlook)
     for finding in about_members:
         yield from finding.next
     if about_members:
@@ -69,6 +78,8 @@ def _advice_on_members(outlook: Outlook, *, may_override: bool) -> Iterator[Sugg
     live, target = outlook.live, outlook.target
     if sequence := safe_sequence(outlook):
         yield from _advice_on_sequence(outlook, sequence, may_override=may_override)
+    elif _has_groups(outlook):
+        yield manual_step(KEEP_GROUPS)
     elif wanted < min(present, SMALLEST_ENSEMBLE):
         yield manual_step(f"keep at least {min(present, SMALLEST_ENSEMBLE)} replicas, and name each in the member list")
     elif wanted > present:
@@ -107,12 +118,36 @@ def _advice_for_one_value(step: SequenceStep, *, may_override: bool) -> Iterator
         )
 
 
-def advice_on_safe(outlook: Outlook) -> Iterator[Suggestion]:
-    """How to finish the change."""
-    pods = outlook.rollout.pods
+def advice_before_apply(outlook: Outlook) -> Iterator[Suggestion]:
+    """What lets `restart` finish the change, and is possible only until the manifest is applied."""
+    leaders = {leader.name for leader in outlook.health.leaders}
+    for server in outlook.wanted:
+        if server.name in leaders and server.following and not server.following.can_start:
+            yield Suggestion(shell_command("zkprov restart {}", server.name), "first, so that another server leads")
+    yield from _advice_on_failed_joiner(outlook)
+
+
+def _advice_on_failed_joiner(outlook: Outlook) -> Iterator[Suggestion]:
+    """`restart` replaces only the pods of members."""
+    members = {facts.name for facts in outlook.topology.members}
+    for server in outlook.wanted:
+        if members and server.name not in members and server.is_down and server.pod.needs_restart:
+            yield manual_step(f"first apply the former manifest, which removes {server.name}; then add that pod again")
+
+
+def advice_on_safe(outlook: Outlook, restart: str) -> Iterator[Suggestion]:
+    """How to finish the change. `restart`: the command that replaces the pods."""
+    rollout = outlook.rollout
+    pods = rollout.pods
     if any(pod.needs_restart for pod in pods):
-        if outlook.rollout.after.strategy is not UpdateStrategy.ON_DELETE:
+        if rollout.after.strategy is not UpdateStrategy.ON_DELETE:
             yield USE_ON_DELETE
-        yield Suggestion("zkprov restart", "after you apply: replaces the pods, the leader last")
+        if run := outlook.open_run:
+            yield Suggestion(shell_command("zkprov abort {}", run.run), "after you apply: ends the unfinished run")
+        yield Suggestion(restart, "after you apply: replaces the pods, the leader last")
     elif any(pod.is_added or pod.is_removed or pod.is_rolled for pod in pods):
+        for server in outlook.wanted:
+            if server.pod.is_rolled and server.is_down:
+                delete = rollout.name.kubectl(shell_command("delete pod {}", server.name))
+                yield Suggestion(delete, "after you apply, if Kubernetes waits for this pod instead of replacing it")
         yield Suggestion("zkprov check", "after you apply, when the pods are Ready")

@@ -6,14 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from zkprov.checks.cluster.server_reports import leads
-from zkprov.checks.manifest.finding import Finding, danger, danger_by_members, weakness
+from zkprov.checks.manifest.finding import Finding, danger, danger_by_members
 from zkprov.checks.manifest.servers import Incarnation, Outlook, PodServer, under_proof
 from zkprov.checks.manifest.starts import SHOW_SERVERS, USE_ON_DELETE
 from zkprov.checks.verdict import listed
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.text.shell import shell_command
 from zkprov.proof.witness import ProofCase
 
 Running = Mapping[str, Incarnation]
@@ -31,18 +29,8 @@ def check_availability(outlook: Outlook) -> Iterator[Finding]:
     if all(server.following for server in outlook.wanted):
         simulation.add_pods()
         finding = finding or simulation.update_pods() or simulation.restart_pods()
-    if finding := finding or _leader_outside_members(outlook):
+    if finding:
         yield finding
-
-
-def _leader_outside_members(outlook: Outlook) -> Finding | None:
-    """Once the manifest is applied, such a leader can neither be followed by a new pod nor be restarted."""
-    for server in outlook.wanted:
-        facts = outlook.topology.survey.by_name(server.name)
-        if facts is not None and leads(facts) and server.following and not server.following.can_start:
-            restart = Suggestion(shell_command("zkprov restart {}", server.name), "first, so that another server leads")
-            return weakness(f"pods with the new members could not follow leader {server.name}", (), restart)
-    return None
 
 
 class _Simulation:
@@ -94,23 +82,15 @@ class _Simulation:
         return None
 
     def restart_pods(self) -> Finding | None:
-        """The restarts that the operator, or a crash, must add until each pod has the members of the manifest."""
+        """The states before and after the restarts that the operator must add. Their planner judges those between."""
         until_then = self._check_tolerance(self._running)
-        for server in reversed(self._outlook.wanted):
-            present = self._running.get(server.name)
-            if present is None or server.following is None or not server.following.can_start:
-                continue
-            left = _without(self._running, [server])
-            changes_voters = self._joined(server.following).config.voters != present.config.voters
-            if changes_voters and self._tolerated_failure and not _has_quorum(left):
-                what = f"the ensemble would lose its quorum when {server.name} restarts to get the new members"
-                return danger_by_members(Rule.SPARE_VOTER, what, self._describe(left))
-            self._start(server)
+        for server in self._outlook.wanted:
+            if server.name in self._running or server.pod.needs_restart:
+                self._start(server)
         return self._check_result() or until_then
 
     def _check_result(self) -> Finding | None:
-        ending = [server for server in self._outlook.wanted if server.following and not server.following.can_start]
-        result = _without(self._running, ending)
+        result = self._running
         if not _has_quorum(result):
             what = "the new pods would have no quorum"
             return danger_by_members(Rule.SPARE_VOTER, what, self._describe(result))

@@ -18,12 +18,13 @@ from zkprov.checks.readiness.risks import UPGRADE_OR_NAME_ITSELF
 from zkprov.checks.verdict import listed
 from zkprov.model.release.release import Release, why_bound_to_first_leader
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.own_line import means_itself
 from zkprov.model.text.shell import shell_command
 
 _FOLDERS = ("dataDir", "dataLogDir")
 _EMPTY_QUORUM = "empty servers can elect a leader, and the others then drop their data"
+_KEEP_FOLDERS = manual_step("keep dataDir and dataLogDir at their present places on their volumes")
 _USE_CLAIM = manual_step("put both folders on a claim")
 _REPLACE_MANUALLY = manual_step("then delete one pod at a time, and wait until it serves before you delete the next")
 
@@ -36,12 +37,18 @@ def check_data(outlook: Outlook) -> Iterator[Finding]:
             Rule.NEWCOMERS,
             f"{listed(moves)} would start without their data",
             [*(f"{name}: {move}" for name, move in moves.items()), _EMPTY_QUORUM],
-            manual_step("keep dataDir and dataLogDir at their present places on their volumes"),
+            _KEEP_FOLDERS,
         )
+    elif dropping := [pod for pod in pods if pod.dropped_folders and pod.following and not pod.following.storage]:
+        what = f"cannot determine whether {listed(pod.name for pod in dropping)} would find their data again"
+        folders = (folder for pod in dropping for folder in pod.dropped_folders)
+        yield doubt(what, (f"the manifest no longer names or mounts {folder}" for folder in folders), _KEEP_FOLDERS)
     elif unknown := [pod.name for pod in pods if _has_unknown_folders(pod)]:
         yield doubt(f"cannot determine where {listed(unknown)} have their data now", (), SHOW_SERVERS)
     else:
-        yield from _data_on_no_claim(pods)
+        # an emptied pod gets its data back only from a quorum of the others
+        has_copies = outlook.live is not None and not outlook.live.indispensable
+        yield from _data_on_no_claim(pods, (_REPLACE_MANUALLY,) if has_copies else ())
 
 
 def check_data_settings(outlook: Outlook) -> Iterator[Finding]:
@@ -75,17 +82,17 @@ def _losses_of(outlook: Outlook, pod: PlannedPod) -> list[DataLoss]:
     return list(change.losses(server.id for server in outlook.topology.live_servers))
 
 
-def _data_on_no_claim(pods: Sequence[PlannedPod]) -> Iterator[Finding]:
+def _data_on_no_claim(pods: Sequence[PlannedPod], workaround: Suggestions) -> Iterator[Finding]:
     """The folders of the present pod count too: a claim that the manifest adds is empty."""
     cause = "dataDir or dataLogDir is on no claim"
     if wiped := [pod.name for pod in pods if pod.is_rolled and None in pod.storage]:
         what = f"the rolling update would erase the data of {listed(wiped)}"
         finding = danger(Rule.NEWCOMERS, what, [cause, _EMPTY_QUORUM], USE_ON_DELETE, _USE_CLAIM)
-        yield finding.with_workaround(_REPLACE_MANUALLY)
+        yield finding.with_workaround(*workaround)
     elif waiting := [pod.name for pod in pods if pod.needs_restart and None in pod.storage]:
         what = f"{listed(waiting)} would lose their data when they are replaced"
         evidence = [f"{cause}, so zkprov restart refuses to replace them"]
-        yield weakness(what, evidence, _USE_CLAIM).with_workaround(_REPLACE_MANUALLY)
+        yield weakness(what, evidence, _USE_CLAIM).with_workaround(*workaround)
     elif on_nodes := [pod.name for pod in pods if pod.is_rolled and pod.has_data_on_node]:
         what = f"cannot determine whether {listed(on_nodes)} would find their data again"
         yield doubt(what, ["it is on a hostPath, and a new pod may start on another node"], USE_ON_DELETE)
@@ -112,11 +119,12 @@ def _describe_move(pod: PlannedPod) -> str:
 
 
 def _running_releases(outlook: Outlook) -> dict[str, Release]:
-    """Image → the release that runs in it."""
+    """Image → the release that runs in it, or has run. A pod whose server has never started does not count."""
     running: dict[str, Release] = {}
     for pod in (server.pod for server in outlook.wanted):
         facts = outlook.topology.survey.by_name(pod.name)
-        if pod.present and (release := (reported_release(facts) if facts else None) or pod.present.release):
+        has_run = pod.was_ever_ready or (facts is not None and facts.up)
+        if pod.present and has_run and (release := (reported_release(facts) if facts else None) or pod.present.release):
             running[pod.present.spec.image] = release
     return running
 

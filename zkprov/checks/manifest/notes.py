@@ -23,6 +23,8 @@ def changes_of(outlook: Outlook) -> Iterator[str]:
             yield f"members {live} → none: each new pod runs standalone"
     elif live is not None and target is not None and str(live) != str(target):
         yield f"members {live} → {target}"
+    if live is not None and target is not None and live.seats != target.seats:
+        yield f"{live.seats or 'no groups'} → {target.seats or 'no groups'}"
     for old, new in _image_changes(rollout):
         yield f"image {old} → {new}"
     if before.strategy is not after.strategy:

@@ -8,9 +8,10 @@ from msgspec.structs import replace
 
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.health import check_health
 from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
-from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.manifest.servers import Outlook, PodServer
 from zkprov.checks.manifest.starts import SHOW_SERVERS
 from zkprov.checks.verdict import GateResult, Verdict, first_stop
 from zkprov.model.rules import Rule
@@ -20,6 +21,9 @@ from zkprov.model.survey.facts import ServerFacts
 def check_present(outlook: Outlook) -> Iterator[Finding]:
     """The worst gate that fails now, unless the manifest removes its cause."""
     health = outlook.health
+    run = outlook.open_run
+    if run is not None and run.running and any(pod.needs_restart for pod in outlook.rollout.pods):
+        yield weakness(f"{run}, and still has its lock", (), *run.suggestions)
     still_stopping = {result.gate for result in _gates_without_causes(outlook) if result.stops}
     # The proof of the rollout includes the present state.
     replaced = {Gate.ONE_QUORUM, Gate.SAME_CONFIG} if _ends_present_change(outlook) else {Gate.ONE_QUORUM}
@@ -51,7 +55,27 @@ def _gates_without_causes(outlook: Outlook) -> tuple[GateResult, ...]:
         for facts in topology.survey.servers
         if facts.name not in removed or facts in topology.members or leads(facts)
     ]
-    return check_health(replace(topology.survey, servers=tuple(staying))).gates
+    return check_health(replace(topology.survey, servers=tuple(staying)), excused=_repaired_members(outlook)).gates
+
+
+def _repaired_members(outlook: Outlook) -> frozenset[int]:
+    """The members at which a rollout has stopped, if the manifest gives them another definition.
+
+    A pod with other members than the ensemble may have the data of a second one, which no manifest repairs.
+    """
+    topology = outlook.topology
+    serving = [server for server in outlook.wanted if not server.is_down]
+    recreations = [recreation_of(topology, server.name) for server in serving]
+    is_half_done = any(recreation and recreation.is_outdated for recreation in recreations)
+    known_members = [server.present.members.ids for server in serving if server.present]
+
+    def is_repaired(server: PodServer) -> bool:
+        is_renewed = server.pod.needs_restart or server.pod.is_rolled
+        is_unlike_others = is_half_done or any(other.pod.revision != server.pod.revision for other in serving)
+        has_known_members = server.present is None or server.present.members.ids in known_members
+        return server.is_down and is_renewed and is_unlike_others and has_known_members
+
+    return frozenset(server.id for server in outlook.wanted if server.id is not None and is_repaired(server))
 
 
 def _without_template(facts: ServerFacts) -> ServerFacts:

@@ -88,7 +88,9 @@ class PlannedPod(msgspec.Struct, frozen=True):
     `present`: what the pod has now; None for a pod that the manifest adds
     `after_crash`: what its container starts with in the same pod, with the manifest's ConfigMaps and Secrets
     `following`: what a new pod of this name starts with; None for a pod that the manifest removes
-    `resized`: the members that a new pod should get, if the manifest changes only the number of servers in its start
+    `resized`: the members that a new pod should get, if the manifest changes only the number of servers or a tag
+    `revision`, `was_ever_ready`: of the present pod
+    `dropped_folders`: its data folders that a new pod no longer names, or has on another volume
     """
 
     name: str
@@ -101,6 +103,9 @@ class PlannedPod(msgspec.Struct, frozen=True):
     after_crash: PodStart | None
     following: PodStart | None
     resized: Members | None = None
+    revision: str = ""
+    was_ever_ready: bool = False
+    dropped_folders: tuple[str, ...] = ()
 
     @property
     def is_added(self) -> bool:

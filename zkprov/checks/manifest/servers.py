@@ -8,14 +8,17 @@ import msgspec
 
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.electorate import standalone_config
+from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.server_reports import is_standalone, own_config
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
 from zkprov.checks.manifest.rollout import Basis, PlannedPod, PodStart, Rollout
 from zkprov.model.cluster.members import Members
+from zkprov.model.host.disk_facts import StartEvidence
 from zkprov.model.security.sasl import is_true
 from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
 NO_MEMBERS = Members(())
@@ -55,7 +58,7 @@ class PodServer(msgspec.Struct, frozen=True):
     `is_unseen`: whether it may serve, but has not said with which members
     `is_id_assumed`: whether the pod is new, and only its server line says which id it should get
     `is_from_survey`: whether `following` comes from the running pod, because its definition does not tell
-    `is_assumed`: whether `following` comes from the number of servers in the manifest, for the same reason
+    `is_assumed`: whether `following` comes from the present members and the size in the manifest, for the same reason
     """
 
     pod: PlannedPod
@@ -96,6 +99,11 @@ class Outlook(msgspec.Struct, frozen=True):
     @property
     def topology(self) -> Topology:
         return self.health.topology
+
+    @property
+    def open_run(self) -> OpenRun | None:
+        ledger = ledger_of(self.topology.survey)
+        return ledger.open_run if ledger else None
 
     @property
     def basis(self) -> tuple[Basis, ...]:
@@ -193,7 +201,7 @@ class _PodReader:
             is_unseen=not is_stopped and (_seen_members(facts) is None or present is None),
             is_id_assumed=assumed_id is not None,
             is_from_survey=surveyed is not None,
-            is_assumed=assumed is not None,
+            is_assumed=assumed is not None or (surveyed is not None and _is_assumed_in_survey(facts)),
         )
 
     def _assumed_run(self, pod: PlannedPod) -> Incarnation | None:
@@ -202,7 +210,7 @@ class _PodReader:
         if pod.following is None or not pod.following.start.is_not_followed or not staying:
             return None
         members = pod.resized or staying[0].resized
-        model = self._present[pod.name] or self._present[staying[0].name]
+        model = self._present[pod.name] or next(filter(None, self._present.values()), None)
         if members is None or model is None:
             return None
         if not all(each.resized and same_members(each.resized, members) for each in staying):
@@ -266,6 +274,11 @@ def _next_run_in_survey(facts: ServerFacts) -> Incarnation | None:
     if recreation is None or recreation.config is None or recreation.my_id is None:
         return None
     return Incarnation(facts.name, recreation.my_id, recreation.config.members, "new pod", recreation.settings)
+
+
+def _is_assumed_in_survey(facts: ServerFacts) -> bool:
+    recreation = facts.disk.value.recreation if facts.disk.value else None
+    return recreation is not None and recreation.evidence is StartEvidence.ASSUMED
 
 
 def _started(name: str, pod_start: PodStart | None, present_id: int | None, source: str) -> Incarnation | None:

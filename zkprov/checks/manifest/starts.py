@@ -19,9 +19,18 @@ _CHANGES_START = (
 )
 _ONLY_THE_SIZE = manual_step("change only replicas and the member list in this manifest, both by one")
 _KEEP_START = manual_step("keep the present image, command, variables and files")
+_APPLY_ON_DELETE = manual_step(
+    "if dataDir and dataLogDir also stay at their places on their volumes, apply it with OnDelete"
+)
 _TRY_ONE_POD = (
+    manual_step("otherwise, read the script: the manifest must not change the members"),
+    _APPLY_ON_DELETE,
+    manual_step("then delete one outdated pod that is a follower, and wait until it follows again"),
+    Suggestion("zkprov restart", "replaces the others, if that pod has kept its members, id and data folders"),
+)
+_RESIZE_MANUALLY = (
     manual_step("otherwise, read the script: replicas and the member list may change by one at most"),
-    manual_step("if dataDir and dataLogDir also stay at their places on their volumes, apply it with OnDelete"),
+    _APPLY_ON_DELETE,
     manual_step("then delete one outdated pod at a time, the leader last"),
     Suggestion("zkprov status", "after each pod: must show that it follows the same leader"),
 )
@@ -88,7 +97,7 @@ def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
         evidence.append(_CHANGES_START)
         is_scaled = outlook.rollout.before.replicas != outlook.rollout.after.replicas
         remedy = (_ONLY_THE_SIZE if is_scaled else _KEEP_START,)
-        workaround = _TRY_ONE_POD
+        workaround = _RESIZE_MANUALLY if is_scaled else _TRY_ONE_POD
     what = f"cannot determine which members {listed(names)} would start with"
     yield doubt(what, evidence, *remedy).with_workaround(*workaround)
 

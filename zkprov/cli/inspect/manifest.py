@@ -7,14 +7,15 @@ from typing import NoReturn
 import click
 import msgspec
 
-from zkprov.checks.manifest.judge import judge_manifest
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.output import exit_with, print_document
 from zkprov.cli.common.suggested import completed_lines
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.options.target import TargetOptions
+from zkprov.ensemble.kubernetes.pods import pods_of
 from zkprov.ensemble.surveys.watch import Watcher
+from zkprov.operations.manifest.judge import judge_manifest
 from zkprov.operations.manifest.reader import read_manifest
 from zkprov.operations.manifest.request import read_cluster
 from zkprov.operations.manifest.rollout import rollout_of
@@ -33,7 +34,7 @@ def check_manifest(target: TargetOptions, path: str, output: str) -> NoReturn:
 
     with Watcher(ensemble_of(target), clients=False) as watcher, working("checking the manifest"):
         health = watcher.watch_until_clear()
-        cluster = read_cluster(name, manifest)
+        cluster = read_cluster(pods_of(name), manifest)
         verdict = judge_manifest(rollout_of(manifest, cluster), health)
 
     document = manifest_document(str(name), verdict)

@@ -159,6 +159,7 @@ class PodTemplate(ObjectPart, frozen=True):
 class PodCondition(ObjectPart, frozen=True):
     type: str = ""
     status: str = ""
+    last_transition_time: str = ""
 
 
 class PodStatus(ObjectPart, frozen=True):
@@ -181,7 +182,16 @@ class Pod(ObjectPart, frozen=True):
     @property
     def is_ready(self) -> bool:
         """Whether Kubernetes counts it as Ready. That does not prove that ZooKeeper serves."""
-        return PodCondition("Ready", "True") in self.status.conditions
+        return self._readiness.status == "True"
+
+    @property
+    def was_ever_ready(self) -> bool:
+        """A pod is not Ready from its start on, so any later transition shows that it has been."""
+        return self.is_ready or "" < self.status.start_time < self._readiness.last_transition_time
+
+    @property
+    def _readiness(self) -> PodCondition:
+        return next((condition for condition in self.status.conditions if condition.type == "Ready"), PodCondition())
 
 
 def read_pod(document: Document) -> Pod:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from zkprov.connect.kubernetes.errors import ApiError, Failure
 from zkprov.connect.kubernetes.resources import Resource
@@ -10,9 +10,8 @@ from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
 from zkprov.containers.pods.applied import applied, last_applied_spec
 from zkprov.containers.pods.manifest import Manifest
 from zkprov.containers.pods.volumes import mount_of, volume_of
-from zkprov.ensemble.kubernetes.pods import pods_of
+from zkprov.ensemble.kubernetes.pods import Pods
 from zkprov.ensemble.kubernetes.start_evidence import LastReading, why_not_static, why_objects_differ
-from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.documents import Document, convert
 from zkprov.model.kubernetes.objects import Objects, Reference, objects_of_pod
 from zkprov.model.kubernetes.pod import Pod, PodSpec, PodTemplate, read_pod, zookeeper_container
@@ -20,12 +19,11 @@ from zkprov.model.kubernetes.statefulset import DryRun, StatefulSet, read_statef
 from zkprov.operations.manifest.rollout import LiveObjects, SurveyedPod, statefulset_after
 
 
-def read_cluster(name: StatefulSetName, manifest: Manifest) -> LiveObjects:
+def read_cluster(surveyed: Pods, manifest: Manifest) -> LiveObjects:
     """Call it after a survey, which reads the files of the pods.
 
     Raises `ApiError`, except for a ConfigMap, a Secret, a claim or a revision that zkprov may not read.
     """
-    surveyed = pods_of(name)
     access = surveyed.access
     document = access.definition()
     before = read_statefulset(document)
@@ -42,6 +40,7 @@ def read_cluster(name: StatefulSetName, manifest: Manifest) -> LiveObjects:
     new_pods = [after.pod_name(ordinal) for ordinal in after.ordinals if ordinal not in before.ordinals]
     claims = [f"{claim}-{pod}" for pod in new_pods if pod not in pods for claim in after.claim_names]
     objects = _read_objects(access, specs)
+    former_revisions = {pod.revision for pod in pods.values()} - {before.update_revision}
     return LiveObjects(
         name=access.name,
         statefulset=document,
@@ -50,10 +49,18 @@ def read_cluster(name: StatefulSetName, manifest: Manifest) -> LiveObjects:
         claims=_existing_claims(access, claims),
         current_template=current_template,
         cluster_domain=surveyed.cluster_domain,
-        surveyed={pod_name: _surveyed_pod(last, objects) for pod_name, last in surveyed.last_readings.items()},
+        surveyed={pod_name: _surveyed_pod(last, objects) for pod_name, last in _readings(surveyed, pods).items()},
         dry_run=dry_run,
         others=others,
+        revisions={name: stored for name in former_revisions if (stored := _read_revision(access, name))},
     )
+
+
+def _readings(surveyed: Pods, pods: Mapping[str, Pod]) -> dict[str, LastReading]:
+    """A pod whose server does not run gets the reading of another one."""
+    own = surveyed.last_readings
+    lent = {name: surveyed.state().lent_reading(pod, own) for name, pod in pods.items() if name not in own}
+    return own | {name: reading for name, reading in lent.items() if reading}
 
 
 def _dry_run(access: StatefulSetAccess, manifest: Manifest, live: Document) -> DryRun | None:
@@ -103,14 +110,21 @@ def _existing_claims(access: StatefulSetAccess, names: Iterable[str]) -> frozens
 def _read_current_template(access: StatefulSetAccess, statefulset: StatefulSet) -> PodTemplate | None:
     if statefulset.is_observed and statefulset.current_revision == statefulset.update_revision:
         return statefulset.template
-    if not statefulset.current_revision:
-        return None
+    stored = _read_revision(access, statefulset.current_revision)
+    return convert(stored["spec"]["template"], PodTemplate) if stored else None
+
+
+def _read_revision(access: StatefulSetAccess, name: str) -> Document | None:
+    """A StatefulSet with only the template of that revision; None if it cannot be read."""
     try:
-        revision = access.api.get(Resource.REVISION, statefulset.current_revision)
+        revision = access.api.get(Resource.REVISION, name) if name else None
     except ApiError as error:
         _raise_unless_forbidden(error)
         return None
-    return convert(revision["data"]["spec"]["template"], PodTemplate) if revision else None
+    if revision is None:
+        return None
+    template = revision["data"]["spec"]["template"]
+    return {"spec": {"template": {key: value for key, value in template.items() if key != "$patch"}}}
 
 
 def _raise_unless_forbidden(error: ApiError) -> None:

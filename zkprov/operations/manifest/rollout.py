@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
@@ -13,11 +14,11 @@ from zkprov.containers.new_start import NewStart, new_start
 from zkprov.containers.pods.applied import applied, may_keep_rolling_update
 from zkprov.containers.pods.kept_files import KeptFiles, files_for, start_with_kept_files
 from zkprov.containers.pods.manifest import STATEFULSET, Manifest
-from zkprov.containers.pods.pod_template import pod_of, public_reason, spec_in_pod
-from zkprov.containers.pods.resizing import changed_texts, size_after, with_size
+from zkprov.containers.pods.pod_template import pod_of, public_reason, renamed, spec_in_pod
+from zkprov.containers.pods.resizing import changed_texts, names_folder, size_after, with_size
 from zkprov.containers.pods.same_spec import changed_immutable_fields, has_same_template
-from zkprov.containers.pods.same_start import has_same_start, starting_objects
-from zkprov.containers.pods.volumes import storage_of
+from zkprov.containers.pods.same_start import has_same_start, has_same_start_but_for_tags, starting_objects
+from zkprov.containers.pods.volumes import Storage, storage_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.disclosure import names_password
@@ -61,6 +62,7 @@ class LiveObjects(msgspec.Struct, frozen=True):
     `surveyed`: by the name of the pod
     `dry_run`: that of the manifest's StatefulSet; None if it has none, or if zkprov may not ask
     `others`: the other StatefulSets that have members of the ensemble
+    `revisions`: the name of a pod's revision → its part of a StatefulSet, as far as zkprov may read that
     """
 
     name: StatefulSetName
@@ -73,6 +75,7 @@ class LiveObjects(msgspec.Struct, frozen=True):
     surveyed: Mapping[str, SurveyedPod] = {}
     dry_run: DryRun | None = None
     others: tuple[Document, ...] = ()
+    revisions: Mapping[str, Document] = {}
 
     def __repr__(self) -> str:
         return f"LiveObjects(name={self.name!r})"
@@ -88,12 +91,12 @@ def statefulset_after(manifest: Manifest, live: Document, dry_run: DryRun | None
     return replace(read_statefulset(dry_run.result), states_replicas=after.states_replicas)
 
 
-def _changes_template(manifest: Manifest, cluster: LiveObjects) -> bool:
-    """The controller makes a new revision for any difference between the stored templates."""
+def _has_template_of(stored: Document, manifest: Manifest, cluster: LiveObjects) -> bool:
+    """The controller makes a new revision for any difference between the stored templates, and uses a former one again."""
     live = cluster.statefulset
     if cluster.dry_run is not None and cluster.dry_run.result is not None:
-        return bool(cluster.dry_run.result["spec"]["template"] != live["spec"]["template"])
-    return manifest.statefulset is not None and not has_same_template(applied(manifest.statefulset, live), live)
+        return bool(cluster.dry_run.result["spec"]["template"] == stored["spec"]["template"])
+    return has_same_template(applied(manifest.statefulset, live) if manifest.statefulset else live, stored)
 
 
 def _acceptance(manifest: Manifest, cluster: LiveObjects, used: set[Reference]) -> ManifestAcceptance:
@@ -182,13 +185,30 @@ def _credentials_in(spec: ContainerSpec, uses: Iterable[Use], objects: Objects) 
     )
 
 
+def _dropped_folders(surveyed: SurveyedPod, new: Pod) -> tuple[str, ...]:
+    def use_of(folder: str, pod: Pod) -> tuple[bool, Storage | None]:
+        return names_folder(pod, folder), storage_of(pod, zookeeper_container(pod.spec), folder, {})
+
+    dropped = []
+    with contextlib.suppress(NoZooKeeperContainer):
+        for folder in surveyed.data_folders:
+            was_named, former_place = use_of(folder, surveyed.pod)
+            is_named, place = use_of(folder, new)
+            if former_place is not None and (place != former_place or (was_named and not is_named)):
+                dropped.append(folder)
+    return tuple(dropped)
+
+
 class _PodPlanner:
     def __init__(self, manifest: Manifest, cluster: LiveObjects) -> None:
         self.before = read_statefulset(cluster.statefulset)
         self.after = statefulset_after(manifest, cluster.statefulset, cluster.dry_run)
         self._cluster = cluster
         self._objects_after: Objects = {**cluster.objects, **manifest.objects}
-        self._changes_template = _changes_template(manifest, cluster)
+        self._changes_template = not _has_template_of(cluster.statefulset, manifest, cluster)
+        self._restored = {
+            name for name, stored in cluster.revisions.items() if _has_template_of(stored, manifest, cluster)
+        }
         self._changed_objects = _changed_objects(manifest, cluster)
 
     def plan(self, ordinal: int) -> PlannedPod:
@@ -206,11 +226,15 @@ class _PodPlanner:
         following = None
         keeps_start = False
         resized = None
+        dropped_folders: tuple[str, ...] = ()
         if ordinal in self.after.ordinals:
             new = self._new_pod(ordinal)
             keeps_start = new is not None and self._keeps_start(ordinal, new)
             if new is not None and pod is not None and surveyed is not None and not keeps_start:
-                resized = self._resized_members(surveyed, pod, new)
+                model = self._witness(new) or surveyed
+                folders = model.data_folders
+                resized = self._resized_members(model, new)
+                dropped_folders = _dropped_folders(surveyed, new)
             following = self._following(new, folders if keeps_start or resized else ())
 
         is_outdated = following is not None and pod is not None and self._is_outdated(pod)
@@ -225,9 +249,14 @@ class _PodPlanner:
             after_crash=after_crash,
             following=following,
             resized=resized,
+            revision=pod.revision if pod else "",
+            was_ever_ready=pod is not None and pod.was_ever_ready,
+            dropped_folders=dropped_folders,
         )
 
     def _is_outdated(self, pod: Pod) -> bool:
+        if pod.revision in self._restored:
+            return False
         return self._changes_template or not self.before.is_observed or pod.revision != self.before.update_revision
 
     def _is_rolling(self, ordinal: int) -> bool:
@@ -256,11 +285,22 @@ class _PodPlanner:
         except NoZooKeeperContainer:
             return False
 
-    def _resized_members(self, surveyed: SurveyedPod, pod: Pod, new: Pod) -> Members | None:
-        """The members that `new` should get, if it differs from the running pod only in the number of servers."""
+    def _witness(self, new: Pod) -> SurveyedPod | None:
+        """A pod that already runs with the start of `new`, as after a rollout that has stopped. It gets that name."""
+        name = new.metadata.name
+        own_first = sorted(self._cluster.surveyed.values(), key=lambda other: other.pod.metadata.name != name)
+        others = (other._replace(pod=renamed(other.pod, name)) for other in own_first)
         try:
-            changes = changed_texts(pod, new) if self._is_outdated(pod) else []
+            return next((other for other in others if has_same_start(other.pod, new)), None)
+        except NoZooKeeperContainer:
+            return None
+
+    def _resized_members(self, surveyed: SurveyedPod, new: Pod) -> Members | None:
+        """The members that `new` should get, if it differs from that pod only in the number of servers, or only in tags."""
+        try:
             in_objects = self._changed_values(new)
+            is_retagged = not in_objects and has_same_start_but_for_tags(surveyed.pod, new)
+            changes = changed_texts(surveyed.pod, new) if self._is_outdated(surveyed.pod) and not is_retagged else []
         except NoZooKeeperContainer:
             return None
         if surveyed.members is None or changes is None or in_objects is None or self._cluster.others:

@@ -65,7 +65,7 @@ def test_an_immutable_config_map_is_rejected() -> None:
 
 def test_the_first_switch_to_on_delete_must_remove_rolling_update() -> None:
     live = rolling(THREE, partition=0)
-    expect(running(live).check(FOUR), UNSAFE, "patch statefulset zk", '"rollingUpdate":null')
+    expect(running(live).check(FOUR), UNSAFE, "may reject", "patch statefulset zk", '"rollingUpdate":null')
     with_null = with_spec(FOUR, updateStrategy={"type": "OnDelete", "rollingUpdate": None})
     expect(running(live).check(with_null), SAFE)
     expect(with_metadata(running(live), annotations=last_applied(live)).check(FOUR), SAFE)

@@ -26,7 +26,6 @@ from tests.support.statefulsets import (
     with_variables,
 )
 from tests.support.surveys import FakeSurvey, disk_of
-from zkprov.checks.manifest.judge import ManifestVerdict
 from zkprov.checks.overall import Condition
 from zkprov.containers.new_start import new_start
 from zkprov.containers.pods.applied import LAST_APPLIED
@@ -35,6 +34,7 @@ from zkprov.model.config.starting import METRICS, PROMETHEUS
 from zkprov.model.errors import BadInput
 from zkprov.model.kubernetes.objects import ObjectKind, Reference
 from zkprov.model.survey.facts import FactOutcome, Mode
+from zkprov.operations.manifest.judge import ManifestVerdict
 from zkprov.operations.manifest.rollout import SurveyedPod
 from zkprov.reports.documents import as_json
 from zkprov.reports.manifest import manifest_document, manifest_lines
@@ -108,7 +108,7 @@ def test_each_manifest_of_the_advised_sequence_is_safe(present: int, wanted: int
         (5, Chart(4), SAFE, "Kubernetes removes zk-4"),
         (5, Chart(4, strategy=ROLLING), SAFE, "the claims of zk-4 remain"),
         (5, Chart(3), UNSAFE, "second ensemble"),
-        (4, Chart(3), UNSAFE, "when zk-2 restarts to get the new members"),
+        (4, Chart(3), UNSAFE, "would tolerate no failure"),
         (4, Chart(3, strategy=ROLLING), UNSAFE, "when Kubernetes replaces zk-2"),
         (4, Chart(4, members=3, strategy=ROLLING), UNSAFE, "zk-3 would not start"),
         (4, Chart(6), UNSAFE, "changes 2 votes at once (R3)"),
@@ -118,7 +118,7 @@ def test_each_manifest_of_the_advised_sequence_is_safe(present: int, wanted: int
         (5, Chart(4, members=5), DEGRADED, "server.5 is zk-4, but replicas is 4"),
         (3, Chart(7, members=3), DEGRADED, "zk-3, zk-4, zk-5, zk-6 would not start"),
         (3, Chart(3, members=4), UNSAFE, "would lose its quorum"),
-        (3, Chart(3, members=7), UNSAFE, "would lose its quorum"),
+        (3, Chart(3, members=7), UNSAFE, "would have no quorum"),
     ],
 )
 def test_replicas_and_members(present: int, manifest: Chart, condition: Condition, words: str) -> None:
@@ -143,7 +143,8 @@ def test_observers_are_no_danger() -> None:
         manifest = with_text(
             manifest, f"{pod_address(ordinal)}:2888:3888", f"{pod_address(ordinal)}:2888:3888:observer"
         )
-    expect(running(Chart()).check(manifest), SAFE, "+4o")
+    expect(running(Chart()).check(rolling(manifest)), SAFE, "+4o")
+    expect(running(Chart()).check(manifest), DEGRADED, "could not finish", "one server at a time")
 
 
 def test_newcomers_must_not_become_a_majority() -> None:
@@ -277,12 +278,18 @@ def test_harmless_changes_are_safe(strategy: Any) -> None:
         with_variables(chart, ZOO_TICK_TIME="3000"),
         with_container(chart, resources={"limits": {"memory": "1Gi"}}),
         edited(chart, lambda documents: spec_of(documents)["template"]["spec"]["containers"].insert(0, sidecar)),
-        with_text(chart, ".svc.cluster.local", ""),
-        with_text(chart, ".kafka.svc.cluster.local", ""),
-        with_text(chart, "cluster.local", "cluster.local."),
     ]
     for manifest in harmless:
         expect(running(chart).check(manifest), SAFE, "zk-1")
+
+
+@pytest.mark.parametrize(
+    ("old", "new"), [(".svc.cluster.local", ""), (".kafka.svc.cluster.local", ""), ("cluster.local", "cluster.local.")]
+)
+def test_only_a_rolling_update_gives_the_pods_other_names_for_each_other(old: str, new: str) -> None:
+    manifest = with_text(Chart(), old, new)
+    expect(running(Chart()).check(rolling(manifest)), SAFE, "zk-1")
+    expect(running(Chart()).check(manifest), DEGRADED, "could not finish", "other addresses")
 
 
 def test_the_same_manifest_changes_nothing() -> None:

@@ -62,13 +62,13 @@ def test_a_change_that_cannot_affect_the_members_is_safe(manifest: Documents) ->
     [
         with_spec(OWN, replicas=4),
         with_spec(OWN, replicas=2),
-        with_text(OWN, "own:1", "own:2"),
+        with_text(OWN, "own:1", "other:1"),
         with_text(OWN, "tickTime=2000", "tickTime=3000"),
         with_container(OWN, env=[{"name": "SERVERS", "value": "7"}]),
     ],
 )
 def test_any_other_change_is_unknown(manifest: Documents) -> None:
-    expect(healthy().check(manifest), UNKNOWN, "the running pods cannot tell", "one outdated pod at a time")
+    expect(healthy().check(manifest), UNKNOWN, "the running pods cannot tell", "delete one outdated pod")
 
 
 def test_a_change_that_may_also_shift_the_ids_is_not_tried_on_a_pod() -> None:

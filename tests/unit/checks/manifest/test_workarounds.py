@@ -86,3 +86,18 @@ def test_the_data_can_still_be_moved_onto_a_new_claim() -> None:
     steps = advice(cluster, documents_of(Chart()))
     assert steps.index(ORPHAN) < steps.index("delete one pod")
     assert ORPHAN not in advice(cluster, rolling(Chart()))
+
+
+@pytest.mark.parametrize("strategy", [documents_of, rolling])
+@pytest.mark.parametrize("replicas", [1, 2])
+def test_no_pod_is_emptied_unless_the_others_are_a_quorum(
+    replicas: int, strategy: Callable[[Documents], Documents]
+) -> None:
+    present = with_spec(with_container(Chart(replicas), volumeMounts=[]), volumeClaimTemplates=[])
+    for manifest in (with_variables(present, A="1"), documents_of(Chart(replicas))):
+        assert "delete" not in advice(running(present), strategy(manifest))
+
+
+def test_no_claim_is_erased_for_a_change_that_restart_would_refuse() -> None:
+    cluster = running(Chart()).having(claims={"data-zk-3"})
+    assert "delete" not in advice(cluster, with_text(Chart(4), ".svc.cluster.local", ""))

@@ -21,6 +21,7 @@ from zkprov.checks.manifest.starts import check_starts
 from zkprov.checks.overall import Condition
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestions
+from zkprov.operations.manifest.finish import Finish, foresee_restart
 from zkprov.proof.witness import Witness
 
 _WORST_FIRST = (Condition.UNSAFE, Condition.UNKNOWN, Condition.DEGRADED)
@@ -71,6 +72,10 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
     # Where a danger of the new members is proved, the rule that prevents such dangers adds nothing.
     if not any(finding.is_about_members for finding in findings):
         findings += check_votes(outlook)
+    # A workaround carries the manifest out too. Beside any other finding, a refusal would only repeat it.
+    finish = foresee_restart(outlook) if all(finding.workaround for finding in findings) else Finish()
+    if finish.obstacle:
+        findings.append(finish.obstacle)
     findings.sort(key=lambda finding: _WORST_FIRST.index(finding.condition))
 
     notes = list(notes_on(outlook))
@@ -79,7 +84,7 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
         sequence = safe_sequence(outlook)
     advice = list(advice_on_findings(outlook, findings))
     if not findings:
-        advice += advice_on_safe(outlook)
+        advice += advice_on_safe(outlook, finish.command)
         if any(pod.is_rolled for pod in rollout.pods):
             notes.append(_NOT_IN_SYNC)
         if outlook.why_assumed:

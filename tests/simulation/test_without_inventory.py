@@ -80,3 +80,9 @@ def test_a_member_that_the_first_run_has_started_is_no_newcomer() -> None:
     scene = Scene("static 3", "crash zk2", "wait 20s", checked=False)
     assert scene.play("restart zk2").exit_code == 0
     check_promise(scene)
+
+
+def test_servers_that_name_no_members_lead_to_discover() -> None:
+    hidden = (f"withhold {question} of zk1, zk2, zk3 failing" for question in ("config", "conf"))
+    outcome = connected(Scene("static 3", *hidden, checked=False), "status")
+    assert not outcome.status.ensemble.members and outcome.commands[-1].startswith("discover")

@@ -80,8 +80,10 @@ def _about_outage_without_inventory(health: Health, here: RunsHere) -> list[Sugg
         return []
     discover = suggest_discover(facts.client.host for facts in named if facts.client)
     if not health.overall.quorum.stops_writes:
-        is_whole = all(facts.serving for facts in topology.members)
-        return [] if is_whole else [*_about_gates(health, here), discover]
+        # before 3.5, only their files name the members
+        has_hidden_members = topology.live is None and any(facts.serving for facts in named)
+        needs_hosts = has_hidden_members or not all(facts.serving for facts in topology.members)
+        return [*_about_gates(health, here), discover] if needs_hosts else []
     steps = [manual_step(BEFORE_MANUAL_START), discover]
     if not any(facts.up for facts in topology.survey.servers):
         steps.insert(0, manual_step("check the names and the client ports, and that this machine reaches them"))

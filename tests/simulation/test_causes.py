@@ -9,8 +9,13 @@ from tests.simulation.edges import host_software, machines
 from tests.simulation.edges.tasks import SequentialTasks
 from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
+from zkprov.checks.causes.cause import Answers
+from zkprov.checks.causes.damage import damage_of
+from zkprov.checks.causes.explain import cause_of
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.surveys.causes import BRIEFLY_S
 from zkprov.ensemble.surveys.watch import Watcher
+from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener
@@ -183,3 +188,33 @@ def test_a_watch_asks_only_about_members_that_are_out_and_only_after_a_change(mo
         scene.play(*change.split("|"))
         assert [cause.kind for cause in watcher.once().causes.values()] == kinds
         assert asked == ["zk2"] * questions
+
+
+def topology_with(scene: Scene, **of_disk):
+    """With these fields in the disk of zk2."""
+    survey = Parts(scene).ensemble.survey()
+    facts = survey.by_name("zk2")
+    changed = replace(facts, disk=replace(facts.disk, value=replace(facts.disk.value, **of_disk)))
+    return topology_of(replace(survey, servers=tuple(changed if one is facts else one for one in survey.servers)))
+
+
+@pytest.mark.parametrize(
+    "of_disk",
+    [
+        {},
+        {"my_id": None},
+        {"data_elsewhere": "zoo.cfg has another dataDir"},
+        {"spaces": (DiskSpace("/data", free=0, size=10**9),)},
+        {"settings": {"snapshot.trust.empty": "true"}},
+    ],
+)
+def test_a_missing_snapshot_is_damage_only_without_another_explanation(of_disk):
+    topology = topology_with(Scene("healthy 3", "crash zk2"), **of_disk)
+    damage = damage_of(topology, "zk2", DataFacts((DataFault(DataFaultKind.NO_SNAPSHOT, "no snapshot"),)))
+    assert (damage is None) == bool(of_disk)
+
+
+def test_a_server_that_refuses_the_leaders_epoch_does_not_hang():
+    scene = Scene("healthy 3", "crash zk2")
+    topology = topology_with(scene, active=True, history=History(accepted=99))
+    assert cause_of(topology, topology.member(2), Answers(scene["zk2"].host)).kind == "later-epoch"

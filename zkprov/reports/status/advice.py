@@ -12,7 +12,7 @@ from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
-from zkprov.checks.cluster.server_reports import is_at
+from zkprov.checks.cluster.server_reports import config_on_disk, is_at
 from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
@@ -134,7 +134,7 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
 
 def _about_emptied_disks(topology: Topology, here: RunsHere) -> list[Suggestion]:
     """For servers that have kept their configuration, but lost all data. Without `myid`, none is known as a member."""
-    set_up = [facts for facts in topology.survey.servers if facts.disk.value and facts.disk.value.start_config]
+    set_up = [facts for facts in topology.survey.servers if (config := config_on_disk(facts)) and config.servers]
     may_have_data = any(not facts.has_empty_disk and not facts.is_gone_as_wanted for facts in topology.survey.servers)
     if topology.live is not None or here.has_bootstrap_fence or may_have_data or not set_up:
         return []

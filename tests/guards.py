@@ -32,7 +32,7 @@ OWN_GUARDS = {
     "operations/adopt/conversion": frozenset({"check_start", "_check_would_return"}),
     "operations/adopt/repair": frozenset({"_check_repaired"}),
     "operations/heal": frozenset({"_fence_blocker", "_prepare_vote", "check_start"}),
-    "operations/rebuild": frozenset({"why_outdated"}),
+    "operations/rebuild": frozenset({"why_outdated", "serving_elsewhere"}),
 }
 """A package whose plans work without a quorum → the guards that may replace the usual ones there."""
 EXEMPT = {
@@ -46,7 +46,6 @@ EXEMPT = {
     ("operations/add_node/steps.py:_clear_earlier_attempt", STOP): "its server is no member",
     ("operations/add_node/undo.py:_clear_host", STOP): "its server is no member",
     ("operations/add_node/undo.py:_request_removal", REMOVAL): "its server has no vote",
-    ("operations/adopt/repair/steps.py:_stop", STOP): "its servers run with an overwritten zoo.cfg",
     ("operations/bootstrap/run.py:_install", STOP): "there is no ensemble yet",
     ("operations/remove_node/steps.py:_reconfigure", VOTE): "it takes a vote away",
     ("operations/remove_node/steps.py:_stop_for_good", STOP): "its server is no member any more",

@@ -217,3 +217,12 @@ def test_a_first_server_outside_the_inventory_is_not_taken_for_dead() -> None:
     error = scene.kill_at("after start zk1").play("unlist zk1", other).error
     assert isinstance(error, BadInput) and error.place == "zk1", scene.last
     assert scene.acts == []
+
+
+def test_the_former_data_is_named_if_the_backup_has_died_with_the_first_server() -> None:
+    scene = Restoring().kill_at(RESTORED)
+    error = scene.play("power off zk1", f"{scene.command} --dead zk1=fire").error
+    assert "*.recovered-" in error.remedy and "zk2 or zk3" in error.remedy
+    scene.put_back("zk2")
+    assert "zk1 has the restored copy" in scene.play(error.next[-2].command).error.remedy
+    assert scene.play("zkprov recover --dead zk1=fire --wiped zk3=moved").exit_code == 0, scene.last

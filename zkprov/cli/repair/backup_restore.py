@@ -18,6 +18,7 @@ from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
 from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
+from zkprov.model.errors import ZkprovError
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -105,7 +106,7 @@ def _continue_or_replace(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, begun: UnfinishedRecovery
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
-    from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead
+    from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead, suggest_former_data
     from zkprov.operations.rebuild.later_losses import reconsider
     from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.source import is_other_source
@@ -121,7 +122,12 @@ def _continue_or_replace(
     if is_first_dead(recovery, attested):
         folder = Path(restore.folder) if restore.folder else None
         same_source = BackupChoice(name=restore.backup.name, fetched=folder, data_of=restore.backup.host)
-        return _plan(ensemble, args._replace(source=same_source), attested, replaces=begun)
+        try:
+            return _plan(ensemble, args._replace(source=same_source), attested, replaces=begun)
+        except ZkprovError as error:
+            # the backup may have died with the first server
+            error.next += suggest_former_data(begun)
+            raise
 
     if restore.needs_name and not begun.moving and _is_unnamed_yes(args):
         return refuse_without_name(recovery.command, recovery)

@@ -12,7 +12,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery, Survivor
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, only_if
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.confirmations import (
@@ -177,4 +177,18 @@ def _refuse_lost_copy(recovery: Recovery) -> Refusal:
             *only_if(f"the disk of {name} is only not mounted, mount it, then", recovery.command),
             Suggestion(recovery.command + shell_command(" --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
         ),
+    )
+
+
+def suggest_former_data(begun: UnfinishedRecovery) -> Suggestions:
+    """How to return to the data that a restore has moved aside on the other hosts; empty if there is none."""
+    recovery = begun.recovery
+    labels = {name: label for name, label in begun.emptied.items() if name in recovery.others}
+    if not labels:
+        return ()
+    folders = ", ".join(f"*.{label}" for label in sorted(set(labels.values())))
+    return (
+        manual_step(f"if no backup is left, move the folders {folders} back on one host: {' or '.join(labels)}"),
+        Suggestion(recovery.command, "notices that data, and ends the restore"),
+        Suggestion("zkprov recover", "then rebuilds the ensemble from it"),
     )

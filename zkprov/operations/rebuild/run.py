@@ -351,6 +351,8 @@ class RebuildRun(FirstServerRun):
         first = survey.by_name(recovery.host)
         leads_alone = first is not None and leads(first) and begun.restored and not notes
         others = serving_elsewhere(begun, survey)
+        if begun.restored and not was_read(first):
+            notes.append(f"{recovery.host} has the restored copy, and could lead alone: keep it off, or empty its disk")
         if begun.moving:
             notes.append(f"the data that the {recovery.noun} has moved aside is in folders named *.{begun.label}")
         if begun.moving and not recovery.restore and not others:

@@ -18,6 +18,7 @@ from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.unit import control_dir
 from tests.simulation.world.world import World
 from zkprov.hosts import backups
+from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.transport import FenceHolder
@@ -294,4 +295,4 @@ def test_only_the_newest_complete_backups_are_kept(member: Twins) -> None:
         member.call(lambda host, name=name: backups.drop(host, name))
     assert states() == [(names[2], "whole"), (names[1], "whole")]
     assert member.call(lambda host: backups.file_of(host, names[2], "config/zoo.cfg")) == member.zoo_cfg.encode()
-    assert member.call(lambda host: backups.restore(host, names[2])) is NotHealthyError
+    assert member.call(lambda host: BackupCopy.made_on(host, names[2]).restore(0)) is NotHealthyError

@@ -18,6 +18,7 @@ from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import REBOOT_S, World
 from zkprov.ensemble.machines.protocol import Machines
 from zkprov.hosts import backups, data_copy
+from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
@@ -191,7 +192,7 @@ def test_a_backup_restores_the_data_of_its_time(world: World) -> None:
 
     host.service.stop(STOP_S)
     assert data_copy.files_on(host, host.data.set_aside("old"))
-    backups.restore(host, name)
+    BackupCopy.made_on(host, name).restore(0)
     assert backups.read_data_extent(host).zxid == saved.zxid
 
 

@@ -221,3 +221,16 @@ def test_a_rebuild_of_a_released_version_continues(name: str, monkeypatch, pytes
         assert scene.play(command, *returns).exit_code == 0, (point, scene.last)
         assert leaders(scene) == ["zk1"] and not scene.fenced
         assert not (has_served and scene.acts)
+
+
+REPLACING = ("healthy 3", "spare zk4", "power off zk1", "wait 20s", "replace zk1 zk4", "after step 4: power off zk2")
+
+
+def test_a_recovery_ends_well_beside_the_joiner_of_an_interrupted_replacement() -> None:
+    scene = Scene(*REPLACING, "zkprov recover --dead zk1=fire --dead zk2=fire")
+    assert scene.last.exit_code == 0 and leaders(scene) == ["zk3"] and not scene.fenced, scene.last
+
+
+def test_it_ends_if_a_host_returns_that_may_have_been_a_member() -> None:
+    scene = Scene(*REPLACING, "zkprov recover --dead zk1=fire --dead zk2=fire", "at after fence zk3: start zk1")
+    assert isinstance(scene.last.error, StaleError) and not scene["zk3"].data_aside, scene.last

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.simulation.scene import Scene
@@ -223,6 +225,8 @@ def test_the_former_data_is_named_if_the_backup_has_died_with_the_first_server()
     scene = Restoring().kill_at(RESTORED)
     error = scene.play("power off zk1", f"{scene.command} --dead zk1=fire").error
     assert "*.recovered-" in error.remedy and "zk2 or zk3" in error.remedy
-    scene.put_back("zk2")
+    machine = scene["zk2"]
+    machine.files = {re.sub(r"\.recovered-\w+", "", path): text for path, text in machine.files.items()}
+    _, machine.data = machine.data_aside.popitem()
     assert "zk1 has the restored copy" in scene.play(error.next[-2].command).error.remedy
     assert scene.play("zkprov recover --dead zk1=fire --wiped zk3=moved").exit_code == 0, scene.last

@@ -87,11 +87,6 @@ def read_ttl_properties(host: Host) -> DataProperties:
     return host.transport.perform(acts.ReadTtlProperties(host.host.data_dir, host.host.data_log_dir))
 
 
-def restore(host: Host, name: str) -> None:
-    """Copies a backup's data to the empty data folders of its host. The caller has the fence, and the server is down."""
-    host.transport.perform(acts.RestoreBackup(name=name))
-
-
 def damaged_files(host: Host, name: str) -> tuple[str, ...]:
     """A sentence for each file of a backup that has changed since."""
     return host.transport.perform(acts.FindDamage(name=name))

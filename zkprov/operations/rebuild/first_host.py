@@ -103,7 +103,7 @@ def _kept_notes(setups: Mapping[str, TakenSettings]) -> list[str]:
 def _dropped_notes(
     name: str, former: Iterable[str], rendered: Mapping[str, str], jvm: Jvm, host: InventoryHost
 ) -> list[str]:
-    dropped = [key for key in former if key not in rendered and not why_not_settable(key)]
+    dropped = [key for key in former if key not in (*rendered, "peerType") and not why_not_settable(key)]
     if host.has_unit and not host.has_image:
         hidden = [key for key, value in jvm.properties.items() if HIDDEN in value and setting_of(key) not in rendered]
         dropped += [f"-D{key}" for key in hidden if key not in flags_of(host.flags).properties]

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.server_reports import config_on_disk, leads, reported_config
+from zkprov.checks.cluster.server_reports import config_on_disk, epoch_of, leads, reported_config
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.copies.copy import has_empty_disk, may_be_running, was_read
 from zkprov.checks.health import Health, check_health
@@ -59,32 +59,35 @@ def serving_elsewhere(begun: UnfinishedRecovery, survey: Survey) -> list[str]:
     if recovery.restore and recovery.restore.served and not begun.moving:
         return []
     serving = [facts for facts in survey.servers if facts.serving]
-    return [facts.name for facts in serving if not (begun.restored and _is_with_first(begun, facts))]
+    return [facts.name for facts in serving if not (begun.restored and _is_with_first(begun, facts, survey))]
 
 
-def _is_with_first(begun: UnfinishedRecovery, facts: ServerFacts) -> bool:
+def _is_with_first(begun: UnfinishedRecovery, facts: ServerFacts, survey: Survey) -> bool:
     """Whether this server, which serves, is the first server alone or follows it."""
     recovery = begun.recovery
-    if leads(facts) != (facts.name == recovery.host):
+    configs = [config for config in (config_on_disk(facts), reported_config(facts)) if config is not None]
+    has_its_config = any(config.same_list(Members.of(recovery.founder)) for config in configs)
+    if facts.name == recovery.host:
+        return leads(facts) and (has_its_config or not configs)
+    if leads(facts):
         return False
-    config = config_on_disk(facts) or reported_config(facts)
-    if config is not None:
-        return config.same_list(Members.of(recovery.founder))
-    # a follower reports the epoch of its last write
-    zxid = facts.srvr.value.zxid if facts.srvr.value else 0
-    return leads(facts) or zxid == begun.kept_zxid or zxid >> 32 >= begun.highest_epoch
+    # its disk may have been read before it has adopted that configuration, and `srvr` has the epoch of its last write
+    first = survey.by_name(recovery.host)
+    has_its_epoch = first is not None and leads(first) and epoch_of(facts) == epoch_of(first)
+    has_its_data = not configs and facts.srvr.value is not None and facts.srvr.value.zxid == begun.kept_zxid
+    return has_its_config or has_its_epoch or has_its_data
 
 
 def returned_servers(begun: UnfinishedRecovery, survey: Survey) -> list[LostVoter]:
-    """The servers that were confirmed as lost, but have data now, or run and may have some."""
+    """The servers that were confirmed as lost, but are back."""
     recovery = begun.recovery
+    with_our_copy = recovery.host if begun.moved else ""
+    return [gone for gone in recovery.gone if gone.host != with_our_copy and is_back(survey.by_name(gone.host))]
 
-    def is_back(name: str) -> bool:
-        facts = survey.by_name(name)
-        has_our_copy = begun.moved and name == recovery.host
-        return not (is_silent(facts) or has_empty_disk(facts) or has_our_copy)
 
-    return [gone for gone in recovery.gone if is_back(gone.host)]
+def is_back(facts: ServerFacts | None) -> bool:
+    """Whether a lost server has data now, or runs and may have some."""
+    return not is_silent(facts) and not has_empty_disk(facts)
 
 
 def describe_return(gone: LostVoter) -> str:

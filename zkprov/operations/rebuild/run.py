@@ -43,6 +43,7 @@ from zkprov.operations.rebuild.first_server import FirstServerRun, FirstSession
 from zkprov.operations.rebuild.progress import (
     first_config,
     health_without_unrelated,
+    is_back,
     reachable_hosts,
     returned_servers,
     serves,
@@ -282,6 +283,10 @@ class RebuildRun(FirstServerRun):
         if why := why_outdated(self.begun, health, fences):
             raise self.end_as_outdated(why, survey)
         self._check_hosts_answer(survey)
+        # only a new plan can tell whose data such a host has
+        unknown = [name for name in self.recovery.dead_others if is_back(survey.by_name(name))]
+        if unknown and not self._may_have_served():
+            raise self.end_as_outdated(f"{unknown[0]} was confirmed as dead, but is back", survey)
         # the next record stores it, and one comes before any disk is moved
         self.begun = msgspec.structs.replace(self.begun, epoch=max(self.begun.epoch, highest_epoch(survey)))
         if returned := [gone.host for gone in returned_servers(self.begun, survey)]:

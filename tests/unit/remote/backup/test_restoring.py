@@ -10,6 +10,7 @@ import pytest
 
 from tests.support.backups import NAME, Server, contents, either, host, log, made, place, server
 from zkprov.hosts import backups
+from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
@@ -63,7 +64,7 @@ def test_a_backup_is_restored_into_empty_folders(either: Host, server: Server) -
     # what an earlier try left
     (server.data / ".version-2.part").mkdir()
     (server.data / ".version-2.part" / "snapshot.100000005").write_text("half")
-    backups.restore(either, NAME)
+    BackupCopy.made_on(either, NAME).restore(0)
     assert {p: (server.data / p).read_bytes() for p in contents(server.data)} == before
     laid = {p: (server.logs / p).read_bytes().rstrip(b"\0") for p in contents(server.logs)}
     assert laid and all(logs[p] == laid[p] for p in laid)
@@ -74,7 +75,7 @@ def test_a_restore_overwrites_nothing(either: Host, server: Server) -> None:
     made(LocalHost(either.host))
     shutil.rmtree(server.data / "version-2")
     with pytest.raises(NotHealthyError, match="data_log/version-2 is not empty"):
-        backups.restore(either, NAME)
+        BackupCopy.made_on(either, NAME).restore(0)
     assert not (server.data / "version-2").exists()
 
 
@@ -87,7 +88,7 @@ def test_a_backup_that_has_changed_is_not_restored(either: Host, server: Server)
     content[50] ^= 1
     saved.write_bytes(bytes(content))
     with pytest.raises(NotHealthyError, match="has changed since the backup"):
-        backups.restore(either, NAME)
+        BackupCopy.made_on(either, NAME).restore(0)
     assert not any((f / "version-2").exists() for f in (server.data, server.logs))
 
 
@@ -96,7 +97,7 @@ def test_a_backup_without_data_restores_nothing(either: Host, server: Server) ->
     for folder in (server.data, server.logs):
         shutil.rmtree(folder / "version-2")
     with pytest.raises(NotHealthyError, match="has no data"):
-        backups.restore(either, NAME)
+        BackupCopy.made_on(either, NAME).restore(0)
 
 
 def test_the_time_of_a_transaction_is_read_from_its_header() -> None:
@@ -110,5 +111,5 @@ def test_a_path_that_leaves_the_backup_is_refused(either: Host, server: Server, 
     manifest = place(either.host) / "manifest.json"
     manifest.write_text(manifest.read_text().replace("data/version-2/currentEpoch", "data/version-2/../../x"))
     with pytest.raises(NotHealthyError):
-        backups.restore(either, NAME)
+        BackupCopy.made_on(either, NAME).restore(0)
     assert not (tmp_path / "x").exists()

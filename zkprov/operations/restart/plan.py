@@ -193,6 +193,10 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     """Plan a rolling restart. `health` must be checked for a change, with `excused_in_restart`."""
     draft = Draft(health, inventory, request)
     asked = in_restart_order([member_named(health.topology, name) for name in request.names])
+    if any(is_outdated(health.topology, member.name) for member in asked):
+        # a new container that fails must not take the quorum with it, because the rollback needs one
+        needed = draft.live.indispensable
+        asked.sort(key=lambda member: (member.part == MemberPart.LEADER, member.up and member.id in needed))
     if change := health.topology.change:
         asked.sort(key=lambda member: member.id not in change.leader_to_replace)
     if refusal := append_restarts(draft, asked, request):

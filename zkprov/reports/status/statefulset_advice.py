@@ -244,6 +244,9 @@ def _repair_of_stopped_pod(health: Health, workload: Workload) -> Iterator[Sugge
     do_others_serve = health.spare >= 0 and all(facts.serving for name, facts in members.items() if name != pod)
     if is_outdated(health.topology, pod) and do_others_serve:
         yield Suggestion("zkprov restart", f"replaces the outdated pods, {pod} first")
+    elif is_outdated(health.topology, pod) and health.spare < 0:
+        purpose = "if the present template is the one that has worked: restart evicts no pod without a quorum"
+        yield workload.kubectl(shell_command("delete pod {}", pod), purpose)
     claims = [f"{claim}-{pod}" for claim in workload.statefulset.claim_names]
     if workload.pods[pod].phase is not PodPhase.PENDING or not claims:
         return

@@ -84,6 +84,19 @@ def test_a_safe_manifest_is_finished_and_another_gets_advice(seed: int) -> None:
         assert chart.zkprov("restart --dry-run --step-timeout 2s --accept other-release").refusal, text_of(verdict)
 
 
+@pytest.mark.matrix(keep=4)
+@pytest.mark.parametrize("second", ["same", "former", "further"])
+@pytest.mark.parametrize("edit", [{"replicas": 4}, {"release": "3.9.7"}], ids=str)
+@pytest.mark.parametrize("start", STARTS)
+def test_a_safe_manifest_is_finished_during_another_change(start: Any, edit: dict[str, Any], second: str) -> None:
+    first = Values(start, **edit)
+    chart = InstalledChart(Values(start))
+    chart.apply(first)
+    chart.delete_pod("zk-0")
+    former = Values(start, first.replicas, members=3)
+    carry_out(chart, {"same": first, "former": former, "further": replace(first, memory="2Gi")}[second])
+
+
 @pytest.mark.matrix(keep=2)
 @pytest.mark.parametrize("release", ["3.4.10", "3.9.7"])
 @pytest.mark.parametrize("start", STARTS)
@@ -169,6 +182,7 @@ def test_the_first_replaced_pod_is_evidence_for_the_others(edit: dict[str, Any],
     restart = chart.zkprov(RESTART)
     assert words in said(restart), restart
     assert (restart.exit_code == 0, chart.evicted) == ((False, []) if words else (True, ["zk-1", "zk-2"])), restart
+    assert (chart.check(chart.values).condition is SAFE) == (not words)
 
 
 def test_no_pod_is_tried_with_another_data_folder() -> None:
@@ -196,6 +210,22 @@ def test_an_outage_is_announced_before_the_apply() -> None:
     chart.apply(wanted)
     (restart,) = chart.follow(verdict)
     assert restart.exit_code == 0, restart
+
+
+def test_a_new_image_is_not_tried_on_the_server_that_every_quorum_needs() -> None:
+    chart = InstalledChart(Values(first_weight=10))
+    chart.apply(Values(first_weight=10, is_image_broken=True))
+    assert chart.zkprov(f"{RESTART} --override R4 --reason test").failed_step
+    assert chart.evicted == ["zk-1"]
+    carry_out(chart, Values(first_weight=10))
+
+
+def test_without_a_quorum_status_advises_to_delete_the_outdated_pod() -> None:
+    chart = InstalledChart(Values(first_weight=10))
+    chart.apply(Values(first_weight=10, is_image_broken=True))
+    chart.delete_pod("zk-0")
+    chart.apply(Values(first_weight=10))
+    assert "kubectl -n kafka delete pod zk-0" in said(chart.zkprov("status"))
 
 
 def test_the_step_waits_for_its_session_after_an_announced_outage(monkeypatch: pytest.MonkeyPatch) -> None:

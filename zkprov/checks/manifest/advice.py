@@ -8,7 +8,7 @@ from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.gates.new_container import KEEP_GROUPS
 from zkprov.checks.manifest.finding import Finding
 from zkprov.checks.manifest.sequence import SMALLEST_ENSEMBLE, SequenceStep, steps_between
-from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.manifest.servers import Outlook, PodServer
 from zkprov.checks.manifest.starts import USE_ON_DELETE
 from zkprov.checks.overall import Condition
 from zkprov.model.kubernetes.statefulset import UpdateStrategy
@@ -127,11 +127,18 @@ def advice_before_apply(outlook: Outlook) -> Iterator[Suggestion]:
     yield from _advice_on_failed_joiner(outlook)
 
 
-def _advice_on_failed_joiner(outlook: Outlook) -> Iterator[Suggestion]:
+def _outdated_joiners(outlook: Outlook) -> list[PodServer]:
     """`restart` replaces only the pods of members."""
     members = {facts.name for facts in outlook.topology.members}
-    for server in outlook.wanted:
-        if members and server.name not in members and server.is_down and server.pod.needs_restart:
+    outdated = [
+        server for server in outlook.wanted if members and server.name not in members and server.pod.needs_restart
+    ]
+    return [server for server in outdated if server.following is None or server.following.can_start]
+
+
+def _advice_on_failed_joiner(outlook: Outlook) -> Iterator[Suggestion]:
+    for server in _outdated_joiners(outlook):
+        if server.is_down:
             yield manual_step(f"first apply the former manifest, which removes {server.name}; then add that pod again")
 
 
@@ -145,6 +152,8 @@ def advice_on_safe(outlook: Outlook, restart: str) -> Iterator[Suggestion]:
         if run := outlook.open_run:
             yield Suggestion(shell_command("zkprov abort {}", run.run), "after you apply: ends the unfinished run")
         yield Suggestion(restart, "after you apply: replaces the pods, the leader last")
+        for server in _outdated_joiners(outlook):
+            yield Suggestion(restart, f"again: replaces {server.name}, which is a member only then")
     elif any(pod.is_added or pod.is_removed or pod.is_rolled for pod in pods):
         for server in outlook.wanted:
             if server.pod.is_rolled and server.is_down:

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.health import check_health
 from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
 from zkprov.checks.manifest.servers import Outlook, PodServer
@@ -27,6 +26,8 @@ def check_present(outlook: Outlook) -> Iterator[Finding]:
     still_stopping = {result.gate for result in _gates_without_causes(outlook) if result.stops}
     # The proof of the rollout includes the present state.
     replaced = {Gate.ONE_QUORUM, Gate.SAME_CONFIG} if _ends_present_change(outlook) else {Gate.ONE_QUORUM}
+    if _ends_mixture_of_images(outlook):
+        replaced.add(Gate.RELEASE)  # `check_releases` judges the step from each running release
     gates = [result for result in health.gates if result.gate in still_stopping - replaced]
     worst = first_stop(gates)
     if worst is None:
@@ -46,6 +47,13 @@ def _ends_present_change(outlook: Outlook) -> bool:
     return change is not None and target is not None and target.ids in (change.smaller.ids, change.larger.ids)
 
 
+def _ends_mixture_of_images(outlook: Outlook) -> bool:
+    pods = [server.pod for server in outlook.wanted]
+    present = {pod.present.spec.image for pod in pods if pod.present}
+    following = {pod.following.spec.image for pod in pods if pod.following}
+    return len(present) > len(following) == 1
+
+
 def _gates_without_causes(outlook: Outlook) -> tuple[GateResult, ...]:
     """The gates without the present template, and without the pods that the manifest removes and that are no members."""
     topology = outlook.topology
@@ -63,15 +71,14 @@ def _repaired_members(outlook: Outlook) -> frozenset[int]:
 
     A pod with other members than the ensemble may have the data of a second one, which no manifest repairs.
     """
-    topology = outlook.topology
     serving = [server for server in outlook.wanted if not server.is_down]
-    recreations = [recreation_of(topology, server.name) for server in serving]
-    is_half_done = any(recreation and recreation.is_outdated for recreation in recreations)
     known_members = [server.present.members.ids for server in serving if server.present]
 
     def is_repaired(server: PodServer) -> bool:
-        is_renewed = server.pod.needs_restart or server.pod.is_rolled
-        is_unlike_others = is_half_done or any(other.pod.revision != server.pod.revision for other in serving)
+        is_renewed = server.pod.is_outdated or server.pod.gets_other_objects
+        is_unlike_others = any(
+            other.pod.has_old_objects or other.pod.revision != server.pod.revision for other in serving
+        )
         has_known_members = server.present is None or server.present.members.ids in known_members
         return server.is_down and is_renewed and is_unlike_others and has_known_members
 

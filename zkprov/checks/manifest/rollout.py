@@ -89,7 +89,7 @@ class PlannedPod(msgspec.Struct, frozen=True):
     `after_crash`: what its container starts with in the same pod, with the manifest's ConfigMaps and Secrets
     `following`: what a new pod of this name starts with; None for a pod that the manifest removes
     `resized`: the members that a new pod should get, if the manifest changes only the number of servers or a tag
-    `revision`, `was_ever_ready`: of the present pod
+    `revision`, `was_ever_ready`, `has_old_objects`: of the present pod
     `dropped_folders`: its data folders that a new pod no longer names, or has on another volume
     """
 
@@ -105,6 +105,7 @@ class PlannedPod(msgspec.Struct, frozen=True):
     resized: Members | None = None
     revision: str = ""
     was_ever_ready: bool = False
+    has_old_objects: bool = False
     dropped_folders: tuple[str, ...] = ()
 
     @property
@@ -132,7 +133,8 @@ class PlannedPod(msgspec.Struct, frozen=True):
     @property
     def needs_restart(self) -> bool:
         """Whether the pod gets the change only when the operator restarts it."""
-        return not self.is_removed and not self.is_rolled and (self.is_outdated or self.gets_other_objects)
+        differs = self.is_outdated or self.gets_other_objects or self.has_old_objects
+        return differs and not self.is_removed and not self.is_rolled
 
 
 class Rollout(msgspec.Struct, frozen=True):

@@ -273,6 +273,8 @@ def _next_run_in_survey(facts: ServerFacts) -> Incarnation | None:
     recreation = facts.disk.value.recreation if facts.disk.value else None
     if recreation is None or recreation.config is None or recreation.my_id is None:
         return None
+    if recreation.evidence is StartEvidence.OTHER_POD and not recreation.keeps_data:
+        return None  # that pod has shown other data folders than the running one has
     return Incarnation(facts.name, recreation.my_id, recreation.config.members, "new pod", recreation.settings)
 
 

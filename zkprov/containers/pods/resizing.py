@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from zkprov.containers.pods.pod_template import renamed
 from zkprov.containers.pods.same_start import has_same_start, starting_containers
 from zkprov.model.cluster.members import Members
 from zkprov.model.kubernetes.pod import REVISION_LABEL, Container, Pod
@@ -39,6 +40,14 @@ def size_after(size: int, changes: Iterable[tuple[str, str]], statefulset: State
     if not sizes:
         return size
     return sizes.pop() if len(sizes) == 1 else None
+
+
+def listed_size(new: Pod, highest: Pod | None, statefulset: StatefulSet) -> int:
+    """The number of servers for `new`: `replicas`, or one less if its texts have dropped the pod `highest`, which still exists."""
+    replicas = statefulset.replicas
+    changes = changed_texts(renamed(highest, new.metadata.name), new) if highest else None
+    is_dropped = size_after(replicas, changes or (), statefulset) == replicas - 1
+    return replicas - 1 if is_dropped else replicas
 
 
 def with_size(members: Members, size: int, statefulset: StatefulSet) -> Members | None:

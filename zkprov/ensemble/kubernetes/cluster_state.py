@@ -15,6 +15,7 @@ from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
 from zkprov.containers.new_start import NewStart
 from zkprov.containers.pods.kept_files import files_for, start_with_kept_files
 from zkprov.containers.pods.pod_template import pod_of, public_reason, spec_in_pod, why_not_created
+from zkprov.containers.pods.resizing import listed_size
 from zkprov.containers.pods.same_start import has_same_start, has_same_start_but_for_tags, starting_objects
 from zkprov.containers.pods.volumes import mount_of, volume_of
 from zkprov.ensemble.kubernetes.other_pods import lent_to, witnessed_start
@@ -144,8 +145,10 @@ class ClusterState:
             return predicted
 
         objects = self._read(starting_objects(pod.spec))
-        highest = self.pods.get(next(reversed(self.wanted), ""))
-        if why := why_not_repeated(last, pod, objects, len(self.wanted), highest.pod if highest else None):
+        existing = self.pods.get(next(reversed(self.wanted), ""))
+        highest = existing.pod if existing else None
+        size = listed_size(pod, highest, self.statefulset) if len(self.statefulsets) == 1 else len(self.wanted)
+        if why := why_not_repeated(last, pod, objects, size, highest):
             return self._changed_start(predicted, last, pod, readings) or with_reason(predicted, why)
         return repeated_start(last, pod)
 

@@ -78,7 +78,9 @@ def _surveyed_pod(last: LastReading, objects: Objects) -> SurveyedPod:
     is_known = all(folder.startswith("/") for folder in folders)
     why_not_own = why_not_static(last, last.pod, objects) or why_objects_differ(last, last.pod, objects)
     members = None if why_not_own or _is_updated_by_kubelet(last.pod, zoo_cfg) else last.members
-    return SurveyedPod(last.pod, last.reading.kept_files, folders if is_known else (), members)
+    return SurveyedPod(
+        last.pod, last.reading.kept_files, folders if is_known else (), members, last.reading.has_old_objects
+    )
 
 
 def _is_updated_by_kubelet(pod: Pod, path: str) -> bool:

@@ -15,7 +15,7 @@ from zkprov.containers.pods.applied import applied, may_keep_rolling_update
 from zkprov.containers.pods.kept_files import KeptFiles, files_for, start_with_kept_files
 from zkprov.containers.pods.manifest import STATEFULSET, Manifest
 from zkprov.containers.pods.pod_template import pod_of, public_reason, renamed, spec_in_pod
-from zkprov.containers.pods.resizing import changed_texts, names_folder, size_after, with_size
+from zkprov.containers.pods.resizing import changed_texts, listed_size, names_folder, size_after, with_size
 from zkprov.containers.pods.same_spec import changed_immutable_fields, has_same_template
 from zkprov.containers.pods.same_start import has_same_start, has_same_start_but_for_tags, starting_objects
 from zkprov.containers.pods.volumes import Storage, storage_of
@@ -45,12 +45,14 @@ class SurveyedPod(NamedTuple):
 
     `data_folders`: its `dataDir` and `dataLogDir`; empty if they are unknown
     `members`: those that its definition and the present objects have given it; None if they may have another source
+    `has_old_objects`: whether a ConfigMap or a Secret has changed since its server has started
     """
 
     pod: Pod
     files: KeptFiles
     data_folders: tuple[str, ...] = ()
     members: Members | None = None
+    has_old_objects: bool = False
 
 
 class LiveObjects(msgspec.Struct, frozen=True):
@@ -252,6 +254,7 @@ class _PodPlanner:
             revision=pod.revision if pod else "",
             was_ever_ready=pod is not None and pod.was_ever_ready,
             dropped_folders=dropped_folders,
+            has_old_objects=surveyed is not None and surveyed.has_old_objects,
         )
 
     def _is_outdated(self, pod: Pod) -> bool:
@@ -308,7 +311,8 @@ class _PodPlanner:
         former_size = len(surveyed.members.servers)
         size = size_after(former_size, [*changes, *in_objects], self.after)
         # If only replicas changes, the program may count the pods, or may not.
-        if size is None or former_size == size != self.after.replicas:
+        highest = self._cluster.pods.get(self.after.pod_name(self.after.ordinals[-1]))
+        if size is None or former_size == size != listed_size(new, highest, self.after):
             return None
         # `restart` cannot see the former text of an object. It then needs an added pod as evidence.
         if in_objects and size < former_size:

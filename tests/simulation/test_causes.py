@@ -10,9 +10,9 @@ from tests.simulation.edges.tasks import SequentialTasks
 from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
 from zkprov.checks.causes.cause import Answers
-from zkprov.checks.causes.damage import damage_of
 from zkprov.checks.causes.explain import cause_of
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gates.damaged_data import damage_of
 from zkprov.ensemble.surveys.causes import BRIEFLY_S
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.host.disk_facts import DiskSpace, History

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.refill import UNNEEDED_FOR_REFILL
+from zkprov.checks.cluster.refill import UNNEEDED_FOR_REFILL
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import NO_RESTARTS, Restarts
 from zkprov.checks.needs import UNNEEDED_FOR_START, Needs

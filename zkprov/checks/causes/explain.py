@@ -7,11 +7,11 @@ files already, so what would stop its next start counts last.
 from __future__ import annotations
 
 from zkprov.checks.causes.cause import Answers, Cause, CauseKind, Cure
-from zkprov.checks.causes.damage import damage_of
 from zkprov.checks.cluster.absent_members import ALLOW_LONGER_SYNC
 from zkprov.checks.cluster.server_failure import DAMAGED, correction_for, evidence_of, log_advice, suggest_moving_data
 from zkprov.checks.cluster.server_reports import client_of, epoch_of, expected_elsewhere, is_at_client_port, leads
 from zkprov.checks.cluster.topology import Topology, release_of
+from zkprov.checks.gates.damaged_data import damage_of
 from zkprov.checks.gates.data_settings import SettingChange
 from zkprov.checks.gates.disk_space import members_with_full_disk
 from zkprov.checks.gates.next_start import why_start_fails

@@ -13,10 +13,11 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.dropped import LostByElection, lost_by_election
-from zkprov.checks.gates.own_disk import is_blank, why_not_start
+from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 

@@ -7,7 +7,7 @@ import posixpath
 from zkprov.checks.gates.next_start import why_start_fails
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.host.disk_facts import Disk, History
+from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
@@ -41,13 +41,6 @@ def _why_not_its_config(disk: Disk, server: Server, *, left: bool) -> str:
     if line is not None and not line.same_place(server):
         return f"{source} has server {server.id} at {line.address}; the ensemble has it at {server.address}"
     return ""
-
-
-def is_blank(disk: Disk) -> bool:
-    """Whether the disk has no transaction. An epoch is no data, and neither is the `snapshot.0` of an empty server."""
-    history = disk.history
-    is_known = history != History()
-    return not disk.has_data or (is_known and not history.logs and not history.end)
 
 
 def why_not_start(disk: Disk | None, server: Server, release: Release | None = None) -> str:

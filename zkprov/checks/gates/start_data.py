@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from zkprov.checks.causes.damage import damage_of
-from zkprov.checks.changes.refill import suggest_refill
 from zkprov.checks.cluster.newcomers import newcomers_in, wait_for_newcomers
+from zkprov.checks.cluster.refill import suggest_refill
 from zkprov.checks.cluster.server_failure import suggest_new_data
 from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.damaged_data import damage_of
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Obstacle, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step

@@ -19,10 +19,9 @@ import msgspec
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
-from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.gates.rendered_config import DYNAMIC
 from zkprov.model.cluster.members import Members
-from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk, is_blank
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from zkprov.checks.causes.cause import Cause, CauseKind, Cure
-from zkprov.checks.changes.refill import suggest_refill
+from zkprov.checks.cluster.refill import suggest_refill
 from zkprov.checks.cluster.server_failure import DAMAGED
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of

@@ -9,13 +9,12 @@ from msgspec.structs import replace
 from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.copies.all_copies import copies_of
-from zkprov.checks.gates.own_disk import is_blank
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.election_ports import open_election_ports
 from zkprov.hosts.acts.backup import ReadExtentInOutage
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.host.disk_facts import History
+from zkprov.model.host.disk_facts import History, is_blank
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.system.tasks import at_once
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zkprov.checks.causes.damage import DataDamage, damage_of
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.damaged_data import DataDamage, damage_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_state
 from zkprov.model.host.start_facts import UNTRIED

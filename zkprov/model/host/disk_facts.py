@@ -54,6 +54,10 @@ ZooKeeper writes a new dynamic configuration and zoo.cfg, one right after the ot
 """
 
 
+COMMITTED_AFTER_S = 60
+"""By how much `History.committed` is older than `last`. `remote/files/history.py` has the same value."""
+
+
 class History(msgspec.Struct, frozen=True):
     """How far the history on a disk reaches. None means missing or not read.
 
@@ -394,3 +398,10 @@ class Disk(msgspec.Struct, frozen=True):
     @property
     def reconfig_enabled(self) -> bool:
         return self.settings.get("reconfigEnabled", "false").strip().lower() == "true"
+
+
+def is_blank(disk: Disk) -> bool:
+    """Whether the disk has no transaction. An epoch is no data, and neither is the `snapshot.0` of an empty server."""
+    history = disk.history
+    is_known = history != History()
+    return not disk.has_data or (is_known and not history.logs and not history.end)

@@ -28,7 +28,7 @@ _FUNCTIONS = {
     "next_start": "zkprov.remote.start.next_start:next_start_facts",
     "server_error": "zkprov.remote.read.server_error:answer",
     "server_setup": "zkprov.remote.read.server_setup:main",
-    "server_state": "zkprov.remote.read.server_state:answer",
+    "server_state": "zkprov.remote.start.server_state:answer",
 }
 """Program → the function that returns what it prints. Each is imported when it is needed."""
 

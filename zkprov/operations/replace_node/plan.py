@@ -15,9 +15,7 @@ from typing import ClassVar
 
 import msgspec
 
-from zkprov.checks.causes.damage import DataDamage, damage_of
 from zkprov.checks.changes.lost_quorum import not_serving
-from zkprov.checks.changes.refill import UNNEEDED_FOR_REFILL, is_static
 from zkprov.checks.changes.stop_or_remove import (
     Leaver as NamedServer,
 )
@@ -28,15 +26,17 @@ from zkprov.checks.changes.stop_or_remove import (
     why_may_be_up,
 )
 from zkprov.checks.cluster.newcomers import NewMajority, newcomers_in, newcomers_rule, newcomers_to_await
+from zkprov.checks.cluster.refill import UNNEEDED_FOR_REFILL, is_static
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.gates.damaged_data import DataDamage, damage_of
 from zkprov.checks.gates.one_quorum import prove_step
-from zkprov.checks.gates.own_disk import is_blank, why_not_new, why_not_start, why_unread
+from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
 from zkprov.checks.health import Condition, Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.disk_facts import Disk, is_blank
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zkprov.checks.changes.refill import (
+from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker
+from zkprov.checks.cluster.refill import (
     OLDEST,
     is_static,
     suggest_copying,
     suggest_setting_up,
     why_may_vote_empty,
 )
-from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.dropped import dropped_under_leader

@@ -1,4 +1,4 @@
-"""The step that refills a member (`checks/changes/refill.py`). After a crash, it can run again.
+"""The step that refills a member (`checks/cluster/refill.py`). After a crash, it can run again.
 
 zoo.cfg gets its line before the data is moved, and loses it only when the server is in sync. So the server cannot vote
 while it is empty, even if a reboot or an operator starts it.
@@ -6,10 +6,9 @@ while it is empty, even if a reboot or an operator starts it.
 
 from __future__ import annotations
 
-from zkprov.checks.causes.damage import damage_of
-from zkprov.checks.changes.refill import NO_EMPTY_VOTE
 from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker
-from zkprov.checks.gates.own_disk import is_blank
+from zkprov.checks.cluster.refill import NO_EMPTY_VOTE
+from zkprov.checks.gates.damaged_data import damage_of
 from zkprov.checks.health import Health
 from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.journal.event_kinds import Acting
@@ -22,7 +21,7 @@ from zkprov.engine.steps.server_start import await_serving, start_server
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
-from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.disk_facts import Disk, is_blank
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.ledger_entries import ASIDE

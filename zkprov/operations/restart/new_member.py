@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.gates.own_disk import is_blank, why_unread
+from zkprov.checks.gates.own_disk import why_unread
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step

@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 
 from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.ensemble.surveys.observation import Observation, observe
+from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
 from zkprov.operations.restart.start_rule import Extent

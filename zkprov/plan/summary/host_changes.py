@@ -7,7 +7,7 @@ from collections.abc import Iterator, Set
 
 import msgspec
 
-from zkprov.checks.changes.refill import NO_EMPTY_VOTE
+from zkprov.checks.cluster.refill import NO_EMPTY_VOTE
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Inventory, InventoryHost

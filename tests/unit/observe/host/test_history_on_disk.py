@@ -11,6 +11,7 @@ from unittest.mock import ANY
 import pytest
 
 from tests.support.backups import txn
+from zkprov.model.host.disk_facts import COMMITTED_AFTER_S
 from zkprov.remote.files.history import history_at, read_log_end
 
 
@@ -129,7 +130,9 @@ def test_size_of_the_newest_complete_snapshot(tmp_path: Path) -> None:
     assert history_at(str(tmp_path), str(tmp_path), False)["snapshot_bytes"] == 100
 
 
-@pytest.mark.parametrize(("seconds", "committed"), [((0, 1, 50), None), ((0, 0, 30, 70), 2), ((0, 5000), 1)])
+@pytest.mark.parametrize(
+    ("seconds", "committed"), [((0, 1, COMMITTED_AFTER_S), None), ((0, 0, 1, COMMITTED_AFTER_S + 1), 2), ((0, 5000), 1)]
+)
 def test_a_transaction_long_before_the_last_one_was_committed(tmp_path, seconds, committed):
     content = log_of(tail=b"")
     for zxid, second in enumerate(seconds, 1):

@@ -17,9 +17,9 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..links.ports import named_listeners
 from ..process.server_owner import server_users
 from ..process.server_processes import CLOCK_BOOTTIME, ServerCommand, bytes_read, process_state, servers_on, started_at
-from ..start.data import read_data
-from .server_error import answer as logged_failure
-from .service_state import state_of_container, state_of_unit
+from ..read.server_error import answer as logged_failure
+from ..read.service_state import state_of_container, state_of_unit
+from .data import read_data
 
 LOOKS = 5
 LOOK_S = 0.1

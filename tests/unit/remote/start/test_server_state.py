@@ -13,9 +13,9 @@ import msgspec
 import pytest
 
 from zkprov.model.host.server_state import ServerState
-from zkprov.remote.read.server_state import answer
 from zkprov.remote.read.service_state import state_in, state_of_container
 from zkprov.remote.shell.trace import SERVER_CLASS, USER_WORDS, java_calls
+from zkprov.remote.start.server_state import answer
 
 BEGIN = "INFO Reading configuration from: zoo.cfg"
 FAIL = "ERROR Unexpected exception, exiting abnormally\njava.io.IOException: never seen, password=hunter22"

@@ -27,7 +27,6 @@ COMMANDS = (
     "report {run}",
     "abort",
     "history",
-    "connect-string",
     "render zk2",
     "retired list",
     "backup create",
@@ -46,6 +45,9 @@ def test_commands_that_need_one_member(fault: str, name: str) -> None:
     (run,) = scene.recorded_runs
     outcomes = [scene.play(f"zkprov {command.format(run=run.id)}") for command in COMMANDS]
     assert not [outcome for outcome in outcomes if outcome.exit_code]
+    # only the leader's configuration is certain, so this command needs that member
+    is_leader_hidden = fault.format(name) == "cut off zk5"
+    assert scene.play("zkprov connect-string").exit_code == (4 if is_leader_hidden else 0)
     assert "config, epochs, data" in repr(scene.play("zkprov backup list"))
 
 
@@ -97,3 +99,9 @@ def test_a_failed_start_with_new_files_ends_with_the_former_ones() -> None:
     scene = Scene("healthy 3", "new setting", "crash zk1", "break start zk1", "wait 5s")
     assert "has its former files and does not serve" in repr(scene.play("restart zk1 --config"))
     assert not scene.has_unfinished_run and not scene.fenced
+
+
+def test_a_member_that_came_back_since_the_plan_is_started_by_the_undo() -> None:
+    scene = Scene("healthy 5", "crash zk1", "wait 5s")
+    faults = ("before step 1: start zk1; wait 10s; break start zk1", "at after restart zk1: repair; crash zk1")
+    assert "zk1 serves again" in repr(scene.play("restart", *faults))

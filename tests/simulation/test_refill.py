@@ -133,3 +133,12 @@ def test_an_unfinished_run_lets_its_server_restore_the_quorum(before: tuple[str,
     assert scene.play("restart zk1 zk3 --accept older-data").exit_code == 0, scene.last
     scene.play("resume")
     assert is_safe(scene)
+
+
+@pytest.mark.parametrize("layout", ["healthy", "adopted", "static"])
+@pytest.mark.parametrize("first", ["status", "restart zk1"])
+def test_the_advice_for_a_damaged_log_is_the_cure(first: str, layout: str) -> None:
+    scene = Scene(f"{layout} 3", *DAMAGED, first)
+    assert "mv " not in repr(scene.last)
+    scene.play("follow")
+    assert is_safe(scene)

@@ -62,7 +62,9 @@ class RollingHandler(Handler):
         return "; ".join(filter(None, (run.server_state, self.progress_text(run, step))))
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
-        return (Suggestion(self.traits.command(plan), AGAIN),)
+        # the advice before it may start the server in another way
+        purpose = "again, if it is still down then" if plan.only_starts else AGAIN
+        return (Suggestion(self.traits.command(plan), purpose),)
 
     def progress_text(self, run: ActiveRun, step: Step) -> str:
         """The members that were restarted, and those that were not."""

@@ -26,7 +26,7 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.reboot import may_have_rebooted
-from zkprov.operations.restart.restarted import process_of, was_recreated
+from zkprov.operations.restart.restarted import STOPPED, process_of, was_recreated
 from zkprov.operations.start_checks import why_former_start_fails
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.restarts import former_release_of, releases_before
@@ -51,7 +51,9 @@ def _was_down(run: ActiveRun, step: Step) -> bool:
 
 def _only_starts(run: ActiveRun, step: Step) -> bool:
     changes_host = step.files or step.settings or step.release or step.reboots or step.definition
-    return _was_down(run, step) and not changes_host
+    # a rolling restart also stops a member that has come back since the plan
+    has_stopped_none = run.plan.only_starts or run.plan.step_numbered(step.number).stopped_process == STOPPED
+    return _was_down(run, step) and has_stopped_none and not changes_host
 
 
 def _leave_as_it_is(run: ActiveRun, step: Step) -> str:

@@ -61,7 +61,9 @@ from zkprov.operations.heal.kept_side import (
     silent_outside_plan,
 )
 from zkprov.operations.heal.plan import returning_in, split_of, why_sides_differ
+from zkprov.operations.heal.removals import COUNTER_BITS
 from zkprov.operations.heal.request import HEAL_AGAIN
+from zkprov.operations.rebuild.first_epoch import with_version
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import PlannedStart
@@ -344,6 +346,9 @@ class HealSteps(QuorumlessRun):
         server = self.plan.server(step.server)
         files = render_member(self.ensemble, step.host, server, self.members, release, survey=topology.survey)
         files["initialize"] = ""  # lets it vote without data
+        if version := self.members.version:
+            # without the version, a removed server that returns could give it a former configuration
+            files = with_version(files, host.host.config_dir, epoch=version >> 32, counter=version & COUNTER_BITS)
         if host.data.has_folders():
             host.service.stop(STOP_S)
             where = host.data.set_aside(f"set-aside-{self.plan.id}-{self.attempt}")

@@ -39,9 +39,9 @@ def highest_epoch(survey: Survey) -> int:
     return max(epochs, default=0)
 
 
-def with_version(files: Mapping[str, str], config_dir: str, epoch: int) -> dict[str, str]:
-    """The first server's files, with the version of this epoch. ZooKeeper reads it from the name of the dynamic file."""
-    name = f"{_DYNAMIC}.{epoch << 32:x}"
+def with_version(files: Mapping[str, str], config_dir: str, epoch: int, counter: int = 0) -> dict[str, str]:
+    """A new server's files, with this zxid as their version. ZooKeeper reads it from the name of the dynamic file."""
+    name = f"{_DYNAMIC}.{epoch << 32 | counter:x}"
     lines = [line for line in files["zoo.cfg"].splitlines() if not line.lstrip().startswith(_POINTER)]
     lines.append(f"{_POINTER}={config_dir}/{name}")
 

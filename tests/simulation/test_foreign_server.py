@@ -21,9 +21,9 @@ def test_a_server_on_the_host_of_a_joiner_keeps_running(foreign: str, command: s
 
 
 @pytest.mark.parametrize("command", ["resume", "abort"])
-def test_a_server_on_the_host_of_a_new_disk_keeps_running(command: str) -> None:
+def test_the_files_of_a_stopped_server_on_the_host_of_a_new_disk_stay(command: str) -> None:
     replacing = ("crash zk1", "wipe zk1", "crash zk1", "replace zk1 --same-host", "at after fence zk1: kill")
-    foreign = ("wait 20s", "old list zk1, zk4, zk5", "start zk1, zk4, zk5", "wait 10s", "crash zk4, zk5", "wait 20s")
+    foreign = ("wait 20s", "old list zk1, zk4, zk5", "start zk1, zk4, zk5", "wait 10s", "crash zk1, zk4, zk5")
     scene = Scene("healthy 3", "spare zk4, zk5", *replacing, *foreign, checked=False)
     outcome = scene.play(command)
-    assert not scene.acts and scene["zk1"].server, outcome
+    assert not scene.acts and scene["zk1"].data, outcome

@@ -197,3 +197,16 @@ def test_status_names_heal_if_old_disks_lead_and_the_present_members_are_stopped
     scene = scene_of(f"{replaced}|crash zk1, zk2, zk4|restore zk3, zk1|start zk3|wait 1h")
     assert scene.play("status").commands == ("heal --plan",), scene.last
     assert kept(assert_heals(scene, "zkprov heal --keep zk4")) == {"zk2", "zk4"}
+
+
+@pytest.mark.parametrize("fault", ["diverge zk1; wait 5s", "old list zk1; bounce zk1; wait 10s"])
+def test_a_new_split_during_the_repair_needs_an_abort_first(fault: str) -> None:
+    stopped = scene_of(OUTAGE).play(HEAL, f"after step 7: {fault}")
+    assert stopped.commands[0] == "abort", stopped
+
+
+def test_a_removed_server_cannot_take_the_empty_voter_over() -> None:
+    """The promises find a possible second quorum."""
+    replaced = ("healthy 3", "spare zk4", "power off zk2", "wait 20s", "replace zk2 zk4", "wait 1h")
+    scene = Scene(*replaced, "diverge zk1", "crash zk4", "wait 30s")
+    assert scene.play("zkprov heal --keep zk1").exit_code == 0, scene.last

@@ -41,7 +41,12 @@ from zkprov.engine.run.ending import End, Ending, RunStop, carry_out, report_fai
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.signals import signal_error
-from zkprov.engine.run.suggestions import RunError, suggestions_for, suggestions_then, without_refused_resume
+from zkprov.engine.run.suggestions import (
+    RunError,
+    suggestions_for,
+    suggestions_then,
+    without_refused_resume,
+)
 from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
@@ -394,6 +399,9 @@ class Executor(ActiveRun):
         if REPAIR_ZOO_CFG in failure.advice:
             # `adopt` cannot repair zoo.cfg while this run is unfinished
             return each_once(*self.handler.advice_before_repair(self), ABORT, REPAIR_ZOO_CFG)
+        if self.plan.split is not None and failure.exit_code is ExitCode.UNSAFE:
+            # a new split needs another `heal`, which is refused while this one is unfinished
+            return ABORT, STATUS
         if way_out := self._without_lost_hosts():
             alternatives = (ABORT, *way_out)
         # `abort` ends a restart cleanly, but would leave a change of members half done

@@ -20,7 +20,7 @@ from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import RunError, suggestions_for
+from zkprov.engine.run.suggestions import RunError, has_command, suggestions_for
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.ensemble.ledger.store import Ledger
@@ -153,7 +153,10 @@ def _how_to_continue(error: RunError) -> Suggestions:
     if isinstance(error, StaleError):
         # the sides have changed, so this plan cannot continue
         return (ABORT, HEAL_AGAIN)
-    return each_once(*suggestions_for(error), RESUME, ABORT)
+    suggestions = suggestions_for(error)
+    if has_command(suggestions, HEAL) and not has_command(suggestions, ABORT):
+        return (ABORT, *suggestions)
+    return each_once(*suggestions, RESUME, ABORT)
 
 
 def confirm(run: ActiveRun, step: Step) -> str:

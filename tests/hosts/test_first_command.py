@@ -34,7 +34,7 @@ def start_package(machines: Machines) -> str:
 def start_tarball(machines: Machines) -> str:
     for number, machine in enumerate(machines, 1):
         without_unit.install(machine, number, 3)
-        machine.shell(f"systemd-run -q -p Type=oneshot -p RemainAfterExit=yes {SCRIPT} start")
+        without_unit.start_by_rc_local(machine)
     return f"{SCRIPT} stop"
 
 
@@ -83,15 +83,15 @@ def test_the_advice_leads_from_the_addresses_to_a_safe_ensemble(
         assert (head["quorum"], head["severity"], len(status.json["servers"])) == (*expected, 3), status
 
         file = tmp_path / f"{count}.yml"
-        discover = (
-            advised(run(first_command, "text"), "discover").replace("USER", "ops").replace("hosts.yml", str(file))
-        )
+        discover = advised(run(first_command, "text"), "discover")
+        discover = discover.replace("USER", "ops").replace("hosts.yml", str(file))
         discovered = run(f"{discover} --ssh-key {machines.key} --foreign-config-manager none").expect(0)
         assert [server["user"] for server in discovered.json["servers"]] == ["zookeeper"] * 3
         if count == 3:
             add_printed_commands(discovered, file)
         run(f"discover -i {file}").expect(0)
-        run(advised(run(discovered.json["next"][0].removeprefix("zkprov "), "text"), "restart") + " --yes").expect(0)
+        with_inventory = run(discovered.json["next"][0].removeprefix("zkprov "), "text")
+        run(advised(with_inventory, "restart") + " --yes").expect(0)
 
         wait_until_serving(3)
         head = run(first_command).json["ensemble"]

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import ast
 import base64
+import datetime as dt
 import socket
 import subprocess
 import threading
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import trustme
 
 import zkprov
+from tests.support.authorities import Authority, key, key_pem, lay
 from tests.support.receivers import MESSAGE, wait_for
 from zkprov.model.errors import BadInput
 from zkprov.system.notify.attempt import deliver
@@ -137,6 +140,19 @@ def test_the_file_and_all_folders_of_authorities_are_trusted_together(hook, monk
     assert post("https://hooks.example/secret") is None
     monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(tmp_path / "other.pem"))
     assert "its certificate is not trusted" in post("https://hooks.example/secret").cause
+
+
+@pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "CURL_CA_BUNDLE"])
+def test_a_private_authority_needs_no_key_usage_and_no_root(hook, monkeypatch, tmp_path, variable):
+    now = dt.datetime.now(dt.UTC)
+    issuer = Authority("issuer", by=Authority(now=now), now=now)
+    own = lay(tmp_path, "hook.pem", issuer.certificate_of("hooks.example"), key_pem(key("server")))
+    hook.be_proxy(monkeypatch, tmp_path)
+    certificate = SimpleNamespace(configure_cert=lambda context: context.load_cert_chain(own))
+    hook.authority = SimpleNamespace(issue_cert=lambda _: certificate)
+    monkeypatch.setenv(variable, str(lay(tmp_path, "issuer.pem", issuer.pem)))
+    assert post("https://hooks.example/secret") is None
+    assert "not trusted" in post("https://other.example/secret").cause
 
 
 def test_all_proxy_is_ignored(hook, monkeypatch):

@@ -72,6 +72,8 @@ def test_the_history_has_file_names_epochs_and_times(tmp_path: Path) -> None:
         "logs": [0x100000001],
         "log_bytes": ANY,
         "last": 0x100000002,
+        "last_s": ANY,
+        "epoch_s": (data / "currentEpoch").stat().st_mtime,
         "oldest": 10,
         "newest": 50,
     }

@@ -12,6 +12,7 @@ import msgspec
 
 from tests.kubernetes.manifests import NAME, Chart, Document
 from tests.support.surveys import FakeSurvey, disk_of, found, serving
+from zkprov.checks.health import Health
 from zkprov.containers.pods.pod_template import pod_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, Server, ServerAddress
@@ -90,10 +91,10 @@ class FakeCluster:
     cluster: LiveObjects
     seen: FakeSurvey
 
-    def check(self, manifest: Chart | Documents) -> ManifestVerdict:
+    def check(self, manifest: Chart | Documents, health: Health | None = None) -> ManifestVerdict:
         parsed = parse_manifest(json.dumps(documents_of(manifest)), TARGET, "zk.yaml")
         rollout = rollout_of(parsed, self.cluster)
-        return judge_manifest(rollout, self.seen.health())
+        return judge_manifest(rollout, health or self.seen.health())
 
     def having(self, **fields: Any) -> FakeCluster:
         """With these fields of `LiveObjects`."""

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
+from zkprov.checks.health import Health
 from zkprov.checks.manifest.advice import advice_before_apply
 from zkprov.checks.manifest.finding import Finding, weakness
 from zkprov.checks.manifest.servers import Outlook
@@ -34,7 +38,7 @@ class Finish(NamedTuple):
 
 
 def foresee_restart(outlook: Outlook) -> Finish:
-    """An older or unknown release only needs a word in the command."""
+    """What `restart` would answer after the apply. An older or unknown release only adds `--accept` to the command."""
     are_starts_known = all(server.following for server in outlook.wanted)
     if not are_starts_known or not any(pod.needs_restart for pod in outlook.rollout.pods):
         return Finish()
@@ -63,6 +67,7 @@ def _with_outage(planner: _Planner) -> Suggestions:
 class _Planner:
     def __init__(self, outlook: Outlook) -> None:
         self._observation = Observation(survey_after(outlook))
+        self._health_now = outlook.health
         self._adds_pod = any(pod.is_added for pod in outlook.rollout.pods)
         name = outlook.rollout.name
         hosts = tuple(InventoryHost(facts.name, facts.name) for facts in self._observation.survey.servers)
@@ -83,9 +88,16 @@ class _Planner:
             _NEVER_APPLIED, options, names, every=True, recreates=True, awaits_extra=self._adds_pod
         )
         health = judge_for_restart(self._observation, [member_named(topology, name) for name in names], options)
-        plan = plan_restart(health, self._inventory, request)
+        plan = plan_restart(_with_earlier_knowledge(health, self._health_now), self._inventory, request)
         if isinstance(plan, Plan):
             plan = with_readiness(plan, topology, Readiness(), request.command)
         if isinstance(plan, Plan):
             plan = with_server_settings(plan, topology, request.command)
         return plan
+
+
+def _with_earlier_knowledge(foreseen: Health, now: Health) -> Health:
+    """One survey tells neither the rate of writes nor the present time, but `restart` would know both."""
+    cleared = {gate: now.gate(gate) for gate in (Gate.SYNCED, Gate.DIGESTS) if not now.gate(gate).stops}
+    gates = tuple(cleared.get(result.gate, result) for result in foreseen.gates)
+    return replace(foreseen, gates=gates, newcomers=now.newcomers)

@@ -26,6 +26,7 @@ from tests.support.statefulsets import (
     with_variables,
 )
 from tests.support.surveys import FakeSurvey, disk_of
+from zkprov.checks.health import check_health
 from zkprov.checks.overall import Condition
 from zkprov.containers.new_start import new_start
 from zkprov.containers.pods.applied import LAST_APPLIED
@@ -622,3 +623,16 @@ def test_a_wildcard_matters_only_if_pods_are_replaced() -> None:
     chart = Chart(release="3.5.8", strategy=ROLLING)
     expect(running_with_wildcard(chart, leader=3).check(with_wildcard(chart)), SAFE)
     expect(running(chart).check(with_wildcard(chart)), UNSAFE, "ZOOKEEPER-3829")
+
+
+def test_a_follower_of_a_busy_ensemble_is_judged_by_the_rate_of_writes() -> None:
+    def at(zxid: int) -> FakeCluster:
+        return running(Chart()).surveyed(
+            lambda seen: seen.reading(1, zxid=zxid).reading(2, zxid=zxid).reading(3, zxid=zxid - 5000)
+        )
+
+    cluster = at(0x100020000)
+    survey = cluster.seen.health().topology.survey
+    earlier = msgspec.structs.replace(at(0x100010000).seen.health().topology.survey, began=survey.began - 1)
+    expect(cluster.check(Chart(max_clients=99)), DEGRADED, "not healthy now")
+    expect(cluster.check(Chart(max_clients=99), check_health(survey, earlier=earlier)), SAFE)

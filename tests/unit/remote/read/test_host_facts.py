@@ -202,6 +202,7 @@ def test_the_program_and_a_local_read_agree_on_any_syntax_of_zoo_cfg(
 
 def test_a_file_that_only_we_see_is_fetched_by_its_name(tmp_path: Path) -> None:
     text = program("host_facts").replace('self.settings.get("dynamicConfigFile")', "False")
+    text = text.replace("self.read_superseded()", "pass")
     lay(tmp_path / "conf", {"zoo.cfg": DYNAMIC.replace("/etc/zookeeper/", ""), "zoo.cfg.dynamic.100000000": THREE})
 
     class Blind(Here):

@@ -291,9 +291,11 @@ class CheckedStage(SimulatedStage):
             self._may_lose_writes = True
             self._restored = None
 
-    def begin_restore(self, words: Sequence[str]) -> RestoredData | None:
-        """Returns the restore that the command begins or continues."""
+    def begin_restore(self, words: Sequence[str], shown: str) -> RestoredData | None:
+        """Returns the restore that the command begins or continues. `shown`: its plan."""
         earlier = self._restored
+        if "later writes are kept" in shown:
+            return earlier  # it only adds the missing members
         part = chosen_part(self.world, words)
         if earlier is not None and any(map(truth.has_unfinished_recovery, self.journals.values())):
             names_backup = any(name in words for name in earlier.source.backups)
@@ -607,7 +609,7 @@ class _Watcher:
             if self._words[0] == "heal" and not self.acts:
                 self._stage.begin_heal(running.outcome)
             if self.restored is None and _kind_of(self._words) == "restore":
-                self.restored = self._stage.begin_restore(self._words)
+                self.restored = self._stage.begin_restore(self._words, running.outcome.text)
         if self.restored is not None and when == "after":
             self._stage.note_restore_act(self.restored, act)
         is_judged = not act.startswith(RECORDS) or act.startswith(("write-list", "write-dynamic-file", "write-myid"))

@@ -26,6 +26,7 @@ _FUNCTIONS = {
     "listen": "zkprov.remote.links.listen:listen",
     "logins": "zkprov.remote.start.logins:answer",
     "next_start": "zkprov.remote.start.next_start:next_start_facts",
+    "reachability": "zkprov.remote.read.reachability:main",
     "server_error": "zkprov.remote.read.server_error:answer",
     "server_setup": "zkprov.remote.read.server_setup:main",
     "server_state": "zkprov.remote.start.server_state:answer",

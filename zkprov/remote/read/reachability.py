@@ -42,4 +42,5 @@ def main(request: "dict[str, Any]") -> "dict[str, Any]":
     }
 
 
-print(json.dumps(main(globals()["ARGUMENTS"])))
+if "ARGUMENTS" in globals():
+    print(json.dumps(main(globals()["ARGUMENTS"])))

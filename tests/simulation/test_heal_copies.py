@@ -210,3 +210,12 @@ def test_a_removed_server_cannot_take_the_empty_voter_over() -> None:
     replaced = ("healthy 3", "spare zk4", "power off zk2", "wait 20s", "replace zk2 zk4", "wait 1h")
     scene = Scene(*replaced, "diverge zk1", "crash zk4", "wait 30s")
     assert scene.play("zkprov heal --keep zk1").exit_code == 0, scene.last
+
+
+def test_the_empty_voter_gets_the_release_and_the_settings_of_the_kept_side() -> None:
+    scene = scene_of(f"{ONLY_ZK3}|edit all release=3.8.6")
+    for name in ("zk1", "zk3"):
+        scene[name].files[scene[name].host.zoo_cfg] += "maxSessionTimeout=90000\n"
+    healed = scene.play(HEAL, "at after set-aside zk2: crash zk3")
+    assert healed.exit_code == 0 and scene.releases == ["", "3.9.5", "3.9.5"], healed
+    assert "maxSessionTimeout=90000" in scene["zk2"].files[scene["zk2"].host.zoo_cfg]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
 from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
@@ -47,7 +48,8 @@ from zkprov.model.repair.split_brain import Split
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.add_node.members_release import inherit_release_from_members
+from zkprov.operations.add_node.from_members import inherit_settings_from_members
+from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import BackupOfRun, copies_at_once, copy_disks
 from zkprov.operations.heal.brokers import with_brokers
@@ -64,6 +66,8 @@ from zkprov.operations.heal.plan import returning_in, split_of, why_sides_differ
 from zkprov.operations.heal.removals import COUNTER_BITS
 from zkprov.operations.heal.request import HEAL_AGAIN
 from zkprov.operations.rebuild.first_epoch import with_version
+from zkprov.operations.rebuild.release import keeping_release
+from zkprov.operations.recover.request import release_on
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import PlannedStart
@@ -332,19 +336,36 @@ class HealSteps(QuorumlessRun):
         if not (host.service.is_active() and host.data.has_folders()):
             if self._election.files:
                 self._correct_configuration(self._election)
+            # only a kept server that runs shows its heap and flags
+            self._await(lambda: self._prepare_vote(step))
             topology = self._survey_topology()
             check_one_quorum(topology, self.members, self.members, server)
-            if inherit_release_from_members(self.ensemble, step.host, topology):
-                host = self.ensemble.host(step.host)
-                take_fence(self, host, step)
-            self._install(step, host, topology)
+            files = self._files_like_kept_side(step, topology)
+            host = self.ensemble.host(step.host)
+            take_fence(self, host, step)
+            self._install(step, host, files)
         StartWatch(self, host, time_limit(self), since).wait_until(lambda facts: facts.up)
         return f"runs without data, and may vote in {self.members}"
 
-    def _install(self, step: Step, host: Host, topology: Topology) -> None:
-        release = release_of(topology) or self._listed_release(step.host)
+    def _files_like_kept_side(self, step: Step, topology: Topology) -> dict[str, str]:
+        """Gives the host in the loaded inventory the release and the settings of the kept side, and renders its files."""
+        release = release_of(topology) or self._release_on_kept_hosts(topology.survey)
+        listed = self.ensemble.inventory_host(step.host)
+        if listed.can_switch_release and not release_of(topology):
+            replace_host(self.ensemble, keeping_release(listed, release))
+        release = release or self._listed_release(step.host)
+
         server = self.plan.server(step.server)
-        files = render_member(self.ensemble, step.host, server, self.members, release, survey=topology.survey)
+        render = partial(render_member, self.ensemble, step.host, server, self.members, release, survey=topology.survey)
+        inherit_settings_from_members(self.ensemble, step.host, topology, render)
+        return render()
+
+    def _release_on_kept_hosts(self, survey: Survey) -> str:
+        """Empty if unknown. A server without a quorum reports no release, and `zkprov_release` may be outdated."""
+        releases = (release_on(self.ensemble, name) for name in self._election.hosts if survey.disk(name) is not None)
+        return next(filter(None, releases), "")
+
+    def _install(self, step: Step, host: Host, files: dict[str, str]) -> None:
         files["initialize"] = ""  # lets it vote without data
         if version := self.members.version:
             # without the version, a removed server that returns could give it a former configuration

@@ -36,7 +36,7 @@ PROGRAMS = {
     "release_actions": "server.release_actions",
     "server_error": "read.server_error",
     "server_setup": "read.server_setup",
-    "server_state": "read.server_state",
+    "server_state": "start.server_state",
     "standalone": "server.standalone",
     "stop_server": "server.stop_server",
     "volatile_places": "read.volatile_places",

@@ -141,7 +141,7 @@ class _Member:
                 command = shell_command("{} unpause {}", container.runtime, container.name)
         elif process and process.is_suspended:
             text = f"its process {process.pid} is frozen by SIGSTOP or a debugger"
-            command = f"kill -CONT {process.pid}"
+            command = shell_command("kill -CONT {}", str(process.pid))
         else:
             return None
         return Cause(CauseKind.FROZEN, text, Cure.NOTHING, (Suggestion(command, f"on {self._name}: lets it continue"),))

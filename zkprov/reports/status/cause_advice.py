@@ -44,6 +44,7 @@ def _needs_no_start(health: Health) -> bool:
 def is_explained(gate: GateResult, health: Health) -> bool:
     """Whether the gate only repeats causes, which have their own advice."""
     own = {name for name, cause in health.causes.items() if cause.kind in _OF_FILES and cause.cure is not Cure.BY_GATES}
+    own.update(name for name, cause in health.causes.items() if cause.kind is CauseKind.EMPTY_DISK)
     named = {fact.server for fact in gate.evidence}
     return gate.gate in (Gate.NEXT_START, Gate.SAME_CONFIG) and not gate.is_danger and bool(named) and named <= own
 

@@ -17,15 +17,11 @@ __all__ = ["adopted"]
 pytestmark = [pytest.mark.real, pytest.mark.timeout(2400)]
 
 
-def heap_on(old: Years, name: str) -> list[str]:
-    return re.findall(r"-Xmx\w+", started_by(old.made.machines[name]))[-1:]
-
-
 def test_a_restore_ends_well_beside_a_removed_server(adopted: Years) -> None:
     old = adopted
     first, second, removed = old.hosts[:3]
     machines = old.made.machines
-    heap = heap_on(old, "zk1")
+    zoo_cfg = old.made.host(1).zoo_cfg
     machines["zk3"].power_cut()
     wait_for(lambda: {mode(first), mode(second)} == {"leader", "follower"}, 120, "a leader")
     old.zkprov("replace-node", "zk3", "zk4", *QUICK, timeout_s=LONG_S).expect(0)
@@ -40,11 +36,9 @@ def test_a_restore_ends_well_beside_a_removed_server(adopted: Years) -> None:
         with client(first) as session:
             session.delete("/saved")
         # only its unit shows the heap of a stopped server
-        machines["zk1"].shell(f"systemctl stop zookeeper; echo maxSessionTimeout=54321 >> {first.zoo_cfg}")
+        machines["zk1"].shell(f"systemctl stop zookeeper; echo maxSessionTimeout=54321 >> {zoo_cfg}")
+        old.layout.add_flag(machines["zk1"], "-Xmx136m")
         wait_for(lambda: "leader" in (mode(second), mode(old.hosts[3])), 120, "a leader")
-        for variables in (old.made.variables, *old.made.variables["host_vars"].values()):
-            variables.pop("zkprov_heap", None)
-        old.made.of(4)
         restored = old.zkprov("backup", "restore", backup, *QUICK, timeout_s=LONG_S)
         restored.expect(0, "zk3: data moved to", "{1,2}", "add-node zk4 --wait")
         await_writes(load)
@@ -52,6 +46,6 @@ def test_a_restore_ends_well_beside_a_removed_server(adopted: Years) -> None:
     assert mode(first) == "leader" and not mode(removed)
     with client(second) as session:
         assert session.exists("/saved")
-    assert "are unknown" not in restored.said and heap_on(old, "zk1") == heap
-    machines["zk1"].shell(f"grep -x maxSessionTimeout=54321 {first.config_dir}/zoo.cfg")
+    assert "-Xmx136m" in started_by(machines["zk1"]), restored
+    machines["zk1"].shell(f"grep -x maxSessionTimeout=54321 {zoo_cfg}")
     old.zkprov("status").expect(0, "SAFE")

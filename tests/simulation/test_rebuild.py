@@ -234,3 +234,10 @@ def test_a_recovery_ends_well_beside_the_joiner_of_an_interrupted_replacement() 
 def test_it_ends_if_a_host_returns_that_may_have_been_a_member() -> None:
     scene = Scene(*REPLACING, "zkprov recover --dead zk1=fire --dead zk2=fire", "at after fence zk3: start zk1")
     assert isinstance(scene.last.error, StaleError) and not scene["zk3"].data_aside, scene.last
+
+
+def test_no_bootstrap_is_advised_if_the_first_server_dies_before_the_additions() -> None:
+    setup, command = COMMANDS["restore"]
+    scene = Scene(*setup, command, "at after unfence zk3: power off zk1")
+    assert scene.last.exit_code == 7 and "bootstrap" not in scene.last.text
+    assert "--dead zk1=WHY" in scene.play(command).text

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.copies.copy import was_read
 from zkprov.checks.health import check_health
@@ -69,10 +70,12 @@ def unfinished_additions(ensemble: Ensemble, journal: Journal, *, wait: bool) ->
         return None
 
     survey = ensemble.survey(clients=False)
+    if not serves(check_health(survey)):
+        return None
     joins = joins_of(rebuilt.begun.recovery, ensemble.inventory, wait=wait)
     missing = set(non_member_hosts(ensemble, survey)) & {*joins.voters, *joins.observers}
     has_work = missing or _unfinished_runs(journal, rebuilt.begun)
-    return rebuilt if has_work and serves(check_health(survey)) else None
+    return rebuilt if has_work else None
 
 
 def _unfinished_runs(journal: Journal, begun: UnfinishedRecovery) -> list[Run]:
@@ -135,6 +138,8 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
         if not names:
             continue
         survey = runner.ensemble.survey()
+        if topology_of(survey).live is None:
+            raise InterruptedRun("the first server no longer answers", place=survey.ensemble, remedy=STATUS)
         missing = non_member_hosts(runner.ensemble, survey)
         if wanted := [name for name in names if name in missing]:
             plan = _plan_to_add(runner, survey, wanted, msgspec.structs.replace(options, role=role))

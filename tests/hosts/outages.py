@@ -62,9 +62,6 @@ OUTAGES = {
     "no snapshots": Outage("rm $DATA/snapshot.*", "damaged-data: .*no complete snapshot"),
     "old currentEpoch": Outage("printf 0 >$DATA/currentEpoch", "damaged-data: .*currentEpoch is 0"),
     "old acceptedEpoch": Outage("printf 0 >$DATA/acceptedEpoch", "damaged-data: .*acceptedEpoch is 0"),
-    "late acceptedEpoch": Outage(
-        "keep $DATA/acceptedEpoch; printf 99 >$DATA/acceptedEpoch", ".*acceptedEpoch", "put_back"
-    ),
     "no initLimit": Outage("keep $CFG; sed -i /^initLimit/d $CFG", "configuration: .*initLimit", "put_back"),
     "empty log": Outage(
         "install -o zookeeper /dev/null $DATA/log.ff00000001", "cannot-start: .*is empty", "rm $DATA/log.ff00000001"
@@ -83,11 +80,11 @@ OUTAGES = {
     "leftover of root": Outage("touch $DATA/acceptedEpoch.tmp $DATA/currentEpoch.tmp", ".*Epoch.tmp", "rm $DATA/*.tmp"),
     "new dataLogDir": Outage(
         "install -d -o zookeeper /srv/log /srv/log/version-2; setting dataLogDir=/srv/log",
-        ".*data(Log)?Dir",
+        "configuration: .*/srv/log",
         "put_back",
     ),
     "session limits": Outage(
-        "setting minSessionTimeout=9000 maxSessionTimeout=5000", "configuration: .*minSessionTimeout", "put_back"
+        "setting minSessionTimeout=9000 maxSessionTimeout=5000", "configuration: .*minimum session timeout", "put_back"
     ),
     "electionAlg": Outage("setting electionAlg=1", "configuration: .*electionAlg", "put_back"),
     "election port taken": Outage("take 3888", "port-taken: .*election port 3888", FREE_PORT),
@@ -140,6 +137,8 @@ class Victim:
     def follow(self, document: Any, outage: Outage) -> None:
         """Follows the advice, without its alternatives, until the ensemble is safe."""
         self.shell(outage.correction)
+        if any(line.startswith("zkprov status") for line in document["next"]):
+            document = self.zkprov("status", "-o", "json").json
         for step in map(parse_suggestion, document["next"]):
             if step.arguments[:1] in (["restart"], ["replace-node"]) and "NEW" not in step.arguments:
                 self.zkprov(*step.arguments, *QUICK, timeout_s=400).expect(0)

@@ -51,10 +51,10 @@ def give_data(monkeypatch, *faults: DataFault) -> None:
     ("fault", "kind", "commands"),
     [
         ("crash zk2", "stopped", [START]),
-        ("crash zk2|lose java zk2", "cannot-start", [START]),
-        ("crash zk2|read only zk2", "cannot-start", [START]),
+        ("crash zk2|lose java zk2", "cannot-start", ["status"]),
+        ("crash zk2|read only zk2", "cannot-start", ["status"]),
         ("crash zk2|wipe zk2", "empty-disk", ["replace-node zk2 --same-host"]),
-        ("crash zk2|lose myid zk2", "configuration", [START]),
+        ("crash zk2|lose myid zk2", "configuration", ["status"]),
         ("freeze zk2", "frozen", []),
         ("partition zk2", "network", []),
     ],
@@ -104,7 +104,7 @@ def test_no_log_makes_sound_data_damaged(monkeypatch, kind):
     ("situation", "commands"),
     [
         ("crash zk2", ["replace-node zk2 --same-host"]),
-        ("crash zk2|read only zk2", [START]),
+        ("crash zk2|read only zk2", ["status"]),
         ("crash zk1, zk2", ["restart --only zk1"]),
     ],
 )

@@ -124,12 +124,16 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     steps += about_fences(health, here)
     steps += _about_unfinished_removals(topology)
     steps += _about_absent_members(topology)
-    if _are_all_hosts_empty(topology.survey):
-        return [
-            manual_step("these hosts are empty, and no server answers"),
-            Suggestion("zkprov bootstrap", "creates an ensemble on them"),
-        ]
-    return _about_emptied_disks(topology, here) or steps
+    return _about_new_hosts(topology.survey) or _about_emptied_disks(topology, here) or steps
+
+
+def _about_new_hosts(survey: Survey) -> list[Suggestion]:
+    if not _are_all_hosts_empty(survey):
+        return []
+    return [
+        manual_step("these hosts are empty, and no server answers"),
+        Suggestion("zkprov bootstrap", "creates an ensemble on them"),
+    ]
 
 
 def _about_emptied_disks(topology: Topology, here: RunsHere) -> list[Suggestion]:

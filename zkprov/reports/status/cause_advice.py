@@ -85,10 +85,11 @@ def _cure(health: Health, facts: ServerFacts, cause: Cause) -> Suggestions:
         return ()
     if cause.cure is Cure.NEW_DATA:
         return (*cause.correction, *suggest_refill(health.topology, facts.name))
+    if cause.kind is CauseKind.CONFIGURATION or facts.name in health.unstartable:
+        # a start is refused until then, and this fault may hide another one
+        return (Suggestion("zkprov status", "after that: shows how to start it"),)
     purpose = "after that" if cause.correction else "starts it again"
     if cause.kind is CauseKind.PENDING:
         purpose = "instead: tries to start it"
     start = (Suggestion(f"zkprov restart --only {facts.name}", purpose),)
-    if cause.kind is CauseKind.CONFIGURATION:
-        return start  # the rules for a start can judge only the corrected files
     return repair_before_start(health, facts, line) or start

@@ -132,6 +132,7 @@ def test_the_only_disk_is_recovered_up_to_its_damage_with_the_advised_command(ma
     refused = zkprov(*recover).expect(4, "cannot determine the last write on the disk of zk1")
     (cut,) = (line for line in (refused.out + refused.err).splitlines() if "truncate" in line)
     subprocess.run(["sh", "-c", cut], check=True)
-    zkprov(*recover).expect(0, "is rebuilt")
+    zkprov(*recover).expect(3, "backup restore", "--data-of zk1 --accept older-data")
+    zkprov(*recover, "--data-of", "zk1", "--accept", "older-data").expect(0, "is rebuilt")
     with client(host) as session:
         assert session.exists("/kept") and not session.exists("/later")

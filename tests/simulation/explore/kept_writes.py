@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from tests.simulation.explore.truth import destroyed_writes
 from tests.simulation.world.history import Transaction
 from tests.simulation.world.oracle import is_healthy
 from tests.simulation.world.world import World
@@ -53,8 +54,7 @@ class KeptWrites:
 
     def give_up_destroyed(self, world: World) -> None:
         """For writes whose last disk a fault has destroyed."""
-        stored = [machine.data.last for machine in world.machines.values() if machine.data is not None]
-        self._given_up += tuple(end for end in world.acknowledged if not any(last.contains(end) for last in stored))
+        self._given_up += tuple(destroyed_writes(world))
 
     def lost_from(self, world: World) -> list[str]:
         """The machines whose writes a healthy ensemble lacks. Writes that have continued their history count too."""

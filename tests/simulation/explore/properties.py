@@ -278,6 +278,10 @@ class CheckedStage(SimulatedStage):
         for option, value in pairwise(words):
             if option == "--dead" and (machine := self.world.machines.get(value.partition("=")[0])):
                 machine.is_written_off = True
+                self._kept_writes.forget([machine.name])
+                self._kept_writes.give_up_destroyed(self.world)
+                if self._restored is not None:
+                    self._restored.give_up_destroyed()
 
     def note_endless_command(self) -> None:
         self._violation = Violation(Promise.NO_DEAD_END, "the command does not end")

@@ -1,7 +1,7 @@
 """The promise that the printed advice leads out of a disaster, with `heal`, `recover` or `backup restore` if necessary.
 
 The operator pastes the suggested commands in their order, and runs `zkprov status` when none is left. After a plan or a
-dry run, the operator types the command itself. Of the manual steps, the operator can switch a host off and remove a fence.
+dry run, the operator types the command itself. Of the manual steps, the operator can only switch a host off.
 The operator repairs no host, and switches a broken one off before confirming it as dead.
 If no advice is left, the operator also accepts the risks that zkprov names, and then switches all broken hosts off.
 """
@@ -18,6 +18,7 @@ from tests.simulation.explore import truth
 from tests.simulation.explore.operator import ONLY_LOOK, READING_S, RISKS, STATUS, Words, progress_state
 from tests.simulation.explore.owed_writes import Copy, copies_on
 from tests.simulation.explore.properties import PREVIEWS, CheckedStage, Promise, Violation
+from tests.simulation.explore.way_out import SWITCH_OFF
 from tests.simulation.language.script import Operator
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.machine import Machine
@@ -29,9 +30,6 @@ from zkprov.operations.heal.plan import HEAL
 MOST_COMMANDS = 40
 READ = f"wait {READING_S:.0f}s"
 NOT_TYPED = ONLY_LOOK | {"salvage", "bootstrap", "retired"}
-_HOSTS = r"(zk\d+(?:, zk\d+)*)"
-_SWITCH_OFF = re.compile(rf"switch {_HOSTS} off")
-_REMOVE_FENCE = re.compile(rf"on {_HOSTS}, rm ")
 
 
 class Step(NamedTuple):
@@ -115,9 +113,7 @@ class Rescuer:
         return next(unused, "…")
 
     def _do_manual_step(self, suggestion: Suggestion) -> None:
-        if fenced := _REMOVE_FENCE.search(suggestion.purpose):
-            self._do(f"unfence {fenced[1]}")
-        if named := _SWITCH_OFF.search(suggestion.purpose):
+        if named := SWITCH_OFF.search(suggestion.purpose):
             self._switch_off(named[1].split(", "))
 
     def _switch_off(self, names: Sequence[str]) -> bool:

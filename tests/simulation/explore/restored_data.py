@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
+from tests.simulation.explore.truth import destroyed_writes
 from tests.simulation.world.history import NOTHING, Transaction
 from tests.simulation.world.machine import Data, Machine
 from tests.simulation.world.oracle import live_config
@@ -54,8 +55,7 @@ class RestoredData:
 
     def give_up_destroyed(self) -> None:
         """For writes whose last disk a fault has destroyed."""
-        stored = [machine.data.last for machine in self._world.machines.values() if machine.data is not None]
-        self._destroyed += [end for end in self._world.acknowledged if not any(last.contains(end) for last in stored)]
+        self._destroyed += destroyed_writes(self._world)
 
     @property
     def has_lost_writes(self) -> bool:

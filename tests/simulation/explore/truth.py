@@ -6,6 +6,7 @@ from math import inf
 
 from tests.simulation.edges.znodes import ledger_of
 from tests.simulation.journal import JournalFile
+from tests.simulation.world.history import Transaction
 from tests.simulation.world.links import passes
 from tests.simulation.world.machine import Machine, Server
 from tests.simulation.world.oracle import live_config
@@ -68,6 +69,13 @@ def has_overwritten_zoo_cfg(world: World) -> bool:
     """Whether a server runs with a dynamic configuration that its zoo.cfg no longer names."""
     dynamic = (server.machine for server in world.servers if server.config.version and server.reconfig_enabled)
     return any(POINTER not in machine.files.get(machine.host.zoo_cfg, POINTER) for machine in dynamic)
+
+
+def destroyed_writes(world: World) -> list[Transaction]:
+    """The ends of acknowledged histories that are on no disk, or only on hosts that are confirmed as dead."""
+    machines = [machine for machine in world.machines.values() if not machine.is_written_off]
+    stored = [machine.data.last for machine in machines if machine.data is not None]
+    return [end for end in world.acknowledged if not any(last.contains(end) for last in stored)]
 
 
 def may_start_empty(machine: Machine) -> bool:

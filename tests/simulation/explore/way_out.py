@@ -28,7 +28,7 @@ from zkprov.model.suggestion import Suggestion
 MOST_COMMANDS = 30
 LOSE_WRITES = frozenset({"backup", "heal"})
 SEEN_BY_STATUS = frozenset({"host", "disk", "mntr", "hash", "admin-server", "next-start", "links"})
-_SWITCH_OFF = re.compile(r"switch (zk\d+(?:, zk\d+)*) off")
+SWITCH_OFF = re.compile(r"switch (zk\d+(?:, zk\d+)*) off")
 _REMOVE_FENCE = re.compile(r"end it: on (zk\d+), rm ")
 _CORRECT_ADDRESS = re.compile(r"is on (zk\d+): give only its host zkprov_address: (\S+) and zkprov_quorum_port: (\d+)")
 _WAIT = re.compile(r"^wait |again, in |remain newcomers")
@@ -108,7 +108,7 @@ class WayOut:
             machine = self._world.machines[edit[1]]
             machine.host = replace(machine.host, address=edit[2], quorum_port=int(edit[3]))
             self._done.append(f"(correct the address of {edit[1]})")
-        named = _SWITCH_OFF.search(suggestion.purpose)
+        named = SWITCH_OFF.search(suggestion.purpose)
         for name in named[1].split(", ") if named else ():
             if name in self._broken and self._world.machines[name].server is not None:
                 could_write = truth.can_write(self._world)

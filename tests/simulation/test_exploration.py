@@ -21,6 +21,7 @@ from tests.simulation.explore.findings import play_all
 from tests.simulation.explore.lasting import broken_hosts, latent_faults
 from tests.simulation.explore.one_change import Case, cases, play_cases
 from tests.simulation.explore.properties import Promise
+from tests.simulation.explore.repairs import play_repairs
 from tests.simulation.explore.rules import REPLACEMENTS
 from tests.simulation.explore.selection import DISASTERS, EVERY_POINT, LASTING, Selection, fault_scenarios, jobs_of
 from tests.simulation.explore.sequences import play_sequences
@@ -189,6 +190,13 @@ def test_a_withheld_answer_permits_nothing(draw, pytestconfig):
 def test_a_lasting_fault_breaks_no_promise(scenarios, pytestconfig):
     findings = play_all(scenarios(5, pytestconfig.option.seed))
     assert findings.changes
+    assert not findings.counts, findings.as_scenarios()
+
+
+def test_the_repair_of_a_disaster_breaks_no_promise(pytestconfig):
+    disasters = range(20 if pytestconfig.option.whole else 3)
+    findings = play_repairs(disasters, pytestconfig.option.seed, points=2)
+    assert findings.scenarios >= len(disasters)
     assert not findings.counts, findings.as_scenarios()
 
 

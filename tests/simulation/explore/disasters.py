@@ -113,6 +113,8 @@ class Disaster:
 
     def _ask_for_restore(self) -> None:
         """The ensemble serves. The operator may take hosts for dead that zkprov only cannot reach."""
+        if self._layout == "static":
+            self._add("zkprov adopt --soak 1s")  # the restore of a serving ensemble demands that
         if not self._with_backup:
             self._back_up()
         self._maybe_interrupt_change()

@@ -35,7 +35,7 @@ from zkprov.model.cluster.server import Role
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step_kinds import StepKind
 
-FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list"})
+FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list", "move back"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
 DAMAGED_FILES = frozenset({"lose myid", "outdate config"})
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})

@@ -1,7 +1,7 @@
 """The promise that the printed advice leads out of a disaster, with `heal`, `recover` or `backup restore` if necessary.
 
 The operator pastes the suggested commands in their order, and runs `zkprov status` when none is left. After a plan or a
-dry run, the operator types the command itself. Of the manual steps, the operator can only switch a host off.
+dry run, the operator types the command itself. Of the manual steps, the operator can switch a host off and move folders back.
 The operator repairs no host, and switches a broken one off before confirming it as dead.
 If no advice is left, the operator also accepts the risks that zkprov names, and then switches all broken hosts off.
 """
@@ -23,13 +23,13 @@ from tests.simulation.language.script import Operator
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.machine import Machine
 from zkprov.checks.overall import Condition
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.heal.plan import HEAL
 
 MOST_COMMANDS = 40
 READ = f"wait {READING_S:.0f}s"
 NOT_TYPED = ONLY_LOOK | {"salvage", "bootstrap", "retired"}
+_MOVE_BACK = re.compile(r"move the folders .* back")
 
 
 class Step(NamedTuple):
@@ -66,6 +66,7 @@ class Rescuer:
                 elif not (is_first_look and self._follow_advice(status)):
                     break
             elif not self._takes_risks:
+                self._do(READ)  # a server may have been starting
                 self._takes_risks = True
                 self._tried.clear()
             elif not self._switch_off([m.name for m in self._world.machines.values() if _is_broken(m)]):
@@ -88,11 +89,11 @@ class Rescuer:
         return self._state() != before
 
     def _with_name_of_backup(self, outcome: CommandOutcome) -> list[Suggestion]:
-        """If a restore needs a name, the operator takes the newest one that `backup list` shows."""
-        if outcome.name != "backup" or outcome.exit_code != ExitCode.WRONG_USAGE:
+        """If a restore refers to `backup list`, the operator takes the newest backup there."""
+        if outcome.name != "backup" or "backup list" not in outcome.commands:
             return []
         newest = max((copy.backup for copy in self._sound_copies()), default="")
-        return [Suggestion(f"zkprov backup restore {newest} --dry-run")]
+        return [Suggestion(f"zkprov backup restore {newest} --dry-run")] if newest else []
 
     def _pasted(self, suggestion: Suggestion) -> Words | None:
         """None for a manual step, and for a command that only looks, or whose confirmation would be a lie."""
@@ -115,6 +116,16 @@ class Rescuer:
     def _do_manual_step(self, suggestion: Suggestion) -> None:
         if named := SWITCH_OFF.search(suggestion.purpose):
             self._switch_off(named[1].split(", "))
+        if _MOVE_BACK.search(suggestion.purpose) and self._takes_risks:
+            self._move_back(re.findall(r"zk\d+", suggestion.purpose))
+
+    def _move_back(self, named: Sequence[str]) -> None:
+        """Only if no backup is left. `named`: the hosts to choose from; empty for all."""
+        copies = self._sound_copies()
+        machines = self._world.machines
+        offered = [copy for copy in copies if copy.host in (named or machines) and machines[copy.host].data_aside]
+        if offered and not any(copy.backup for copy in copies):
+            self._do(f"move back {max(offered, key=lambda copy: copy.last.zxid).host}")
 
     def _switch_off(self, names: Sequence[str]) -> bool:
         """Returns whether one of them was switched on."""

@@ -43,7 +43,7 @@ COST_S = {
     WITHHELD: 0.8,
     WAY_OUT: 1.5,
     LATENT: 0.4,
-    REPAIRS: 3.0,
+    REPAIRS: 4.0,
     PAIRS: 3.0,
     SEQUENCES: 0.7,
 }

@@ -17,6 +17,7 @@ from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import WRITES_PER_S, Mishap, World
 from zkprov.ensemble.server_files import as_static
+from zkprov.hosts.paths import paths_to_move_aside
 from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.host import disk_mark
 from zkprov.model.survey.facts import ClientSession
@@ -192,6 +193,19 @@ def foreign_fence(world: World, machine: Machine) -> None:
 def unfence(world: World, machine: Machine) -> None:
     """No fault: the operator removes the host's fence."""
     machine.fence = None
+    world.react()
+
+
+def move_back(world: World, machine: Machine) -> None:
+    """No fault: the operator stops the server, and puts back the folders that were moved aside last."""
+    world.stop(machine)
+    if not machine.data_aside:
+        return
+    folder, machine.data = machine.data_aside.popitem()
+    ending = folder.removeprefix(machine.host.data_dir)
+    replaced = tuple(f"{path}/" for path in paths_to_move_aside(machine.host))
+    kept = {path: text for path, text in machine.files.items() if not f"{path}/".startswith(replaced)}
+    machine.files = {path.replace(ending, ""): text for path, text in kept.items()}
     world.react()
 
 

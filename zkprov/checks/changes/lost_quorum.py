@@ -188,7 +188,8 @@ def ways_to_quorum(
             parts[server_id] = MemberState.WAITS
     startable = ids_with(parts, MemberState.STARTABLE)
     if startable and (silent := silent_quorum(topology, live, recorded)):
-        return manual_step(silent.summary), *ways_despite_silence(topology, silent, startable)
+        despite_silence = ways_despite_silence(topology, silent, startable)
+        return manual_step(silent.summary), *despite_silence, *ways_without_start(topology)
 
     if _can_elect(topology, live, ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
         return _start_a_quorum(topology, live, parts)

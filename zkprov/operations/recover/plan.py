@@ -32,6 +32,7 @@ from zkprov.model.repair.recovery import Recovery, Survivor
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts, Survey
+from zkprov.model.survey.ledger_entries import RECOVERED
 from zkprov.model.text.durations import utc
 from zkprov.operations.rebuild.clearing import Clearing, plan_clearing, superseded_notes
 from zkprov.operations.rebuild.confirmations import (
@@ -49,6 +50,7 @@ from zkprov.proof.possible_configs import ServerUnderProof
 STATUS = Suggestion("zkprov status", "shows all servers")
 NO_DATA = "no member has any data left."
 MOUNT = manual_step("if a disk is only not mounted, mount it")
+MOVE_BACK = manual_step(f"if no backup is left after a restore, move the folders *.{RECOVERED}* back on one voter")
 MOST_SETS_TRIED = 5000
 """How many sets of missing servers are tried, the smallest first, to find one that completes a quorum."""
 
@@ -166,7 +168,7 @@ class _RecoveryPlanner:
             Rule.ASK_EVERY_SERVER,
             NO_DATA,
             evidence=tuple(map(describe_missing, self.copies.members)),
-            next=(MOUNT, BACKUPS),
+            next=(MOUNT, BACKUPS, MOVE_BACK),
         )
 
     def _rebuild(self, kept: Copy, clearing: Clearing) -> Recovery | Refusal:
@@ -260,12 +262,14 @@ def _with_former_disk(copy: Copy) -> ServerUnderProof:
 def _refuse_without_configuration(survey: Survey) -> Refusal:
     unread = [facts for facts in survey.servers if not has_empty_disk(facts)]
     if not unread:
-        return Refusal(Rule.ASK_EVERY_SERVER, NO_DATA, next=(MOUNT, RECOVER, BACKUPS), exit_code=ExitCode.NOT_HEALTHY)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, NO_DATA, next=(MOUNT, RECOVER, BACKUPS, MOVE_BACK), exit_code=ExitCode.NOT_HEALTHY
+        )
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         "no disk has a readable configuration.",
         evidence=tuple(f"{facts.name}: {facts.disk}" for facts in unread),
-        next=(manual_step("make the files on these hosts readable"), RECOVER, BACKUPS),
+        next=(manual_step("make the files on these hosts readable"), RECOVER, BACKUPS, MOVE_BACK),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 

@@ -16,6 +16,7 @@ from zkprov.checks.cluster.server_reports import config_on_disk, is_at
 from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
@@ -45,6 +46,7 @@ def status_advice(health: Health, here: RunsHere) -> list[Suggestion]:
         or _about_standalone_server(health.topology.survey)
         or _about_blocking_run(health, here)
         or _about_outage_without_inventory(health, here)
+        or _about_silent_and_empty_hosts(health.topology, here)
         or _about_gates(health, here)
     )
 
@@ -90,6 +92,20 @@ def _about_outage_without_inventory(health: Health, here: RunsHere) -> list[Sugg
     return steps
 
 
+def _about_silent_and_empty_hosts(topology: Topology, here: RunsHere) -> list[Suggestion]:
+    """No host that answers is a member, as when the first server of a rebuild is lost before another one has joined."""
+    servers = [facts for facts in topology.survey.servers if not facts.is_gone_as_wanted]
+    if topology.live is not None or here.has_bootstrap_fence or any(facts.up for facts in servers):
+        return []
+    silent = [facts.name for facts in servers if facts.disk.is_unanswered]
+    if not silent or not any(facts.disk.outcome is FactOutcome.ABSENT for facts in servers):
+        return []
+    return [
+        *suggest_reaching(silent),
+        Suggestion("zkprov recover", "only if an ensemble ran there, and its disks are destroyed"),
+    ]
+
+
 def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     topology = health.topology
     is_unsafe = health.condition is Condition.UNSAFE
@@ -98,12 +114,7 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
         failing = [gate for gate in failing if gate.gate != Gate.RELEASE]  # an upgrade would be refused
     remedies = [gate.next for gate in failing if gate.next and not is_explained(gate, health)]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
-        # other advice would start servers with the wrong zoo.cfg
-        if to_quorum := ways_without_start(topology):
-            return list(to_quorum)  # the repair of zoo.cfg needs a quorum with data
-        for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
-        otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
-        return [*for_reinstalled, *otherwise, REPAIR_ZOO_CFG]
+        return _about_overwritten_files(topology)
     unstartable = health.unstartable | unloadable(health)
     if not is_unsafe and (to_quorum := ways_to_quorum(topology, unstartable, recorded=here.members)):
         return _about_lost_quorum(health, here, to_quorum)
@@ -147,6 +158,15 @@ def _about_emptied_disks(topology: Topology, here: RunsHere) -> list[Suggestion]
         manual_step(f"the disks of {names} are empty: if they are only not mounted, mount them"),
         Suggestion("zkprov backup restore --dry-run", "otherwise: shows how a backup would be restored"),
     ]
+
+
+def _about_overwritten_files(topology: Topology) -> list[Suggestion]:
+    """Other advice would start servers with the wrong zoo.cfg."""
+    if to_quorum := ways_without_start(topology):
+        return list(to_quorum)  # the repair of zoo.cfg needs a quorum with data
+    for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
+    otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
+    return [*for_reinstalled, *otherwise, REPAIR_ZOO_CFG]
 
 
 def _about_lost_quorum(health: Health, here: RunsHere, to_quorum: Suggestions) -> list[Suggestion]:

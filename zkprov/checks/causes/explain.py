@@ -82,7 +82,10 @@ class _Member:
         return self._logged_error() or self._busy(process) or self._stuck(process)
 
     def _why_down(self) -> Cause:
-        if certain := self._files() or self._obstacle() or self._data():
+        # the survey also reports a damaged epoch, as a mistake in a file
+        is_damaged = damage_of(self._topology, self._name, self._answers.data) is not None
+        in_files = None if is_damaged else self._files()
+        if certain := in_files or self._obstacle() or self._data():
             return certain
         if not self._answers.is_complete:
             return self._pending()
@@ -114,7 +117,7 @@ class _Member:
             return None
         mistakes = (*why_start_fails(disk, self._release), *disk.unexpected_problems)
         if correct_id := suggest_correcting_id(self._name, disk, line):
-            text = mistakes[0] if mistakes and disk.is_myid_unusable else why
+            text = "its myid cannot be read, or has no server id" if disk.is_myid_unusable else why
             return Cause(CauseKind.CONFIGURATION, text, Cure.START, (correct_id,))
         if mistakes and disk.has_data:
             correct = manual_step(f"correct that on {self._name}; compare its files with those of another member")

@@ -6,7 +6,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.damaged_data import DataDamage, damage_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_state
-from zkprov.model.host.start_facts import UNTRIED
+from zkprov.model.host.start_facts import UNTRIED, StartPart
 
 
 def known_damage(ensemble: Ensemble, topology: Topology, name: str) -> DataDamage | None:
@@ -18,4 +18,7 @@ def known_damage(ensemble: Ensemble, topology: Topology, name: str) -> DataDamag
         if state and state.data:
             return damage_of(topology, name, state.data)
     start = ensemble.hosts.read_next_start(name, UNTRIED).value
-    return damage_of(topology, name, start.data) if start else None
+    # new data does not help a server that cannot write
+    if start is None or any(obstacle.part is StartPart.DATA for obstacle in start.obstacles):
+        return None
+    return damage_of(topology, name, start.data)

@@ -57,6 +57,8 @@ def _about_incidents_and_repair(health: Health, here: RunsHere) -> list[Suggesti
         return unfinished
     steps = [manual_step(ADVICE_DURING_SPLIT)] if any(len(incident.sides) > 1 for incident in health.incidents) else []
     steps += unfinished
+    if all(incident.weak for incident in health.incidents):
+        steps += corrections(health)
     steps += [step for incident in health.incidents for step in incident.steps]
     return list(each_once(*steps))
 

@@ -63,3 +63,11 @@ def test_the_unacknowledged_writes_of_a_crashed_leader_raise_no_alarm(layout, th
     scene = scene_of(f"{layout} 3|wait 1h|partition zk3|wait 5s|crash zk3|mend|wait 1h|{then}|status")
     assert paste(scene, "restart --only").exit_code == 0
     assert scene.play("status").exit_code == 0
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_a_clock_that_was_set_back_since_the_election_raises_no_alarm(layout):
+    scene = scene_of(f"{layout} 3|bounce zk3|wait 5m")
+    scene.world.leaders[0].data.epoch_at += 3600
+    assert scene.play("crash zk1", "wait 20s", "status").exit_code == 0
+    assert paste(scene, "restart --only").exit_code == 0

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.server_reports import leads, uptime_s
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.all_copies import Copies
 from zkprov.checks.copies.copy import Copy, CopyKind
@@ -48,6 +48,9 @@ def dropped_under_leader(topology: Topology, stopped: ServerFacts) -> DroppedWri
     if any(left_at >> 32 > epoch for left_at, _ in of_leader.jumps):
         # there was more than one election since
         of_leader = replace(of_leader, jumps=_jump_of_others(topology, stopped))
+    if _has_led_since(topology, files_of(stopped)):
+        # the leader's clock may have been set back since its election
+        of_leader = replace(of_leader, elected_ms=0)
 
     more = surplus(own, of_leader)
     # the leader may have been asked before the member's last write
@@ -56,6 +59,16 @@ def dropped_under_leader(topology: Topology, stopped: ServerFacts) -> DroppedWri
     if more.after is None:
         return DroppedWrites(f"the ensemble has begun epoch {epoch} again", were_committed=True)
     return DroppedWrites(f"the ensemble continued from {more.after:#x}", _has_committed(own, more))
+
+
+def _has_led_since(topology: Topology, stopped: History) -> bool:
+    """Whether there was no election and no start after the last write in `stopped`. Setting a clock changes no uptime."""
+    serving = [facts for facts in topology.members if facts.serving]
+    if stopped.last_s is None or any(was_started_after(facts, stopped) for facts in serving):
+        return False
+    since_write_s = topology.survey.began - stopped.last_s
+    uptimes = filter(None, map(uptime_s, filter(leads, serving)))
+    return any(uptime > since_write_s for uptime in uptimes)
 
 
 def was_started_after(facts: ServerFacts, other: History) -> bool:

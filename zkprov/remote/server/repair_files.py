@@ -4,7 +4,7 @@ import os
 import re
 import zlib
 
-from ..files.data_format import LogReader
+from ..files.data_format import SMALLEST_RECORD, LogReader
 from ..files.history import list_data_files
 from ..files.records import write
 from ..files.safe_files import list_folder, may_read, open_file, status_of
@@ -76,7 +76,11 @@ def logged_transaction(folder: str, zxid: "Optional[int]") -> "List[int]":
 
 
 def transactions_in(path: bytes) -> "Iterator[Tuple[int, int]]":
-    """Zxid and checksum of each intact transaction in a log."""
+    """Zxid and checksum of each intact transaction in a log.
+
+    Only its header counts, which has its session and its time. Servers of other releases, or without digests, log the rest
+    differently.
+    """
     with open_file(path) as file:
         for _, zxid, body in LogReader(file, skipped=lambda _: None):
-            yield zxid, zlib.adler32(body)
+            yield zxid, zlib.crc32(body[:SMALLEST_RECORD])

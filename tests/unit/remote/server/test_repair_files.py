@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from pathlib import Path
 
 import pytest
@@ -17,7 +18,8 @@ def write_log(folder: Path, first: int, count: int, end: bytes = bytes(100)) -> 
 
 
 def checksum_of(zxid: int) -> int:
-    return int.from_bytes(txn(zxid)[:8])
+    header = txn(zxid)[12:44]
+    return zlib.crc32(header)
 
 
 @pytest.mark.parametrize("end", [b"", bytes(100), txn(0x30)[:44]], ids=["none", "zeros", "torn"])
@@ -29,6 +31,15 @@ def test_finds_transactions_across_logs(tmp_path: Path, end: bytes) -> None:
     assert logged_transaction(str(tmp_path), None) == [0x21, checksum_of(0x21)]
     assert logged_transaction(str(tmp_path), 0xA) == [0xA, checksum_of(0xA)]
     assert [logged_transaction(str(tmp_path), zxid) for zxid in (0x8, 0xC, 0x30)] == [[], [], []]
+
+
+def test_a_transaction_has_one_checksum_with_and_without_its_digest(tmp_path: Path) -> None:
+    def logged(record: bytes) -> list[int]:
+        (tmp_path / "log.9").write_bytes(log(padding=0) + record)
+        return logged_transaction(str(tmp_path), 0x9)
+
+    digest_bytes = 12
+    assert logged(txn(0x9, size=40)) == logged(txn(0x9, size=40 + digest_bytes)) != []
 
 
 def test_finds_the_highest_version_in_any_folder(tmp_path: Path) -> None:

@@ -50,6 +50,7 @@ EXEMPT = {
     ("operations/remove_node/steps.py:_reconfigure", VOTE): "it takes a vote away",
     ("operations/remove_node/steps.py:_stop_for_good", STOP): "its server is no member any more",
     ("operations/replace_node/new_disk_steps.py:_configure_and_start", STOP): "its server has not joined",
+    ("operations/replace_node/refill_steps.py:_await_sync", STOP): "its server has no data",
     ("operations/replace_node/refill_steps.py:_stop_failing_server", STOP): "its server does not serve",
     ("operations/restart/handover.py:_give_vote_back", VOTE): "it returns the vote that the step took",
     ("operations/restart/handover.py:_take_vote", VOTE): "it takes a vote away",

@@ -7,6 +7,7 @@ import pytest
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.every_point import points_of
 from tests.simulation.scene import Scene
+from zkprov.operations.replace_node import refill_steps
 
 REFILL = "replace zk1 --same-host"
 DAMAGED = ("crash zk1", "damage log zk1", "wait 5s")
@@ -141,4 +142,22 @@ def test_the_advice_for_a_damaged_log_is_the_cure(first: str, layout: str) -> No
     scene = Scene(f"{layout} 3", *DAMAGED, first)
     assert "mv " not in repr(scene.last)
     scene.play("follow")
+    assert is_safe(scene)
+
+
+def test_a_server_whose_start_script_removes_the_line_is_stopped(monkeypatch) -> None:
+    scene = Scene("static 3", *EMPTY, checked=False)
+    before = zoo_cfg(scene)
+    start_server = refill_steps.start_server
+
+    def start_with_script(*args):
+        scene["zk1"].files[scene["zk1"].host.zoo_cfg] = before
+        return start_server(*args)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(refill_steps, "start_server", start_with_script)
+        outcome = scene.play(REFILL, "at after start zk1: partition zk1")
+    assert outcome.exit_code and scene["zk1"].server is None, outcome.text
+
+    scene.play("mend", "status", "follow")
     assert is_safe(scene)

@@ -43,7 +43,7 @@ def refill(run: ActiveRun, step: Step) -> str:
     if not (step.begun and _may_keep_running(health, step)):
         _empty_disk(run, host, step, health)
         _start(run, host, step)
-    await_serving(run, host, step, began)
+    _await_sync(run, host, step, began)
 
     summary = finish_return(run, step, began)
     host.files.put_back(run.holder, running=True)
@@ -113,6 +113,21 @@ def _start(run: ActiveRun, host: Host, step: Step) -> None:
         _check_cannot_vote(step, disk)
     run.events.emit(Acting(what=f"{step.host}: start"))
     start_server(run, step, host.service.start)
+
+
+def _await_sync(run: ActiveRun, host: Host, step: Step, began: float) -> None:
+    """Stops the server if it waits with a vote. A start script may have written zoo.cfg again."""
+
+    def may_vote_empty() -> bool:
+        disk = run.ensemble.survey([step.host], clients=False).disk(step.host)
+        return disk is not None and is_blank(disk) and disk.autocreate
+
+    if await_serving(run, host, step, began, cannot_join=may_vote_empty):
+        return
+    host.service.stop(STOP_S)
+    what = f"its zoo.cfg lost {NO_EMPTY_VOTE} at the start, so zkprov has stopped it again"
+    keep = manual_step(f"keep the start script of {step.host} from writing zoo.cfg")
+    _obey(step, StartBlocker(Rule.EMPTY_JOINER, what, (keep,)))
 
 
 def _check_cannot_vote(step: Step, disk: Disk | None) -> None:

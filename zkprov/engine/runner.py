@@ -16,6 +16,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.health import Condition, check_health
 from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error
 from zkprov.engine.admission.staleness import (
@@ -48,9 +49,9 @@ from zkprov.ensemble.surveys.moved_members import locate_moved_members, survey_a
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
-from zkprov.model.errors import NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.errors import NoAnswerError, NotHealthyError, UnreachableError, Unsafe, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import RESUME, STATUS
+from zkprov.model.suggestion import RESUME, STATUS, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.options import check_options
 from zkprov.plan.parts import part_at
@@ -285,6 +286,7 @@ class Runner:
         with open_write_access(self, survey) as access:
             ledger_run = reconcile_with_ledger(self, access.ledger)
             if ledger_run is None:
+                _check_not_split(survey)
                 return None
             # this may ask the operator; no other run must wait for the lock meanwhile
             self.acceptance.accept(ledger_run, access.ledger, run_id)
@@ -470,3 +472,11 @@ class Runner:
 
     def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:
         return RunDocument(run=plan.id, state=state, head=head, attempt=attempt, who=self.who, plan=plan)
+
+
+def _check_not_split(survey: Survey) -> None:
+    """Raises `Unsafe` if there are two leaders. The ledger may then lack a heal that is unfinished."""
+    health = check_health(survey)
+    if len(health.leaders) > 1 and health.condition is Condition.UNSAFE:
+        elsewhere = manual_step("if a heal was interrupted, resume it on the machine where it began")
+        raise Unsafe("no run was found, but there are two leaders", place=survey.ensemble, remedy=(STATUS, elsewhere))

@@ -613,7 +613,7 @@ class _Watcher:
             if self._words[0] == "heal" and not self.acts:
                 self._stage.begin_heal(running.outcome)
             if self.restored is None and _kind_of(self._words) == "restore":
-                self.restored = self._stage.begin_restore(self._words, running.outcome.text)
+                self.restored = self._stage.begin_restore(self._words, running.outcome.render())
         if self.restored is not None and when == "after":
             self._stage.note_restore_act(self.restored, act)
         is_judged = not act.startswith(RECORDS) or act.startswith(("write-list", "write-dynamic-file", "write-myid"))

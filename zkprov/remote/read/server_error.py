@@ -146,6 +146,8 @@ def since_last_start(text: str, starts: int) -> str:
 def public_line(text: str) -> str:
     """The text without secrets and control characters, and not too long."""
     public = public_text("".join(char if char.isprintable() else " " for char in text))
+    # a shell takes the rest of a password for a command, if it has a blank and no quotes
+    public = re.sub(r"(?<=[0-9]: )(?!(?:\S*/)?java: )\S+(?=: (?:command )?not found)", "…", public)
     return public if len(public) <= MOST else public[: MOST - KEPT_END - 1] + "…" + public[-KEPT_END:]
 
 

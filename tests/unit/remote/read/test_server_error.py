@@ -236,3 +236,9 @@ def test_a_long_cause_keeps_the_name_of_its_file() -> None:
     said = public_line("Unable to auto-detect store file type from file name: " + "/folder" * 50 + "/KEY.PEM")
     assert len(said) == MOST
     assert said.startswith("Unable to auto-detect") and said.endswith("/folder/KEY.PEM")
+
+
+@pytest.mark.parametrize("line", ["java.env: line 3: {}: command not found", "sh: 3: {}: not found"])
+def test_a_word_that_a_shell_takes_for_a_command_is_hidden(line):
+    assert public_line(line.format("hunter2")) == line.format("…")
+    assert public_line(line.format("/usr/bin/java")) == line.format("/usr/bin/java")

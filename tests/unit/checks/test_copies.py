@@ -106,3 +106,8 @@ def test_a_side_that_an_earlier_heal_gave_up_is_not_newer_data(run: str, made_at
     known = BeyondSurvey(extents={"zk1": DataExtent(zxid=FORK, last_ms=5000)}, backups=[SavedData(backup)])
     copies = copies_of(healthy(3).down(2, 3).looking(1).topology, known)
     assert bool(copies.ahead_of(copies.members[0])) is is_ahead
+
+
+def test_a_former_leader_whose_clock_was_ahead_is_no_fork():
+    former = Writes(0x100000050, last_ms=900_000)
+    assert surplus(former, Writes(0x200000010, last_ms=1000, jumps=((0x100000050, 0x200000001),))) is None

@@ -40,7 +40,8 @@ class LostByElection(NamedTuple):
 def dropped_under_leader(topology: Topology, stopped: ServerFacts) -> DroppedWrites | None:
     """What the member `stopped` drops when it joins the present leader; None if the disks show nothing."""
     leader = next(filter(leads, topology.members), None)
-    own = writes_in_survey(stopped)
+    clients = sum(facts.srvr.value.connections for facts in topology.members if facts.srvr.value)
+    own = writes_in_survey(stopped, clients)
     of_leader = writes_in_survey(leader) if leader else None
     if stopped.serving or own is None or of_leader is None:
         return None

@@ -80,7 +80,9 @@ def surplus(one: Writes, other: Writes) -> Surplus | None:
             were_committed = one.committed > left_at or _count_after(one, left_at) > MOST_IN_FLIGHT
             return Surplus(Difference.FORKED if were_committed else Difference.IN_FLIGHT, left_at)
     # within one history, a lower zxid is never written later
-    if other.last_ms and one.last_ms > other.last_ms + CLOCKS_APART_MS:
+    is_later = 0 < other.last_ms < one.last_ms - CLOCKS_APART_MS
+    is_contained = any(left_at >> 32 == one.zxid >> 32 and left_at >= one.zxid for left_at, _ in other.jumps)
+    if is_later and not is_contained:
         return Surplus(Difference.FORKED)
     return None
 
@@ -112,8 +114,8 @@ def files_of(facts: ServerFacts) -> History:
     return facts.disk.value.history if facts.disk.value else History()
 
 
-def writes_in_survey(facts: ServerFacts) -> Writes | None:
-    """What the server's answers and its files show; None if they show no write."""
+def writes_in_survey(facts: ServerFacts, clients: int = 0) -> Writes | None:
+    """What the server's answers and its files show; None if they show no write. `clients`: of the whole ensemble."""
     files = files_of(facts)
     if srvr := facts.srvr.value:
         served = Writes(srvr.zxid, committed=srvr.zxid, identity=facts.identity.value)
@@ -125,18 +127,19 @@ def writes_in_survey(facts: ServerFacts) -> Writes | None:
         files.end,
         is_exact=files.last is not None or not files.logs,
         last_ms=int((last_s or 0) * 1000),
-        committed=_committed_on_disk(facts, files.end),
+        committed=_committed_on_disk(facts, files.end, clients),
         jumps=files.jumps,
     )
 
 
-def _committed_on_disk(facts: ServerFacts, end: int) -> int:
+def _committed_on_disk(facts: ServerFacts, end: int, clients: int = 0) -> int:
     """Only so many writes can wait for their commit, and only for so long.
 
     A snapshot proves nothing, because a server takes one as soon as it wins an election, even if it never gets a quorum.
     """
     by_time = files_of(facts).committed if sync_limit_s(facts) < COMMITTED_AFTER_S else None
-    by_number = end - most_open_writes(facts)
+    # beyond the limit, each client can add one request and the end of its session
+    by_number = end - most_open_writes(facts) - 2 * clients
     is_in_last_epoch = by_number >> 32 == end >> 32
     return max(by_time or 0, by_number if is_in_last_epoch else 0)
 

@@ -19,6 +19,7 @@ from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.one_quorum import suggest_clearing_former
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
@@ -175,7 +176,8 @@ def _about_lost_quorum(health: Health, here: RunsHere, to_quorum: Suggestions) -
     if here.has_bootstrap_fence:
         return about_fences(health, here)  # only the bootstrap may start its first server
     of_starts = health.gate(Gate.NEXT_START).next if health.unstartable else ()
-    return list(each_once(*of_starts, *corrections(health), *to_quorum))
+    of_proof = suggest_clearing_former(health.topology) if health.gate(Gate.ONE_QUORUM).stops else ()
+    return list(each_once(*of_starts, *corrections(health), *of_proof, *to_quorum))
 
 
 def _about_superseded_members(topology: Topology) -> Suggestions:

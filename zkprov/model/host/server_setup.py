@@ -24,7 +24,7 @@ class Supervised(msgspec.Struct, frozen=True):
 
 
 class ContainerSetup(msgspec.Struct, frozen=True):
-    """The container of a running server. If neither Compose nor a unit starts it, `compose_files` and `unit` are empty.
+    """The container of a server. If neither Compose nor a unit starts it, `compose_files` and `unit` are empty.
 
     `published`: each port in the container with its port on the host; None if it uses the host's network
     `has_mounted_file`, `has_mounted_folder`: whether the host has zoo.cfg, and the folder with it
@@ -122,8 +122,8 @@ class ServerSetup(msgspec.Struct, frozen=True):
 
     @property
     def has_unknown_start(self) -> bool:
-        """Whether neither a process nor a unit shows what starts it, and with which Java."""
-        return not self.pid and not self.unit
+        """Whether no process, unit or container shows what starts it, and with which Java."""
+        return not (self.pid or self.unit or self.container)
 
     @property
     def config_dir(self) -> str:
@@ -144,7 +144,7 @@ class HostSetup(msgspec.Struct, frozen=True):
     """The servers of one host that were asked for.
 
     `others`: further ones that run there
-    `installed`: the servers that its units and files describe, whether they run or not
+    `installed`: the servers that its units, files and stopped containers describe, whether they run or not
     `hostname`: what the host calls itself
     `hidden`: whether it hides the processes of other users
     `problem`, `remedy`: why the host was not read, and what to do

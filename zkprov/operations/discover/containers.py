@@ -8,7 +8,7 @@ from typing import Any
 from zkprov.model.host.server_setup import ContainerSetup, ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.operations.discover.matching import own_line_of
+from zkprov.operations.discover.matching import client_port_of
 
 CONTAINER_FIELDS = (
     "container_name",
@@ -67,7 +67,7 @@ def ways_to_reach(servers: Iterable[ServerSetup]) -> Iterator[Suggestion]:
     """For each server in a container, the port of its host to ask, or the line that its definition lacks for that."""
     for server in sorted(servers, key=lambda server: server.my_id or 0):
         container = server.container
-        port = _client_port_of(server)
+        port = client_port_of(server)
         if container is None or port is None:
             continue
         if on_host := container.port_on_host(port):
@@ -79,12 +79,3 @@ def ways_to_reach(servers: Iterable[ServerSetup]) -> Iterator[Suggestion]:
         else:
             change = f"add `-p {ports}` to its command"
         yield manual_step(f"the container {container.name} does not publish its client port: {change}")
-
-
-def _client_port_of(server: ServerSetup) -> int | None:
-    """In its container; None if unknown."""
-    line = own_line_of(server)
-    if line is not None and line.client is not None:
-        return line.client.port
-    port = server.settings.get("clientPort", "")
-    return int(port) if port.isdecimal() else None

@@ -57,22 +57,30 @@ class SetupReader:
         reaches = [resolved.get(reach, reach) for reach in reaches]
         self._read_hosts(zip(reaches, wanted, strict=True))
 
-        # a stopped server probably has its file where the running ones have theirs
-        running = [server for host in self._setups.values() for server in host.servers if not server.contained]
-        by_files = Wanted(frozenset(), tuple(sorted({server.zoo_cfg for server in running})), installed=True)
-        self._read_hosts(
-            (reach, by_files)
-            for (line, facts), reach in zip(known, reaches, strict=True)
-            if is_stopped(self._setups[reach], line, facts)
-        )
+        members = self._match(known, reaches, lines_resolve)
+        if stopped := [member for member in members if member.setup is None and not member.answers]:
+            self._read_installed(stopped, members)
+            members = self._match(known, reaches, lines_resolve)
+        return members
 
+    def _read_installed(self, stopped: Sequence[Member], members: Sequence[Member]) -> None:
+        """A stopped server probably has its file where the running ones have theirs, or its container beside theirs."""
+        running = [member.setup for member in members if member.setup and member.setup.pid]
+        files = sorted({server.zoo_cfg for server in running if not server.contained})
+        wanted = Wanted(frozenset(), tuple(files), installed=True)
+        in_projects = [member for member in members if member.setup and _project_of(member.setup)]
+        self._read_hosts((member.reach, wanted) for member in (*stopped, *in_projects) if not member.host.problem)
+
+    def _match(
+        self, known: Sequence[Known], reaches: Sequence[str], lines_resolve: Sequence[bool]
+    ) -> tuple[Member, ...]:
         members = []
         for (line, facts), reach, line_resolves in zip(known, reaches, lines_resolve, strict=True):
             host = self._setups[reach]
             setup = only_server(reach or "this machine", host, line, facts)
             tunnel = reach != THIS_MACHINE and not (line_resolves and addresses_of(reach))
             members.append(Member(name="", line=line, facts=facts, reach=reach, tunnel=tunnel, host=host, setup=setup))
-        return with_neighbours(members)
+        return with_neighbours(without_leftovers(members))
 
     def _candidate_addresses(self, known: Known) -> list[str]:
         """The names and addresses by which SSH may reach a member's host, the best first; or `THIS_MACHINE`.
@@ -99,10 +107,9 @@ class SetupReader:
 
     def _earlier_name(self, line: Server | None) -> str:
         """The name by which the host of this member was read before its line was known; empty if it was not."""
-        for name, host in self._setups.items():
-            if line and any(runs_member(server, line) for server in (*host.servers, *host.installed)):
-                return name
-        return ""
+        running = [(name, server) for name, host in self._setups.items() for server in host.servers]
+        installed = [(name, server) for name, host in self._setups.items() for server in host.installed]
+        return next((name for name, server in running + installed if line and runs_member(server, line)), "")
 
     def _read_first_reachable(self, candidates: Sequence[Sequence[str]], wanted: Sequence[Wanted]) -> list[str]:
         """For each member, the first of its candidate addresses that works; otherwise the first one."""
@@ -170,7 +177,7 @@ def wanted_for(line: Server | None, facts: ServerFacts | None) -> Wanted:
     return Wanted(ports, names=names)
 
 
-def is_stopped(host: HostSetup, line: Server | None, facts: ServerFacts | None) -> bool:
+def _is_stopped(host: HostSetup, line: Server | None, facts: ServerFacts | None) -> bool:
     """Whether the member does not answer, and its host shows no process for it."""
     if host.problem or host.hidden or (facts is not None and facts.up):
         return False
@@ -180,7 +187,7 @@ def is_stopped(host: HostSetup, line: Server | None, facts: ServerFacts | None) 
 def only_server(name: str, host: HostSetup, line: Server | None, facts: ServerFacts | None) -> ServerSetup | None:
     """The process that is this member, or its files if it is stopped. Raises `NotHealthyError` if several processes fit."""
     client = facts.client if facts else None
-    if is_stopped(host, line, facts):
+    if _is_stopped(host, line, facts):
         return stopped_server(host, line, client)
     servers = matching_servers(host, line, client)
     if len(servers) > 1:
@@ -212,6 +219,16 @@ def read_hosts(ensemble: Ensemble, wanted: Sequence[tuple[InventoryHost, Wanted]
     return dict(zip(names, setups, strict=True))
 
 
+def without_leftovers(members: Sequence[Member]) -> list[Member]:
+    """A stopped server counts only if it is of a kind that runs. A move into containers, or out of them, leaves old data behind."""
+    kinds = {member.setup.contained for member in members if member.setup and member.setup.pid}
+
+    def is_leftover(setup: ServerSetup | None) -> bool:
+        return setup is not None and bool(kinds) and setup.contained not in kinds
+
+    return [msgspec.structs.replace(member, setup=None) if is_leftover(member.setup) else member for member in members]
+
+
 def with_neighbours(members: Sequence[Member]) -> tuple[Member, ...]:
     """The members. One that was not found gets the host of another member, if that has its container."""
     return tuple(_beside_another(member, members) for member in members)
@@ -233,7 +250,8 @@ def _beside_another(member: Member, members: Sequence[Member]) -> Member:
 def _servers_in_project_of(member: Member) -> list[ServerSetup]:
     """Another project of the host may have the same names and ids."""
     project = _project_of(member.setup) if member.setup else ""
-    return [server for server in member.host.servers if project and _project_of(server) == project]
+    servers = (*member.host.servers, *member.host.installed)
+    return [server for server in servers if project and _project_of(server) == project]
 
 
 def _project_of(server: ServerSetup) -> str:

@@ -30,11 +30,30 @@ def matching_servers(host: HostSetup, line: Server | None, client: HostPort | No
 
 def stopped_server(host: HostSetup, line: Server | None, client: HostPort | None) -> ServerSetup | None:
     """The member among the installed servers. None if several fit, because one may be a release that was left behind."""
-    agreeing = [server for server in host.installed if server.my_id is not None and _files_agree(server, line, client)]
-    with_unit = [server for server in agreeing if server.unit]
+    agreeing = [server for server in host.installed if _may_be_member(server, line, client)]
     where_expected = [server for server in agreeing if server.same]
-    best = with_unit or where_expected or agreeing
+    with_starter = [server for server in agreeing if not server.has_unknown_start]
+    best = where_expected or with_starter or agreeing
     return best[0] if len(best) == 1 else None
+
+
+def _may_be_member(stopped: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
+    if stopped.my_id is None:
+        return False
+    if stopped.container is None or client is None:
+        return _files_agree(stopped, line, client)
+    port = client_port_of(stopped)
+    is_published = port is not None and stopped.container.port_on_host(port) == client.port
+    return is_published and (line is None or line.id == stopped.my_id)
+
+
+def client_port_of(server: ServerSetup) -> int | None:
+    """By its files, and so within its container; None if unknown."""
+    line = own_line_of(server)
+    if line is not None and line.client is not None:
+        return line.client.port
+    port = server.settings.get("clientPort", "")
+    return int(port) if port.isdecimal() else None
 
 
 def _is_contained_member(server: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
@@ -114,10 +133,9 @@ def _is_reached(listening: str, resolved: tuple[str, ...]) -> bool:
 
 
 def _files_agree(server: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
-    own_line = own_line_of(server)
     if line is None:
-        port = str(own_line.client.port) if own_line and own_line.client else server.settings.get("clientPort")
-        return client is not None and port == str(client.port)
+        return client is not None and client_port_of(server) == client.port
+    own_line = own_line_of(server)
     if own_line is None or own_line.id != line.id:
         return False
     own_ports = {address.election_port for address in own_line.addresses}

@@ -206,11 +206,12 @@ def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, Invent
     hosts = [host for host in inventory.hosts if not topology.is_gone(host)]
     setups |= read_hosts(ensemble, [(host, _wanted_by_inventory(host)) for host in hosts if host.is_absent])
 
-    idle = [host for host in present if not setups[host.name].servers and not setups[host.name].problem]
+    silent = {facts.name for facts in topology.survey.servers if not facts.up}
+    idle = [host for host in present if host.name in silent and not setups[host.name].problem]
     setups |= read_hosts(ensemble, [(host, _wanted_by_inventory(host, installed=True)) for host in idle])
 
     servers = [server for setup in setups.values() for server in setup.servers]
-    stopped = [server for setup in setups.values() for server in setup.installed if server.same]
+    stopped = [stopped_server(setups[host.name], None, host.client) for host in idle]
     live = _reported_configuration(topology) or members_on_disks(servers or stopped)
     if live is None:
         raise _no_configuration_error(setups)

@@ -1,8 +1,9 @@
-"""Finds the container of a running server: its mounts, its ports, its image, and what starts it."""
+"""Finds the container of a server: its mounts, its ports, its image, and what starts it."""
 
 import contextlib
 import json
 import os
+import re
 import shutil
 
 from ..files.zoo_cfg import properties
@@ -12,7 +13,7 @@ from .compose import ENV_FILE, PROJECT, SERVICE, labelled_files, labelled_paths
 from .compose_definition import OWN_FILES
 from .paths import mounts_of, path_on_host, with_host_paths
 from .runtime import labels_of, name_of, output_of, with_lasting_sources
-from .server import is_in, zoo_cfg_of
+from .server import is_in, view_of, zoo_cfg_of
 from .unit import unit_that_starts
 from .view import ContainerView
 
@@ -21,14 +22,16 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Tuple
 
 RUNTIMES = ("docker", "podman")
+USUAL_FILES = ("/conf/zoo.cfg", "/opt/bitnami/zookeeper/conf/zoo.cfg", "/etc/kafka/zookeeper.properties")
+"""Where the official image, Bitnami's and Confluent's have the configuration."""
 
 
-def running_containers() -> "List[Tuple[str, Dict[str, Any]]]":
-    """The runtime and the description of each running container. A runtime that does not answer has none."""
+def list_containers(*options: str) -> "List[Tuple[str, Dict[str, Any]]]":
+    """The runtime and the description of each container that `ps` lists. A runtime that does not answer has none."""
     containers = []  # type: List[Tuple[str, Dict[str, Any]]]
     for runtime in filter(shutil.which, RUNTIMES):
         try:
-            ids = output_of([runtime, "ps", "--quiet"]).split()
+            ids = output_of([runtime, "ps", "--quiet", *options]).split()
             inspected = json.loads(output_of([runtime, "container", "inspect", *ids])) if ids else []
         except (Problem, ValueError):
             continue
@@ -45,15 +48,38 @@ def describe_contained(
     if not found:
         return None
     runtime, inspected = found[0]
+    return describe_container(runtime, inspected, command)
+
+
+def describe_stopped() -> "List[Dict[str, Any]]":
+    """Like `describe_contained`, for each stopped container that has a configuration at a usual place."""
+    setups = []
+    for runtime, inspected in list_containers("--all"):
+        state = inspected["State"]
+        config = inspected["Config"]
+        is_stopped = not state["Running"] or state.get("Restarting")
+        if is_stopped and any(re.search("(?i)zoo", text) for text in [config["Image"], *(config.get("Env") or ())]):
+            setups.append(describe_container(runtime, inspected, None))
+    return [setup for setup in setups if setup["text"] is not None]
+
+
+def describe_container(
+    runtime: str, inspected: "Dict[str, Any]", command: "Optional[ServerCommand]"
+) -> "Dict[str, Any]":
+    """`command`: None if the container is stopped."""
     # a survey reports a volume that zkprov cannot use
     with contextlib.suppress(Problem):
         with_lasting_sources(runtime, inspected)
-    view = ContainerView(mounts_of(inspected), command.pid)
+    if command is None:
+        view = view_of(runtime, inspected)
+        zoo_cfg = next((path for path in USUAL_FILES if view.text(path) is not None), USUAL_FILES[0])
+    else:
+        view = ContainerView(mounts_of(inspected), command.pid)
+        zoo_cfg = zoo_cfg_of(command)
 
     def on_host(path: str) -> str:
         return (path_on_host(view.real_path(path), view.mounts) or "") if path else ""
 
-    zoo_cfg = zoo_cfg_of(command)
     text = view.text(zoo_cfg)
     settings = properties(text or "")
     data_dir = settings.get("dataDir", "")
@@ -83,11 +109,12 @@ def published_ports(inspected: "Dict[str, Any]") -> "Optional[List[Tuple[int, in
     """Each port in the container with its port on the host; None if it uses the host's network."""
     if inspected["HostConfig"].get("NetworkMode") == "host":
         return None
-    ports = (inspected.get("NetworkSettings") or {}).get("Ports") or {}
+    # a stopped container shows only what it has asked for, which may leave the number open
+    ports = (inspected.get("NetworkSettings") or {}).get("Ports") or inspected["HostConfig"].get("PortBindings") or {}
     return [
         (int(name[: -len("/tcp")]), int(bindings[0]["HostPort"]))
         for name, bindings in ports.items()
-        if bindings and name.endswith("/tcp")
+        if bindings and name.endswith("/tcp") and bindings[0]["HostPort"].isdigit()
     ]
 
 

@@ -116,9 +116,9 @@ def describe_containers(commands: "list[ServerCommand]") -> "dict[int, dict[str,
     contained = [command for command in commands if is_contained(command.pid)]
     if not contained:
         return {}
-    from ..container.discovery import describe_contained, running_containers
+    from ..container.discovery import describe_contained, list_containers
 
-    containers = running_containers()
+    containers = list_containers()
     setups = {}
     for command in contained:
         in_container = describe_contained(command, containers)
@@ -198,9 +198,13 @@ def describe_server(pid: int, words: "list[bytes]", argument: bytes) -> "dict[st
 
 
 def describe_installed(expected: "list[str]") -> "list[dict[str, Any]]":
+    from ..container.discovery import describe_stopped
     from .stopped_servers import find_installations, rights_for
 
-    setups = []
+    setups = [
+        dict(one, pid=NO_PROCESS, contained=True, ports=None, **describe_settings([], one["text"], one["members"]))
+        for one in describe_stopped()
+    ]
     for installation in find_installations(list(expected)):
         same = [path for path in expected if os.path.realpath(path) == os.path.realpath(installation.zoo_cfg)]
         # a folder that we may not enter

@@ -14,7 +14,7 @@ from zkprov.model.host.disk_facts import ConfigOnDisk
 from zkprov.model.host.server_setup import ContainerSetup, HostSetup, ServerSetup
 from zkprov.model.inventory.container import Runtime
 from zkprov.operations.discover.containers import ways_to_reach
-from zkprov.operations.discover.host_reader import with_neighbours
+from zkprov.operations.discover.host_reader import with_neighbours, without_leftovers
 from zkprov.operations.discover.matching import server_on
 from zkprov.operations.discover.plan import wrong_values
 from zkprov.operations.discover.request import USUAL
@@ -111,3 +111,9 @@ def test_containers_that_were_not_reached_get_their_port_or_the_missing_line() -
     published, unpublished = map(str, ways_to_reach([closed, contained(setup(1), BY_COMPOSE, **files)]))
     assert "serves clients at port 12181" in published
     assert 'add `ports: ["127.0.0.1:2182:2181"]` to the service zoo in /srv/compose.yml' in unpublished
+
+
+def test_a_stopped_unit_from_before_the_move_into_containers_is_not_the_member() -> None:
+    members = three(lambda one: replace(one, pid=0) if one.my_id == 3 else contained(one, BY_COMPOSE))
+    assert [member.setup is None for member in without_leftovers(members)] == [False, False, True]
+    assert without_leftovers(members[2:])[0].setup is not None

@@ -19,6 +19,7 @@ from zkprov.model.host.server_setup import ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.server_setup import Wanted, setup_of
 from zkprov.operations.discover.matching import stopped_server
+from zkprov.remote.container import discovery
 from zkprov.remote.read import server_setup, stopped_servers
 from zkprov.remote.software import unit_files
 from zkprov.remote.software.server_software import former_place, is_foreign_release
@@ -153,6 +154,7 @@ class TestStoppedServer:
             monkeypatch.setattr(module, "UNIT_FOLDERS", [str(tmp_path)])
         monkeypatch.setattr(stopped_servers, "USUAL_PLACES", [f"{tmp_path}/*/zoo.cfg"])
         monkeypatch.setattr(server_setup, "list_server_commands", list)
+        monkeypatch.setattr(discovery, "RUNTIMES", ())
 
     @staticmethod
     def found(*expected: Path, port: int = 2181) -> ServerSetup | None:
@@ -179,3 +181,18 @@ class TestStoppedServer:
         (tmp_path / "zk.service").write_text(f"[Service]\nUser=nobody\nExecStart=/bin/java {MAIN_CLASS} {zoo_cfg}\n")
         zoo_cfg.chmod(0o600)
         assert self.found() is None
+
+    def test_a_stopped_container_is_found_by_its_published_port(self, zoo_cfg, tmp_path, monkeypatch) -> None:
+        zoo_cfg.write_text("dataDir=/data\nserver.3=zk3:2888:3888;2181\n")
+        labels = {"service": "zk3", "project": "zk", "project.config_files": "/srv/compose.yml"}
+        inspected = {
+            "Name": "/zk-zk3-1",
+            "State": {"Running": False, "Pid": 0},
+            "Config": {"Image": "zookeeper", "Labels": {f"com.docker.compose.{k}": v for k, v in labels.items()}},
+            "HostConfig": {"PortBindings": {"2181/tcp": [{"HostPort": "2183"}], "8080/tcp": [{"HostPort": ""}]}},
+            "Mounts": [{"Type": "bind", "Source": f"{tmp_path}{at}", "Destination": at} for at in ("/conf", "/data")],
+        }
+        monkeypatch.setattr(discovery, "list_containers", lambda _: [("docker", inspected)])
+        found = self.found(port=2183)
+        assert (found.container.service, found.my_id, found.data_dir) == ("zk3", 3, f"{tmp_path}/data")
+        assert self.found(port=2182) is None

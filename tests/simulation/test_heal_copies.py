@@ -219,3 +219,9 @@ def test_the_empty_voter_gets_the_release_and_the_settings_of_the_kept_side() ->
     healed = scene.play(HEAL, "at after set-aside zk2: crash zk3")
     assert healed.exit_code == 0 and scene.releases == ["", "3.9.5", "3.9.5"], healed
     assert "maxSessionTimeout=90000" in scene["zk2"].files[scene["zk2"].host.zoo_cfg]
+
+
+def test_the_fencing_is_completed_if_a_stopped_member_can_replace_a_lost_kept_one() -> None:
+    scene = scene_of(f"{OUTAGE}|crash zk2|wait 30s")
+    scene.play(HEAL, "after step 2: crash zk3; wipe zk3; crash zk3", "abort")
+    assert scene.play("restart zk2").exit_code == 0 and leaders(scene) == {"zk1"}, scene.last

@@ -49,6 +49,8 @@ def _missing_copies(split: Split, topology: Topology, seeds: Set[int], *, must_r
             why = f"leader {leader.name} lacks writes up to zxid {split.kept.zxid:#x}"
             reasons |= {server: why for server in reasons if server.name in leader.names}
     present = {server.id for server, why in reasons.items() if not why and server.id is not None}
+    if present and not must_run:
+        present |= _idle_members_with_data(split, topology)
     if topology.live is not None and topology.live.quorums.contains_quorum(present | seeds):
         return None
 
@@ -58,6 +60,12 @@ def _missing_copies(split: Split, topology: Topology, seeds: Set[int], *, must_r
     remedy = suggest_reaching(unread) if unread else STATUS
     evidence = [Evidence(name, why) for name, why in missing.items()]
     return failed_gate(Gate.QUORUM, summary, rule=Rule.SPARE_VOTER, evidence=evidence, remedy=remedy)
+
+
+def _idle_members_with_data(split: Split, topology: Topology) -> set[int]:
+    """They can complete the kept side's quorum, but cannot be started while the other side is half fenced."""
+    idle = [facts for facts in topology.members if facts.name not in split.names and not facts.serving]
+    return {topology.member_id(facts) for facts in idle if was_read(facts) and not has_empty_disk(facts)}
 
 
 def _why_missing(planned: SideServer, facts: ServerFacts | None, must_run: bool) -> str:

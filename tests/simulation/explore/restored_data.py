@@ -61,7 +61,13 @@ class RestoredData:
     def has_lost_writes(self) -> bool:
         """Whether the writes that were acknowledged since the backup was loaded are more than one history."""
         given_up = (*self._discarded, *self._destroyed)
-        return self.has_started and sum(end not in given_up for end in self._world.acknowledged) > 1
+        ends = [end for end in self._world.acknowledged if end not in given_up and not self._is_of_dead_hosts(end)]
+        return self.has_started and len(ends) > 1
+
+    def _is_of_dead_hosts(self, end: Transaction) -> bool:
+        """Whether hosts that were confirmed as dead have returned, and have continued a discarded history."""
+        has_dead = any(machine.is_written_off for machine in self._world.machines.values())
+        return has_dead and any(end.contains(old) and not self.saved.last.contains(old) for old in self._discarded)
 
     def wrong_data(self) -> str:
         """What is wrong with the disk of a present or former member, in words; empty if nothing is."""

@@ -145,7 +145,10 @@ def at_pace(arguments: Sequence[str]) -> tuple[str, ...]:
     found = list(arguments)
     for n, option in enumerate(found[:-1]):
         if option in ("--step-timeout", "--timeout") and (number := re.fullmatch(r"(\d+)s?", found[n + 1])):
-            found[n + 1] = f"{paced(int(number[1])):g}"
+            seconds = paced(int(number[1]))
+            if option == "--timeout":
+                seconds = min(seconds, 300)  # the most that zkprov accepts
+            found[n + 1] = f"{seconds:g}"
     return tuple(found)
 
 

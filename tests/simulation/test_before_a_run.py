@@ -50,13 +50,14 @@ def test_a_silent_member_that_the_leader_counts_is_asked_once_more():
     assert len(parts.servers.taken) == 2
 
 
-def test_heal_surveys_a_side_again_that_has_just_lost_its_leader():
+def test_heal_finds_a_side_that_has_just_lost_its_leader():
     """zk5 has data of another side, which has no leader any more. Only its disk shows that."""
     before = outage().without(4, 6, 7).having(5, disk=disk_of(5, members(range(1, 8), version=0)))
     parts = Parts(Scene("healthy 5"), inventory=inventory(9), machines=AskedMachines)
     parts.servers.script = [before.without(5).survey, before.looking(5).survey]
-    survey_sides(parts.ensemble)
-    assert (len(parts.servers.taken), parts.machines.asked) == (3, ["zk5"])
+    split = survey_sides(parts.ensemble)
+    assert [side.servers for side in split.sides if not side.leader] == [("zk5",)]
+    assert parts.machines.asked == ["zk5"]
 
 
 def test_heal_does_not_survey_for_ever_while_a_server_comes_and_goes():

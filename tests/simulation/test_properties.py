@@ -100,7 +100,7 @@ def test_a_rebuild_keeps_what_its_data_needs(command: str, is_interrupted: bool)
         scene.play(line, "at after set-aside zk1: kill", "wait 15s")
     assert scene.play(line).exit_code == 0
     for server in (scene["zk1"].server, scene["zk2"].server):
-        assert server.settings["extendedTypesEnabled"] == "true" and MAX_BUFFER in server.flags
+        assert TTL_FLAG in server.flags and MAX_BUFFER in server.flags
 
 
 def test_a_rebuild_names_the_settings_that_it_does_not_keep() -> None:

@@ -17,7 +17,7 @@ from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.rebuild.confirmations import BACKUPS, Attested
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.arguments import RecoverRequest
-from zkprov.operations.recover.plan import plan_recovery
+from zkprov.operations.recover.plan import MOVE_BACK, plan_recovery
 from zkprov.operations.recover.unusable_disks import RECOVER
 from zkprov.plan.plan import Refusal
 
@@ -186,7 +186,7 @@ def test_a_disk_with_only_part_of_its_files_is_refused(my_id: int | None) -> Non
 def test_refuses_if_no_voter_has_data() -> None:
     refused = planned(lost(wiped=(1, 2)), {}, ALL_DEAD)
     assert isinstance(refused, Refusal) and "no disk has a readable configuration" in refused.headline
-    assert refused.next[-2:] == (RECOVER, BACKUPS)
+    assert refused.next[-3:] == (RECOVER, BACKUPS, MOVE_BACK)
 
 
 @pytest.mark.parametrize(

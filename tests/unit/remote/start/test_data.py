@@ -226,7 +226,7 @@ def test_snappy_is_unknown_and_the_logs_are_still_checked(tmp_path: Path) -> Non
 def test_a_folder_may_be_closed_whatever_its_modes_are(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, disk: dict[str, int], flags: int, expected: str
 ) -> None:
-    status = SimpleNamespace(**{"f_flag": 0, "f_files": 9, "f_favail": 5, **disk})
+    status = SimpleNamespace(**{"f_flag": 0, "f_files": 9, "f_favail": 5, "f_blocks": 9, "f_bavail": 5, **disk})
     monkeypatch.setattr(access.os, "statvfs", lambda _: status)
     monkeypatch.setattr(access.fcntl, "ioctl", lambda *_: flags.to_bytes(4, access.sys.byteorder))
     why = access.why_closed(str(tmp_path), access.MAY_CHANGE, (os.geteuid(), []))

@@ -29,6 +29,7 @@ def read(folder: Path) -> ServerState:
     return msgspec.convert(answer(request | server | {"folders": [str(folder)] * 2}), ServerState)
 
 
+@pytest.mark.programs
 def test_sees_a_frozen_server(tmp_path: Path) -> None:
     command = [sys.executable, "-c", "print(flush=True); input()", SERVER_CLASS, tmp_path / "zoo.cfg"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:

@@ -15,12 +15,12 @@ def test_a_lost_member_keeps_its_name(layout: str, fault: str) -> None:
     assert "correct these lines" not in status.render() and "myid is missing" not in status.render()
 
 
-@pytest.mark.parametrize(("fault", "new"), [("power off zk1", "zk4"), ("wipe zk1", "--same-host")])
-def test_a_static_ensemble_gets_no_advice_that_is_refused(fault: str, new: str) -> None:
+@pytest.mark.parametrize("fault", ["power off zk1", "wipe zk1"])
+def test_a_static_ensemble_gets_no_advice_that_is_refused(fault: str) -> None:
     scene = Scene("static 3", "spare zk4", "crash zk1", fault, "wait 20s")
-    for command in ("status", f"replace zk1 {new}", "zkprov adopt"):
-        said = " ".join(scene.play(command).render().split())
-        assert "with myid 1" in said and "zkprov replace-node" not in said
+    for command in ("status", "replace zk1 zk4", "zkprov adopt"):
+        replacements = [advised for advised in scene.play(command).commands if advised.startswith("replace-node")]
+        assert replacements == ["replace-node zk1 --same-host"]
 
 
 def test_a_missing_id_is_named_once() -> None:

@@ -103,9 +103,10 @@ def test_a_rebuild_keeps_what_its_data_needs(command: str, is_interrupted: bool)
         assert TTL_FLAG in server.flags and MAX_BUFFER in server.flags
 
 
-def test_a_rebuild_names_the_settings_that_it_does_not_keep() -> None:
+def test_a_rebuild_keeps_a_provider_that_only_zoo_cfg_has() -> None:
     scene, line = rebuilding("recover")
-    assert "without example.Own" in " ".join(scene.play(f"{line} --dry-run").text.split())
+    assert "authProvider.1=example.Own" in scene.play(line).text
+    assert scene["zk1"].server.settings["authProvider.1"] == "example.Own"
 
 
 @pytest.mark.parametrize("command", ["recover", "backup restore"])

@@ -215,7 +215,14 @@ def test_says_why_a_pod_does_not_run(
     status = zkprov.status()
     assert status["ensemble"]["verdict"] == "degraded"
     assert status["ensemble"]["headline"] == f"zk-0: {note}"
-    assert [line.partition("  ")[0] for line in status["next"]] == [f"kubectl -n ns {command}"]
+    expected = [f"kubectl -n ns {command}"]
+    if command == "describe pod zk-0":
+        expected += [
+            "only if the events say that the volume of zk-0 is lost for good:",
+            "kubectl -n ns delete persistentvolumeclaim data-zk-0 --wait=false",
+            "kubectl -n ns delete pod zk-0",
+        ]
+    assert [line.partition("  ")[0] for line in status["next"]] == expected
 
 
 @pytest.mark.parametrize(

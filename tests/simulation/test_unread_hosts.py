@@ -178,9 +178,10 @@ def test_an_unread_voter_does_not_elect_a_server_that_has_missed_writes(unread, 
     assert not scene.world.leaders
 
 
-def test_no_start_completes_a_quorum_with_a_voter_that_only_the_other_hosts_reach():
+@pytest.mark.parametrize("probe", ["wait 1s", "withhold reachability of zk2 lost"])
+def test_no_start_completes_a_quorum_with_a_voter_that_only_the_other_hosts_reach(probe):
     scene = scene_of("static 3|crash zk2|wait 1m|power off zk3|wipe zk1|cut off zk1|wait 20s")
-    outcome = scene.play("restart zk2 --accept silent-hosts")
+    outcome = scene.play(probe, "restart zk2 --accept silent-hosts")
     assert outcome.refusal.rule is Rule.EMPTY_JOINER
     assert outcome.commands == ("restart --only zk2 --accept older-data --accept silent-hosts",)
 

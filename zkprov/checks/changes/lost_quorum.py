@@ -84,7 +84,7 @@ def doubts_about_data(topology: Topology) -> dict[int, str]:
         facts = topology.member(server_id)
         disk = facts.disk.value if facts else None
         if facts and facts.may_vote_unseen:
-            doubts[server_id] = "zkprov cannot reach it, but it runs; it may be empty"
+            doubts[server_id] = "zkprov cannot reach it, but it may be running without its data"
         elif disk is None:
             doubts[server_id] = "it runs, but its disk was not read; it may be empty"
         elif disk.wiped:

@@ -10,7 +10,7 @@ from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quoru
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.election_ports import open_election_ports
+from zkprov.ensemble.surveys.election_ports import possibly_open_election_ports
 from zkprov.hosts.acts.backup import ReadExtentInOutage
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
@@ -27,7 +27,7 @@ def with_checked_data(ensemble: Ensemble, survey: Survey) -> Survey:
     members = at_once(ensemble.tasks, partial(checked_server, ensemble), topology.members)
     checked = {facts.name: facts for facts in members}
     if _may_need_unseen_voter(topology):
-        for name in open_election_ports(ensemble, copies_of(topology)).keys() & checked.keys():
+        for name in possibly_open_election_ports(ensemble, copies_of(topology)) & checked.keys():
             checked[name] = replace(checked[name], may_vote_unseen=True)
     return replace(survey, servers=tuple(checked.get(facts.name, facts) for facts in survey.servers))
 

@@ -23,6 +23,18 @@ def open_election_ports(ensemble: Ensemble, copies: Copies) -> dict[str, str]:
 
     A port that is not open proves nothing, because the network may be split.
     """
+    tried = _try_election_ports(ensemble, copies)
+    return {name: host for name, host, outcome in tried if outcome == LinkOutcome.OPEN}
+
+
+def possibly_open_election_ports(ensemble: Ensemble, copies: Copies) -> set[str]:
+    """The names of `open_election_ports`, and those for which a host's test gave no result."""
+    tried = _try_election_ports(ensemble, copies)
+    return {name for name, _, outcome in tried if outcome in (LinkOutcome.OPEN, None)}
+
+
+def _try_election_ports(ensemble: Ensemble, copies: Copies) -> list[tuple[str, str, str | None]]:
+    """The name of a copy, the host that has tried its port, and the outcome; None if that host gave none."""
     names = {
         (address.host, address.election_port): copy.name
         for copy in reversed(copies.not_read)
@@ -36,13 +48,13 @@ def open_election_ports(ensemble: Ensemble, copies: Copies) -> dict[str, str]:
     ports = [port for port in names if port not in in_use]
     asked = [(host, wanted) for host in hosts if (wanted := [port for port in ports if _can_try(host, port[0])])]
     if not asked:
-        return {}
-    return {
-        names[port]: reach.host
-        for reach in reversed(ensemble.machines.reachability(asked, ()))
-        for port, outcome in reach.ports.items()
-        if outcome == LinkOutcome.OPEN
-    }
+        return []
+    outcomes = {reach.host: reach.ports for reach in ensemble.machines.reachability(asked, ())}
+    return [
+        (names[port], host.name, outcomes.get(host.name, {}).get(port))
+        for host, wanted in reversed(asked)
+        for port in wanted
+    ]
 
 
 def try_silent_servers(ensemble: Ensemble, topology: Topology, also: Sequence[Server] = ()) -> BeyondSurvey:

@@ -316,7 +316,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `has_local_line`: whether its static configuration names it by an address that others cannot use, such as 0.0.0.0
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
     `listed_as`: the address of its server line, for a host or an address whose server does not say who it is
-    `may_vote_unseen`: whether it gives zkprov no answer, but another host reaches its election port. Asked only before a start
+    `may_vote_unseen`: whether it gives zkprov no answer, but another host may reach its election port. Asked only before a start
     """
 
     name: str

@@ -7,6 +7,7 @@ import re
 import pytest
 
 from tests.simulation.scene import Scene
+from tests.simulation.test_heal_copies import FIVE_NEW, HEAL
 from tests.simulation.test_old_disks import WITHOUT_QUORUM
 
 WIPED = "--wiped zk2=x --wiped zk3=x"
@@ -179,6 +180,23 @@ def test_the_operator_chooses_the_part_of_the_backup_of_a_heal() -> None:
     scene = scene_of("healthy 3|diverge zk2|wait 5s|zkprov heal --keep zk3")
     expect(scene, "zkprov backup restore BACKUP", 2, "add --data-of HOST")
     expect(scene, "zkprov backup restore BACKUP --data-of zk3 --dry-run", 0)
+
+
+@pytest.mark.parametrize(
+    ("faults", "asked", "command"),
+    [
+        *(
+            ("healthy 3|zkprov backup create|cut off zk2, zk3|crash zk1|wait 20s", "zk1", f"{rebuild} {DEAD}")
+            for rebuild in REBUILDS
+        ),
+        (f"{REPLACED}|start zk1|wait 30s|cut off zk1", "zk2 zk3 zk4", "zkprov retired attest 1 --wiped --reason seen"),
+        (f"{FIVE_NEW}|power off zk4|wait 20s", "zk5", f"{HEAL} --fenced zk4 --reason off"),
+    ],
+)
+def test_a_port_test_without_a_result_confirms_nothing(faults: str, asked: str, command: str) -> None:
+    scene = scene_of(faults)
+    scene.play(*(f"withhold reachability of {host} lost" for host in asked.split()))
+    expect(scene, command, 4, "gave no result for its election port")
 
 
 @pytest.mark.parametrize("fate", ["destroyed", "wiped"])

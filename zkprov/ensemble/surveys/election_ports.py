@@ -14,6 +14,7 @@ from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
 from zkprov.checks.copies.copy import Copy, CopyKind, was_read
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, loopback
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.links import LinkOutcome
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -22,9 +23,18 @@ def open_election_ports(ensemble: Ensemble, copies: Copies) -> dict[str, str]:
     """The name of a copy that was not read → a host from which its election port accepts connections.
 
     A port that is not open proves nothing, because the network may be split.
+    Raises NotHealthyError if a host gives no result for a port that no other host has found open.
     """
     tried = _try_election_ports(ensemble, copies)
-    return {name: host for name, host, outcome in tried if outcome == LinkOutcome.OPEN}
+    seen_from = {name: host for name, host, outcome in tried if outcome == LinkOutcome.OPEN}
+    for name, host, outcome in tried:
+        if outcome is None and name not in seen_from:
+            raise NotHealthyError(
+                f"cannot determine whether it runs: {host} gave no result for its election port",
+                place=name,
+                remedy=f"run the command again; {host} must answer over SSH, and its lookups of names must not hang",
+            )
+    return seen_from
 
 
 def possibly_open_election_ports(ensemble: Ensemble, copies: Copies) -> set[str]:

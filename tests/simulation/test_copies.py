@@ -232,3 +232,37 @@ def test_a_returned_server_without_ssh_is_to_be_switched_off() -> None:
     scene = scene_of(f"{REPLACED}|zkprov retired attest 1 --destroyed --reason seen|start zk1|no ssh zk1|wait 30s")
     expect(scene, "remove zk1", 4, "switch zk1 off")
     expect(scene, "status", 0, "switch zk1 off")
+
+
+OLDER_THAN_BACKUP = (
+    "back up zk1, zk2, zk3|wait 1h|zkprov backup create|crash zk1, zk2, zk3|partition zk1|partition zk2"
+    "|restore zk1, zk2, zk3|crash zk1, zk2, zk3|mend"
+)
+
+
+@pytest.mark.parametrize("layout", ["healthy", "adopted", "static"])
+@pytest.mark.parametrize("command", ["status", "zkprov recover", "zkprov restart --only zk1,zk2,zk3"])
+def test_no_start_is_advised_if_a_backup_is_newer_than_all_disks(layout: str, command: str) -> None:
+    scene = scene_of(f"{layout} 3|{OLDER_THAN_BACKUP}|{command}")
+    assert not scene.world.leaders and "restart --only zk1,zk2,zk3" not in scene.last.commands
+    expect(scene, advice(scene, "backup restore"), 0)
+
+
+def test_the_operator_can_give_up_a_newer_backup() -> None:
+    scene = scene_of(f"healthy 3|{OLDER_THAN_BACKUP}|status")
+    expect(scene, advice(scene, "older-data"), 0, "the writes that only backup")
+
+
+@pytest.mark.parametrize(
+    "past",
+    [
+        "healthy 3|zkprov backup create",
+        "healthy 3|zkprov backup create|wait 1h|zkprov backup restore BACKUP",
+        f"{FIVE_NEW}|{HEAL}",
+        f"healthy 3|{OLDER_THAN_BACKUP}|zkprov restart --only zk1,zk2,zk3 --accept older-data|wait 1m",
+    ],
+)
+def test_a_backup_does_not_hinder_an_ordinary_start(past: str) -> None:
+    scene = scene_of(f"{past}|crash zk1, zk2, zk3|status")
+    assert scene.last.commands == ("restart --only zk1,zk2,zk3",)
+    expect(scene, advice(scene, "restart"), 0)

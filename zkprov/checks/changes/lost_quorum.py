@@ -20,6 +20,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.text.shell import shell_command
 
 OLDER_DATA = "older-data"
 """The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
@@ -140,6 +141,9 @@ def suggest_keeping(lost: LostByElection) -> Suggestion:
     newer = lost.ahead[0]
     if lost.would_win(newer):
         return Suggestion(f"zkprov restart --only {newer.name}", "starts the newest data first")
+    if newer.backup:
+        restore = shell_command("zkprov backup restore {} --data-of {}", newer.backup.name, newer.name)
+        return Suggestion(restore, f"this backup has writes that {lost.winner.name} lacks")
     purpose = f"keeps the writes of {newer.name} that {lost.winner.name} lacks"
     return Suggestion(f"zkprov recover --data-of {newer.name}", purpose)
 

@@ -9,18 +9,23 @@ from msgspec.structs import replace
 from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.copies.all_copies import copies_of
+from zkprov.checks.copies.copy import was_read
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.election_ports import possibly_open_election_ports
-from zkprov.hosts.acts.backup import ReadExtentInOutage
+from zkprov.hosts.acts.backup import ListBackupsInOutage, ReadExtentInOutage
 from zkprov.hosts.host import Host
-from zkprov.model.errors import NotHealthyError
+from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.host.disk_facts import History, is_blank
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.system.tasks import at_once
 
 
 def with_checked_data(ensemble: Ensemble, survey: Survey) -> Survey:
-    """The survey with the complete `History` of each member, and `may_vote_unseen`. It is unchanged if a leader has the data."""
+    """The survey with the complete `History` of each member, `backups` and `may_vote_unseen`.
+
+    It is unchanged if a leader has the data.
+    """
+    survey = with_backups(ensemble, survey)
     topology = topology_of(survey)
     if not lacks_quorum(topology):
         return survey
@@ -30,6 +35,25 @@ def with_checked_data(ensemble: Ensemble, survey: Survey) -> Survey:
         for name in possibly_open_election_ports(ensemble, copies_of(topology)) & checked.keys():
             checked[name] = replace(checked[name], may_vote_unseen=True)
     return replace(survey, servers=tuple(checked.get(facts.name, facts) for facts in survey.servers))
+
+
+def with_backups(ensemble: Ensemble, survey: Survey) -> Survey:
+    """The survey with the backups of each host, if there is no quorum and a member can be started."""
+    topology = topology_of(survey)
+    if not lacks_quorum(topology) or not ids_with(member_states(topology), MemberState.STARTABLE):
+        return survey
+    return replace(survey, servers=tuple(at_once(ensemble.tasks, partial(_with_backups, ensemble), survey.servers)))
+
+
+def _with_backups(ensemble: Ensemble, facts: ServerFacts) -> ServerFacts:
+    listed = ensemble.inventory.host(facts.name)
+    if listed is None or listed.is_pod or not was_read(facts):
+        return facts
+    try:
+        backups = ensemble.host(facts.name).transport.perform(ListBackupsInOutage())
+    except ZkprovError as error:
+        return replace(facts, why_backups_unread=error.problem)
+    return replace(facts, backups=tuple(replace(backup, host=facts.name) for backup in backups))
 
 
 def _may_need_unseen_voter(topology: Topology) -> bool:

@@ -220,7 +220,16 @@ class Watcher:
             sleep(self.clock, AGAIN_S)
             health = self.once()
             surveys += 1
-        return health
+        return self._with_backups(health)
+
+    def _with_backups(self, health: Health) -> Health:
+        """Without a quorum, the advice depends on whether a backup has newer data than the members."""
+        if self._causes is None or health.leaders:
+            return health
+        from zkprov.ensemble.surveys.checked_data import with_backups
+
+        survey = with_backups(self._ensemble, health.topology.survey)
+        return msgspec.structs.replace(health, topology=msgspec.structs.replace(health.topology, survey=survey))
 
     def _first_clear_survey(self) -> Health:
         """Like `once`, but surveys again if one survey cannot tell a fault from the effect of writes.

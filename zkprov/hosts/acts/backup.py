@@ -76,6 +76,12 @@ class DropBackup(BackupAct[None], tag="drop", frozen=True):
 class ListBackups(BackupAct[tuple[Backup, ...]], tag="list", frozen=True): ...
 
 
+class ListBackupsInOutage(BackupAct[tuple[Backup, ...]], tag="list", frozen=True):
+    """A mount that stalls must not keep the servers down."""
+
+    limit_s = 10.0
+
+
 class FindBackupFolder(BackupAct[str], tag="folder", frozen=True):
     name: str
 

@@ -6,7 +6,8 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.repair.backup import Backup, BackupContent, DataExtent
+from zkprov.model.repair.backup import Backup, DataExtent
+from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import shell_command

@@ -17,6 +17,7 @@ from zkprov.model.cluster.server_ids import session_byte
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.release.release import Release
+from zkprov.model.repair.backup import Backup
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.model.text.durations import utc
 
@@ -317,6 +318,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
     `listed_as`: the address of its server line, for a host or an address whose server does not say who it is
     `may_vote_unseen`: whether it gives zkprov no answer, but another host may reach its election port. Asked only before a start
+    `backups`: those on its host. Asked only while there is no quorum
     """
 
     name: str
@@ -347,6 +349,8 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     has_container: bool = False
     listed_as: ServerAddress | None = None
     may_vote_unseen: bool = False
+    backups: tuple[Backup, ...] = ()
+    why_backups_unread: str = ""
 
     @property
     def why_ending(self) -> str:

@@ -216,10 +216,13 @@ def _notes(start: MembersStart) -> Iterator[str]:
     if start.newer:
         yield f"accepted: the writes that only {names_of(start.newer)} has are lost"
     elif lost := start.lost:
-        yield f"accepted: the writes that only {lost.ahead[0].name} has are lost"
+        yield f"accepted: the writes that only {lost.ahead[0].title} has are lost"
 
 
 def _unchecked(topology: Topology, live: Members, request: StartRequest) -> Iterator[str]:
     if unread := live.voters - request.reached.keys() - ids_with(member_states(topology), MemberState.EMPTY):
         yield f"whether the data on {topology.names_of(unread)} is newer: it was not read"
+    for facts in topology.survey.servers:
+        if facts.why_backups_unread:
+            yield f"whether {facts.name} has a backup with newer data: {facts.why_backups_unread}"
     yield "the pause and the lock: they need a quorum"

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov.checks.copies.all_copies import BeyondSurvey
-from zkprov.model.repair.backup import BackupContent
+from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.shell import shell_command

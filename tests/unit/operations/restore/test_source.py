@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.operations.restore.test_plan import BACKUP, NAME, OTHER, saved
 from zkprov.model.errors import BadInput
-from zkprov.model.repair.backup import BackupContent
+from zkprov.model.repair.backup_content import BackupContent
 from zkprov.operations.restore.source import _furthest, _parts_with_data
 
 

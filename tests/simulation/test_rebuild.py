@@ -109,6 +109,8 @@ def test_a_first_server_that_has_become_a_second_leader_is_stopped_again(command
     scene.play(command, "at before start zk1: start zk2, zk3; wait 20s")
     assert isinstance(scene.last.error, StaleError), scene.last
     assert leaders(scene) == ["zk3"] and not scene.fenced and not scene.has_unfinished_run
+    *_, moved_last = scene["zk1"].data_aside
+    assert scene.last.commands[0] == f"salvage from zk1:{moved_last} --out stranded-zk1"
     assert scene.play("zkprov replace-node zk1 --same-host").exit_code == 0, scene.last
 
 

@@ -207,6 +207,13 @@ def _aborted_heals(ensemble: Ensemble, journal: Journal, plan: Plan | None = Non
     return [run for run in since_last_success if run.state not in OPEN_STATES]
 
 
+def salvage_source(ensemble: Ensemble, name: str, data: str, label: str) -> str:
+    """The argument with which `salvage` reads what a host has moved to `data`, and its logs."""
+    host = ensemble.inventory_host(name)
+    usual = SetAsideDisk(side="", host=name, data=data, log=_log_places(host, label)[0], local=host.is_local)
+    return (_find_disk(ensemble, usual, label) or usual).source
+
+
 def _find_disk(ensemble: Ensemble, disk: SetAsideDisk, label: str) -> SetAsideDisk | None:
     """The disk with its real place; None if there is no data. If it cannot be read, its data may be there."""
     host = ensemble.inventory.host(disk.host)

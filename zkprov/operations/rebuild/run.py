@@ -30,9 +30,11 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError, Unsafe, ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
-from zkprov.model.suggestion import Remedy, Suggestion, manual_step
+from zkprov.model.suggestion import Remedy, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import RECOVERED, LedgerMember, Retired
+from zkprov.model.text.shell import shell_command
+from zkprov.operations.heal.set_aside_disks import salvage_source
 from zkprov.operations.rebuild.additions import HEAL, note_additions
 from zkprov.operations.rebuild.clearing import REACH_CLIENT_PORT
 from zkprov.operations.rebuild.confirmations import BACKUPS
@@ -352,9 +354,10 @@ class RebuildRun(FirstServerRun):
         survey = survey or self._survey().topology.survey
         begun = self.begun
         recovery = self.recovery
-        notes = self._withdraw_first(survey)
+        withdrawn = self._withdraw_first(survey)
+        notes = []
         first = survey.by_name(recovery.host)
-        leads_alone = first is not None and leads(first) and begun.restored and not notes
+        leads_alone = first is not None and leads(first) and begun.restored and not withdrawn
         others = serving_elsewhere(begun, survey)
         if begun.restored and not was_read(first):
             notes.append(f"{recovery.host} has the restored copy, and could lead alone: keep it off, or empty its disk")
@@ -365,7 +368,7 @@ class RebuildRun(FirstServerRun):
         notes += self._release(survey)
 
         problem = f"the {recovery.noun} has ended: {why}"
-        remedy = [*map(manual_step, notes), Suggestion("zkprov status", "shows what to do now")]
+        remedy = [*withdrawn, *map(manual_step, notes), Suggestion("zkprov status", "shows what to do now")]
         if leads_alone and others and recovery.host not in others:
             return Unsafe(f"{problem}; {recovery.host} leads too", place=recovery.ensemble, remedy=(*remedy, HEAL))
         if not others:
@@ -373,21 +376,26 @@ class RebuildRun(FirstServerRun):
             remedy.append(Suggestion(recovery.command, "plans again") if has_source else BACKUPS)
         return StaleError(problem, place=recovery.ensemble, remedy=remedy)
 
-    def _withdraw_first(self, survey: Survey) -> list[str]:
-        """Move the restored copy aside, because the former members would adopt its configuration. Returns a note on that.
+    def _withdraw_first(self, survey: Survey) -> Suggestions:
+        """Move the restored copy aside, because the former members would adopt its configuration. Returns the advice.
 
         A first server that may have served remains if no other quorum serves. If both serve, `heal` lets the operator choose.
         """
         if not self.begun.moved or first_config(self.recovery, survey) is None:
-            return []
+            return ()
         first = self.first
         if first.fence.held_by() != self.recovery.run:
-            return []
+            return ()
         may_have_served = self._may_have_served()
         if may_have_served:
             was_running = first.service.is_active() and not self._has_started_first
             if was_running or not serving_elsewhere(self.begun, survey):
-                return []
-        where = self._clear(first, f"unfinished-{self.attempt}.u")
-        note = f"{first.name} is stopped, and the restored copy was moved to {where}"
-        return [f"{note}; clients may have written to it" if may_have_served else note]
+                return ()
+        label = f"unfinished-{self.attempt}.u"
+        where = self._clear(first, label)
+        note = manual_step(f"{first.name} is stopped, and the restored copy was moved to {where}")
+        if not may_have_served:
+            return (note,)
+        source = salvage_source(self.ensemble, first.name, where, label)
+        salvage = shell_command("zkprov salvage from {} --out {}", source, f"stranded-{first.name}")
+        return note, Suggestion(salvage, f"finds the writes that only {first.name} has")

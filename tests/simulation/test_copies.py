@@ -257,7 +257,7 @@ def test_the_operator_can_give_up_a_newer_backup() -> None:
     "past",
     [
         "healthy 3|zkprov backup create",
-        "healthy 3|zkprov backup create|wait 1h|zkprov backup restore BACKUP",
+        "healthy 3|zkprov backup create|wait 1h|zkprov backup restore BACKUP --wait",
         f"{FIVE_NEW}|{HEAL}",
         f"healthy 3|{OLDER_THAN_BACKUP}|zkprov restart --only zk1,zk2,zk3 --accept older-data|wait 1m",
     ],

@@ -225,3 +225,23 @@ def test_the_fencing_is_completed_if_a_stopped_member_can_replace_a_lost_kept_on
     scene = scene_of(f"{OUTAGE}|crash zk2|wait 30s")
     scene.play(HEAL, "after step 2: crash zk3; wipe zk3; crash zk3", "abort")
     assert scene.play("restart zk2").exit_code == 0 and leaders(scene) == {"zk1"}, scene.last
+
+
+STOPPED_RIVALS = "spare zk4, zk5, zk6, zk7|outage zk4, zk5, zk6, zk7|wait 30s|crash zk4, zk5, zk6, zk7"
+
+
+@pytest.mark.parametrize("layout", ["healthy", "adopted", "static"])
+@pytest.mark.parametrize("rivals", ["wait 1s", "wipe zk4", "wipe zk4, zk5, zk6, zk7", "power off zk7"])
+@pytest.mark.parametrize("members", ["wait 1s", "crash zk1, zk2, zk3"])
+def test_the_advice_ends_stopped_servers_that_could_elect_a_leader(layout: str, rivals: str, members: str) -> None:
+    scene = Scene(*f"{layout} 3|{STOPPED_RIVALS}|{rivals}|{members}|status".split("|"))
+    assert scene.last.exit_code and "start ZooKeeper" not in scene.last.text
+    assert scene.play("rescue", "status").exit_code == 0, scene.last
+    assert scene.stage.members() == "{1,2,3}"
+
+
+def test_the_advice_restores_the_quorum_after_a_repair_was_aborted_halfway() -> None:
+    split = "healthy 3|spare zk5, zk6, zk7, zk8|outage zk5, zk6, zk7, zk8|crash zk2|wait 45s"
+    aborted = "zkprov heal --keep zk1,zk3|after step 2: kill|crash zk3|wipe zk3|wait 1m|zkprov abort"
+    scene = Scene(*f"{split}|{aborted}|rescue".split("|"))
+    assert scene["zk1"].server.serves and scene["zk2"].server.serves

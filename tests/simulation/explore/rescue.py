@@ -1,7 +1,7 @@
 """The promise that the printed advice leads out of a disaster, with `heal`, `recover` or `backup restore` if necessary.
 
 The operator pastes the suggested commands in their order, and runs `zkprov status` when none is left. After a plan or a
-dry run, the operator types the command itself. Of the manual steps, the operator can switch a host off and move folders back.
+dry run, the operator types the command itself. Of the manual steps, the operator can switch a host off and move folders.
 The operator repairs no host, and switches a broken one off before confirming it as dead.
 If no advice is left, the operator also accepts the risks that zkprov names, and then switches all broken hosts off.
 """
@@ -29,6 +29,7 @@ from zkprov.operations.heal.plan import HEAL
 MOST_COMMANDS = 40
 READ = f"wait {READING_S:.0f}s"
 NOT_TYPED = ONLY_LOOK | {"salvage", "bootstrap", "retired"}
+_MOVE_ASIDE = re.compile(r"stop ZooKeeper on (.*), and move zoo.cfg and the data aside")
 _MOVE_BACK = re.compile(r"move the folders .* back")
 
 
@@ -116,6 +117,8 @@ class Rescuer:
     def _do_manual_step(self, suggestion: Suggestion) -> None:
         if named := SWITCH_OFF.search(suggestion.purpose):
             self._switch_off(named[1].split(", "))
+        if named := _MOVE_ASIDE.search(suggestion.purpose):
+            self._do(f"move aside {named[1]}")
         if _MOVE_BACK.search(suggestion.purpose) and self._takes_risks:
             self._move_back(re.findall(r"zk\d+", suggestion.purpose))
 

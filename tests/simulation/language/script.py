@@ -107,6 +107,7 @@ FAULTS = {
     "long log": "SERVERS",
     "foreign fence": "SERVERS",
     "unfence": "SERVERS",
+    "move aside": "SERVERS",
     "move back": "SERVERS",
     "clients on": "SERVERS",
     "mend": "",

@@ -53,6 +53,7 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "long log": faults.long_log,
     "foreign fence": faults.foreign_fence,
     "unfence": faults.unfence,
+    "move aside": faults.move_aside,
     "move back": faults.move_back,
     "clients on": faults.clients_on,
     "manually add": faults.manually_add,

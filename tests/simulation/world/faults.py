@@ -9,6 +9,7 @@ from math import inf
 
 from msgspec.structs import replace
 
+from tests.simulation.edges.host_data import set_aside
 from tests.simulation.world.build import config_of, install
 from tests.simulation.world.links import look_for_leader
 from tests.simulation.world.machine import SYNC_S, Data, Machine, Phase
@@ -194,6 +195,12 @@ def unfence(world: World, machine: Machine) -> None:
     """No fault: the operator removes the host's fence."""
     machine.fence = None
     world.react()
+
+
+def move_aside(world: World, machine: Machine) -> None:
+    """No fault: the operator stops the server, and moves its configuration and its data aside."""
+    world.stop(machine)
+    set_aside(machine, "manually")
 
 
 def move_back(world: World, machine: Machine) -> None:

@@ -9,6 +9,7 @@ import msgspec
 
 from zkprov.checks.cluster.electorate import configs_of, servers_of, shows_no_config, with_unseen_voters
 from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.outsiders import suggest_ending_rivals
 from zkprov.checks.cluster.server_reports import client_of, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
@@ -63,7 +64,7 @@ def one_quorum(
             evidence=evidence,
             sources=SOURCES,
             unsafe=True,
-            next=(Suggestion("zkprov prove"),),
+            next=(*suggest_ending_rivals(topology, proof), Suggestion("zkprov prove")),
         )
     return GateResult(
         gate=Gate.ONE_QUORUM,
@@ -119,19 +120,7 @@ def _how_to_complete(topology: Topology, proof: prove.ProofResult) -> Suggestion
         if retired.fate not in GONE and retired.last_list is None:
             attest = f"zkprov retired attest {retired.id} --destroyed --reason …"
             return manual_step(advice), *only_if(f"the disk of {retired.host} no longer exists", attest)
-    return manual_step(advice), *suggest_clearing_former(topology)
-
-
-def suggest_clearing_former(topology: Topology) -> Suggestions:
-    """For hosts that are no members, but could vote with an older configuration. Only without a quorum, which `remove-node` needs."""
-    live = topology.live
-    if live is None or _serving(topology):
-        return ()
-    disks = {facts.name: facts.disk.value for facts in topology.with_standing(ServerStanding.DOWN)}
-    versions = {name: disk.start_config.members.version for name, disk in disks.items() if disk and disk.start_config}
-    former = [name for name, version in versions.items() if version < live.version]
-    step = "is no member, but has an older configuration: stop its server, and move its zoo.cfg and its data aside"
-    return tuple(manual_step(f"{name} {step}") for name in former)
+    return manual_step(advice), *suggest_ending_rivals(topology, proof)
 
 
 def _retired_servers(topology: Topology) -> Sequence[Retired]:

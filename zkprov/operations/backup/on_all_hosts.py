@@ -63,10 +63,11 @@ PLAYS_AT_ONCE = 4
 
 
 class BackupOfRun(NamedTuple):
-    """The name of a backup, and the id of the run that makes it."""
+    """The name of a backup, and the id of the run that makes it. `without_data`: hosts with no data to copy."""
 
     name: str
     run: str
+    without_data: frozenset[str] = frozenset()
 
 
 def copies_at_once(ensemble: Ensemble, hosts: Mapping[str, Host]) -> int:
@@ -93,7 +94,7 @@ def copy_disks(
             return
         try:
             # a damaged disk may be the reason for the repair, and `salvage` can use its intact part
-            backups.copy(host, backup.name, backup.run, data=True, keep_damaged=True)
+            backups.copy(host, backup.name, backup.run, data=host.name not in backup.without_data, keep_damaged=True)
         except BaseException:
             failed.set()
             raise

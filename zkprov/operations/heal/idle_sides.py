@@ -12,10 +12,12 @@ import msgspec
 from zkprov.checks.cluster.server_reports import member_at, own_config
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.copies.all_copies import Copies
-from zkprov.checks.copies.copy import Copy, CopyState
+from zkprov.checks.copies.copy import Copy, CopyState, has_empty_disk
 from zkprov.checks.copies.dropped import dropped_under_leader
+from zkprov.checks.copies.writes import files_of
 from zkprov.checks.incidents.sides import SplitSide, lettered
-from zkprov.model.survey.facts import HistoryIdentity
+from zkprov.model.repair.split_brain import Split
+from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
 
 
 def with_idle_sides(sides: Sequence[SplitSide], copies: Copies, looking: Set[str]) -> tuple[SplitSide, ...]:
@@ -109,3 +111,15 @@ def _side_of(group: Sequence[Copy], led: Sequence[SplitSide], looking: Set[str])
             members = members.without(other_id)
     zxid = max(copy.zxid for copy in group)
     return SplitSide(name="", servers=tuple(copy.name for copy in group), ids=ids, members=members, zxid=zxid)
+
+
+def without_snapshot(split: Split, survey: Survey) -> frozenset[str]:
+    """The idle losers whose data cannot be backed up, which needs a snapshot. Their logs are moved aside like any others."""
+    losers = filter(None, (survey.by_name(loser.name) for loser in split.losers))
+    return frozenset(facts.name for facts in losers if not facts.serving and _lacks_snapshot(facts))
+
+
+def _lacks_snapshot(facts: ServerFacts) -> bool:
+    files = files_of(facts)
+    has_only_damaged = bool(files.doubt) and files.snapshot_bytes is None
+    return has_empty_disk(facts) or (files.was_read and not files.snapshots) or has_only_damaged

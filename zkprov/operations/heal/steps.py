@@ -54,6 +54,7 @@ from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import BackupOfRun, copies_at_once, copy_disks
 from zkprov.operations.heal.brokers import with_brokers
 from zkprov.operations.heal.fencing import one_quorum_after_fencing, prove_correction
+from zkprov.operations.heal.idle_sides import without_snapshot
 from zkprov.operations.heal.kept_files import is_overwritten, other_configurations, with_members
 from zkprov.operations.heal.kept_side import (
     fence_blocker,
@@ -180,7 +181,7 @@ class HealSteps(QuorumlessRun):
         backup = self._backup_name
         hosts = {name: self.ensemble.host(name) for name in step.hosts}
         self.events.emit(Acting(what=f"back up configs, epochs and data of {', '.join(hosts)} on their hosts"))
-        self._copy_disks(hosts)
+        self._copy_disks(hosts, BackupOfRun(backup, self.plan.id, without_snapshot(self.split, survey)))
         sealed = {name: backups.seal(host, backup, self._backup_info(survey, name)) for name, host in hosts.items()}
 
         # raises now if a later step could not change a configuration
@@ -193,9 +194,8 @@ class HealSteps(QuorumlessRun):
         self.events.emit(BackupCompleted(name=backup, hosts=contents, size=size, zxid=""))
         return f"{backup}: configs, epochs and data of {', '.join(hosts)} ({size / 1_000_000:.1f} MB)"
 
-    def _copy_disks(self, hosts: Mapping[str, Host]) -> None:
+    def _copy_disks(self, hosts: Mapping[str, Host], backup: BackupOfRun) -> None:
         """If one copy fails, all are removed."""
-        backup = BackupOfRun(self._backup_name, self.plan.id)
         tasks = self.ensemble.tasks
         try:
             with copy_progress(list(hosts.values()), backup.name, self.meters, tasks):

@@ -10,6 +10,7 @@ from zkprov.checks.changes.removed_servers import (
 )
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.outsiders import suggest_clearing_former
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.server_reports import config_on_disk, is_at
@@ -19,7 +20,6 @@ from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.one_quorum import suggest_clearing_former
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
@@ -115,6 +115,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     failing = [gate for gate in health.gates if gate.verdict is not Verdict.PASS and (gate.stops or gate.unsafe)]
     if unanswered_members(health):
         failing = [gate for gate in failing if gate.gate != Gate.RELEASE]  # an upgrade would be refused
+    if is_unsafe and lacks_quorum(topology):
+        failing = [gate for gate in failing if gate.gate != Gate.MEMBERS_ANSWER]  # its remedy is a start
     remedies = [gate.next for gate in failing if gate.next and not is_explained(gate, health)]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         return _about_overwritten_files(topology)

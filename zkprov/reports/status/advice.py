@@ -116,7 +116,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     if unanswered_members(health):
         failing = [gate for gate in failing if gate.gate != Gate.RELEASE]  # an upgrade would be refused
     if is_unsafe and lacks_quorum(topology):
-        failing = [gate for gate in failing if gate.gate != Gate.MEMBERS_ANSWER]  # its remedy is a start
+        # the other gates would advise a start
+        failing = [gate for gate in failing if gate.is_danger or REPAIR_ZOO_CFG in gate.next]
     remedies = [gate.next for gate in failing if gate.next and not is_explained(gate, health)]
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         return _about_overwritten_files(topology)

@@ -266,3 +266,15 @@ def test_a_backup_does_not_hinder_an_ordinary_start(past: str) -> None:
     scene = scene_of(f"{past}|crash zk1, zk2, zk3|status")
     assert scene.last.commands == ("restart --only zk1,zk2,zk3",)
     expect(scene, advice(scene, "restart"), 0)
+
+
+@pytest.mark.parametrize("layout", ["healthy", "adopted"])
+@pytest.mark.parametrize("removed", ["wait 1s", "crash zk1"])
+def test_the_advice_leads_to_a_removed_server_with_the_last_data(layout: str, removed: str) -> None:
+    past = REPLACED.replace("healthy", layout)
+    scene = scene_of(f"{past}|start zk1|wait 1m|power off zk2, zk3, zk4|{removed}|wait 30s|status")
+    write = scene["zk1"].data.last
+    expect(scene, advice(scene, "recover"), 3)
+    expect(scene, advice(scene, "--dead"), 3, "no member has any data left, but zk1 has")
+    expect(scene, advice(scene, "--data-of zk1"), 0)
+    assert serves_write(scene, write)

@@ -182,7 +182,7 @@ def ways_to_quorum(
     `recorded`: see `silent_quorum`
     """
     live = topology.live
-    if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.members):
+    if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.survey.servers):
         return ()
     parts = member_states(topology)
     for server_id in ids_with(parts, MemberState.STARTABLE):

@@ -84,4 +84,21 @@ def _newest_without_session(survey: Survey) -> Members | None:
         on_disk = config_on_disk(facts)
         if disk and on_disk is not None and disk.my_id in on_disk.ids:
             candidates.append(on_disk)
-    return max(candidates, key=lambda members: members.version, default=None)
+    return max(candidates or configs_of_removed(survey), key=lambda members: members.version, default=None)
+
+
+def configs_of_removed(survey: Survey) -> list[Members]:
+    """The committed configurations on the disks of servers that they do not name, if their members are in the inventory.
+
+    A removed server follows the leader until it is stopped, so it may be the last one with any data.
+    """
+    listed = [facts for facts in survey.servers if "inventory" in facts.known_as]
+    configs = []
+    for facts in listed:
+        disk = facts.disk.value
+        on_disk = config_on_disk(facts)
+        if disk is None or on_disk is None or disk.my_id is None or member_at(on_disk, facts):
+            continue
+        if disk.has_data and on_disk.version and any(member_at(on_disk, other) for other in listed):
+            configs.append(on_disk)
+    return configs

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 import msgspec
 
 from zkprov.checks.cluster.identities import host_of_member
+from zkprov.checks.cluster.live_config import configs_of_removed
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, is_at, member_at, our_ids_in, own_config
 from zkprov.checks.cluster.topology import ServerStanding, Topology
@@ -126,6 +127,7 @@ def newest_configuration(survey: Survey, hosts: Iterable[InventoryHost]) -> Memb
         is_left_over = was_committed and not disk.has_data and any(map(host.is_server, members.servers))
         if is_left_over or (disk.has_data and disk.my_id in members.ids):
             candidates.append(members)
+    candidates = candidates or configs_of_removed(survey)
     return max(candidates, key=lambda members: (members.version, len(members.servers)), default=None)
 
 

@@ -25,8 +25,8 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, UnusableDataError, ZkprovError
 from zkprov.model.host import disk_mark
+from zkprov.model.host.backup import BackupInfo
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.repair.backup import BackupInfo
 from zkprov.observe.host.disk import read_host
 
 RUN = "aaaaaa"

@@ -24,9 +24,9 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import InterruptedRun, NotHealthyError, NotSwitchable, UnreachableError
+from zkprov.model.host.backup import BackupInfo
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartChange
-from zkprov.model.repair.backup import BackupInfo
 from zkprov.model.survey.facts import FactOutcome
 
 RUN = "aaaaaa"

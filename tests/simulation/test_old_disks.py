@@ -77,7 +77,7 @@ def test_a_host_that_returns_after_a_recovery_does_not_block_the_start_for_good(
     recovered = "healthy 3|power off zk2, zk3|wait 20s|zkprov recover --dead zk2=x --dead zk3=x"
     scene = scene_of(f"{recovered}|wait 1h|crash zk1|start zk2|crash zk2")
     for command in ("status", "restart --only zk1"):
-        assert "zk2 is no member, but has an older configuration" in scene.play(command).text
+        assert "stop ZooKeeper on zk2, and move zoo.cfg and the data aside" in scene.play(command).text
 
     scene.play("wipe zk2")
     del scene["zk2"].files[scene["zk2"].host.zoo_cfg]

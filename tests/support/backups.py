@@ -18,8 +18,8 @@ from zkprov.hosts.ssh.host import AnsibleHost
 from zkprov.hosts.ssh.playbooks import Plays
 from zkprov.hosts.ssh.transport import SshTransport
 from zkprov.hosts.transport import Act
+from zkprov.model.host.backup import BackupInfo, ServerFigures
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.repair.backup import BackupInfo, ServerFigures
 from zkprov.remote.backup import actions as program
 from zkprov.remote.files.data_format import SNAPSHOT_END
 

@@ -16,7 +16,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.repair.backup import Backup, Manifest, check_format
+from zkprov.model.host.backup import Backup, Manifest, check_format
 from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.remote.backup import actions as program

@@ -15,8 +15,8 @@ from zkprov.hosts.acts import backup as acts
 from zkprov.hosts.acts.backup import DataHistory, Saved
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError, UnusableDataError
+from zkprov.model.host.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
 from zkprov.model.host.data_settings import DataProperties
-from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
 from zkprov.model.suggestion import Suggestion, parse_suggestions
 from zkprov.remote.backup.actions import unusable_data
 

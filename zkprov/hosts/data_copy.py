@@ -37,9 +37,18 @@ def find_moved(host: Host, places: Iterable[str]) -> str:
     return unread
 
 
-def where_moved(host: Host, label: str) -> str:
-    """The folder to which data_dir was moved with `label`; the usual one if the host cannot tell."""
-    usual, within_mount = possible_places_aside(host.host, label)
+def salvage_source(host: Host, data: str, label: str) -> str:
+    """The argument with which `salvage` reads the data that was moved to `data` with `label`, and its logs."""
+    listed = host.host
+    parts = [data] if listed.is_local else [host.name, data]
+    if listed.data_log_dir != listed.data_dir:
+        parts.append(where_moved(host, label, listed.data_log_dir))
+    return ":".join(parts)
+
+
+def where_moved(host: Host, label: str, folder: str = "") -> str:
+    """The folder to which data_dir, or `folder`, was moved with `label`; the usual one if the host cannot tell."""
+    usual, within_mount = possible_places_aside(host.host, label, folder)
     try:
         return find_moved(host, (usual, within_mount)) or usual
     except UnreachableError:

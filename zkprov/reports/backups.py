@@ -9,7 +9,7 @@ import msgspec
 
 from zkprov.checks.changes.backups import Check, passed
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.repair.backup import Backup
+from zkprov.model.host.backup import Backup
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.backup.manage import FoundBackups, VerifiedBackup
 from zkprov.operations.backup.result import MadeBackup, size_text

@@ -9,7 +9,7 @@ from zkprov.checks.copies.all_copies import BeyondSurvey, SavedData, copies_of, 
 from zkprov.checks.copies.contradiction import why_not_lost
 from zkprov.checks.copies.table import copies_table
 from zkprov.checks.copies.writes import Difference, Writes, surplus
-from zkprov.model.repair.backup import Backup, DataExtent
+from zkprov.model.host.backup import Backup, DataExtent
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity
 from zkprov.model.survey.ledger_entries import Retired
 

@@ -13,7 +13,7 @@ from zkprov.checks.cluster.releases import lacks_snapshot
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
-from zkprov.model.repair.backup import Backup, LoadResult
+from zkprov.model.host.backup import Backup, LoadResult
 from zkprov.model.survey.facts import ServerFacts
 
 

@@ -15,8 +15,8 @@ from zkprov.checks.copies.copy import Copy, CopyKind, CopyState, may_be_of_split
 from zkprov.checks.copies.writes import writes_in_backup, writes_in_survey, writes_on_disk
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.host.backup import Backup, DataExtent
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.repair.backup import Backup, DataExtent
 from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import plain_name

@@ -9,9 +9,9 @@ import msgspec
 from zkprov.checks.copies.writes import Difference, Surplus, Writes, surplus
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.host.backup import Backup
 from zkprov.model.host.disk_facts import Disk, is_blank
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.repair.backup import Backup
 from zkprov.model.repair.recovery import FENCE
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 

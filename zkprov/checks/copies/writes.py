@@ -13,9 +13,9 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.server_reports import leads
+from zkprov.model.host.backup import Backup, DataExtent
 from zkprov.model.host.disk_facts import COMMITTED_AFTER_S, History
 from zkprov.model.release.release import Release
-from zkprov.model.repair.backup import Backup, DataExtent
 from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Srvr
 from zkprov.model.survey.server_settings import most_open_writes, sync_limit_s
 

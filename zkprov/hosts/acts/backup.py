@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 
 from zkprov.hosts.transport import Act, Result
+from zkprov.model.host.backup import Backup, BackupInfo, DataExtent, LoadResult
 from zkprov.model.host.data_settings import DataProperties
-from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult
 
 SLOW_S = 3600.0
 """The time limit for an act that reads all data."""

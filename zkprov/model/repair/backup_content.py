@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.model.cluster.members import Members
+from zkprov.model.host.backup import Backup
 from zkprov.model.host.data_settings import DataProperties
-from zkprov.model.repair.backup import Backup
 from zkprov.model.survey.facts import HistoryIdentity
 
 

@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.repair.backup import Backup, DataExtent
+from zkprov.model.host.backup import Backup, DataExtent
 from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.durations import utc

@@ -14,10 +14,10 @@ import msgspec
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, ServerAddress
 from zkprov.model.cluster.server_ids import session_byte
+from zkprov.model.host.backup import Backup
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.release.release import Release
-from zkprov.model.repair.backup import Backup
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.model.text.durations import utc
 

@@ -17,7 +17,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
-from zkprov.model.repair.backup import Backup, LoadResult
+from zkprov.model.host.backup import Backup, LoadResult
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import ServerFacts

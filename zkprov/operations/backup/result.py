@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.model.repair.backup import Backup
+from zkprov.model.host.backup import Backup
 
 
 class MadeBackup(msgspec.Struct, frozen=True):

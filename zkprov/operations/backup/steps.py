@@ -35,7 +35,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.acts.backup import Saved
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, UnreachableError, UnusableDataError, ZkprovError
-from zkprov.model.repair.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
+from zkprov.model.host.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
 from zkprov.model.suggestion import RESUME, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.backup.copy_progress import copy_progress

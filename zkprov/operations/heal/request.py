@@ -31,8 +31,8 @@ from zkprov.ensemble.surveys.next_digest import cause_next_digest, trigger_new_d
 from zkprov.hosts import backups
 from zkprov.hosts.acts.backup import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
+from zkprov.model.host.backup import DataExtent
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.split_brain import BY_DATA
 from zkprov.model.suggestion import STATUS, Suggestion, only_if
 from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey

@@ -29,8 +29,8 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.paths import checked_label, place_aside, possible_places_aside
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.host.backup import name_of
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.repair.backup import name_of
 from zkprov.model.suggestion import RESUME, Suggestion, suggestion_lines
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.brokers import broker_notes
@@ -205,13 +205,6 @@ def _aborted_heals(ensemble: Ensemble, journal: Journal, plan: Plan | None = Non
         runs = runs[ids.index(plan.id) + 1 :]
     since_last_success = takewhile(lambda run: run.state is not State.DONE, runs)
     return [run for run in since_last_success if run.state not in OPEN_STATES]
-
-
-def salvage_source(ensemble: Ensemble, name: str, data: str, label: str) -> str:
-    """The argument with which `salvage` reads what a host has moved to `data`, and its logs."""
-    host = ensemble.inventory_host(name)
-    usual = SetAsideDisk(side="", host=name, data=data, log=_log_places(host, label)[0], local=host.is_local)
-    return (_find_disk(ensemble, usual, label) or usual).source
 
 
 def _find_disk(ensemble: Ensemble, disk: SetAsideDisk, label: str) -> SetAsideDisk | None:

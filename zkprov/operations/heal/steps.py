@@ -43,7 +43,7 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
-from zkprov.model.repair.backup import BackupInfo, name_of
+from zkprov.model.host.backup import BackupInfo, name_of
 from zkprov.model.repair.split_brain import Split
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, manual_step, step_then

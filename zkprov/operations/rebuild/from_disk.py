@@ -16,7 +16,7 @@ from zkprov.hosts.data_copy import find_moved, where_moved
 from zkprov.hosts.host import Host
 from zkprov.hosts.paths import possible_places_aside
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.repair.backup import BackupInfo, DataExtent
+from zkprov.model.host.backup import BackupInfo, DataExtent
 from zkprov.model.repair.recovery import Survivor
 from zkprov.model.suggestion import Remedy
 from zkprov.model.survey.facts import Survey

@@ -13,8 +13,8 @@ from zkprov.checks.copies.copy import has_empty_disk, may_be_running, was_read
 from zkprov.checks.health import Health, check_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
+from zkprov.model.host.backup import DataExtent
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery

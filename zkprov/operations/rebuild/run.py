@@ -24,6 +24,7 @@ from zkprov.engine.steps.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
+from zkprov.hosts.data_copy import salvage_source
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
@@ -34,7 +35,6 @@ from zkprov.model.suggestion import Remedy, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import RECOVERED, LedgerMember, Retired
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.heal.set_aside_disks import salvage_source
 from zkprov.operations.rebuild.additions import HEAL, note_additions
 from zkprov.operations.rebuild.clearing import REACH_CLIENT_PORT
 from zkprov.operations.rebuild.confirmations import BACKUPS
@@ -396,6 +396,6 @@ class RebuildRun(FirstServerRun):
         note = manual_step(f"{first.name} is stopped, and the restored copy was moved to {where}")
         if not may_have_served:
             return (note,)
-        source = salvage_source(self.ensemble, first.name, where, label)
+        source = salvage_source(first, where, label)
         salvage = shell_command("zkprov salvage from {} --out {}", source, f"stranded-{first.name}")
         return note, Suggestion(salvage, f"finds the writes that only {first.name} has")

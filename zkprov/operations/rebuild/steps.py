@@ -11,7 +11,7 @@ from zkprov.engine.run.step_admission import check_before_first_server
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError, InterruptedRun
-from zkprov.model.repair.backup import name_of
+from zkprov.model.host.backup import name_of
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, UNFINISHED, Recovery
 from zkprov.model.suggestion import STATUS
 from zkprov.operations.rebuild.additions import add_members, forget_additions

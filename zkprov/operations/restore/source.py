@@ -10,7 +10,7 @@ from zkprov.checks.copies.copy import may_be_of_split
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.repair.backup import Backup
+from zkprov.model.host.backup import Backup
 from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Remedy, Suggestion, manual_step

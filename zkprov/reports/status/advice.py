@@ -10,7 +10,6 @@ from zkprov.checks.changes.removed_servers import (
 )
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.outsiders import suggest_clearing_former
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.cluster.server_reports import config_on_disk, is_at
@@ -20,6 +19,7 @@ from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.outsiders import suggest_clearing_former
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict

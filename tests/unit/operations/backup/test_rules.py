@@ -16,9 +16,9 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.inventory.host_variables import host_of
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.host.backup import Backup, LoadResult, ServerFigures, name_of
 from zkprov.model.host.disk_facts import History
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.repair.backup import Backup, LoadResult, ServerFigures, name_of
 from zkprov.operations.backup import result as backup_result
 from zkprov.operations.backup.manage import FoundBackups, choose_parts, create
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove

@@ -11,7 +11,7 @@ from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, host, 
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import check_health
 from zkprov.model.errors import BadInput
-from zkprov.model.repair.backup import DataExtent, SoundPart
+from zkprov.model.host.backup import DataExtent, SoundPart
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.rebuild.confirmations import BACKUPS, Attested

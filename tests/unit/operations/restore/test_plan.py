@@ -11,8 +11,8 @@ from tests.support.surveys import OTHERS, FakeSurvey, disk_of, ensemble, healthy
 from tests.unit.operations.recover.test_plan import BEGUN, lost
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
+from zkprov.model.host.backup import Backup
 from zkprov.model.host.disk_facts import History
-from zkprov.model.repair.backup import Backup
 from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity

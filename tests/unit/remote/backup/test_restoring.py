@@ -14,7 +14,7 @@ from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.repair.backup import DataExtent
+from zkprov.model.host.backup import DataExtent
 from zkprov.remote.files.data_format import TIME_MS
 
 pytestmark = pytest.mark.programs

@@ -28,7 +28,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.acts.files import ForgetDynamicConfig, RestoreMyid, WriteMyid
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
-from zkprov.model.repair.backup import BackupInfo, name_of
+from zkprov.model.host.backup import BackupInfo, name_of
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration

@@ -1,4 +1,6 @@
-"""Two machines of an adopted ensemble return from old snapshots, while the third is down."""
+"""Machines of an adopted ensemble return from old snapshots."""
+
+import re
 
 import pytest
 
@@ -36,3 +38,23 @@ def test_the_printed_advice_keeps_the_acknowledged_writes(make_machines, tmp_pat
 
     old.zkprov("check").expect(0)
     assert not any(before.missing(host) for host in old.hosts)
+
+
+def test_the_printed_advice_restores_a_backup_that_is_newer_than_all_disks(make_machines, tmp_path):
+    old = Years(make_machines, tmp_path, DEBIAN._replace(has_names=False))
+    old.zkprov(*ADOPT, timeout_s=LONG_S).expect(0)
+    machines = [old.made.machines[host.name] for host in old.hosts]
+    data = f"{DEBIAN.data_dir}/version-2"
+    for machine in machines:
+        machine.shell(f"cp -a {data} /root/image")
+    with Load(old.hosts, per_s=10) as saved:
+        wait_for(lambda: len(saved.acknowledged) > 20, 600, "some writes")
+    old.zkprov("backup", "create", timeout_s=LONG_S).expect(0)
+    for machine in machines:
+        machine.shell(f"systemctl stop zookeeper; rm -r {data}; cp -a /root/image {data}")
+
+    status = old.zkprov("status").expect(4, "zkprov backup restore")
+    old.zkprov("restart", "--only", "zk1,zk2,zk3", *QUICK).expect(3, "lacks committed writes")
+    restore = re.search(r"backup restore \S+ --data-of \S+", status.said)[0]
+    old.zkprov(*restore.split(), *SHORT_PERIOD, "--wait", *QUICK, timeout_s=LONG_S).expect(0)
+    assert not any(saved.missing(host) for host in old.hosts)

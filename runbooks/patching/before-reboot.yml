@@ -2,11 +2,23 @@
 - name: Patch
   hosts: "{{ zkprov_host }}"
   become: true
+  gather_facts: true
+  vars:
+    patch_system: "{{ 'Amazon' if ansible_facts['distribution'] == 'Amazon' else ansible_facts['os_family'] }}"
+    # The module dnf fails on RHEL 8, whose own Python is too old for Ansible.
+    patch_commands:
+      RedHat: dnf -y --refresh upgrade
+      # Without --releasever, Amazon Linux 2023 sees only the packages of the installed release.
+      Amazon: dnf -y --refresh --releasever=latest upgrade
+      Suse: zypper --non-interactive refresh && zypper --non-interactive update
   tasks:
+    - name: Refuse a system that would stay unpatched
+      ansible.builtin.fail:
+        msg: "this hook cannot patch {{ patch_system }}; add its command to patch_commands"
+      when: patch_system != 'Debian' and patch_system not in patch_commands
     - name: Upgrade all packages (Debian)
       ansible.builtin.apt: {update_cache: true, upgrade: dist}
-      when: ansible_facts['os_family'] == 'Debian'
-    - name: Upgrade all packages (RHEL)
-      # The module dnf fails on RHEL 8, whose own Python is too old for Ansible.
-      ansible.builtin.command: dnf -y --refresh upgrade
-      when: ansible_facts['os_family'] == 'RedHat'
+      when: patch_system == 'Debian'
+    - name: Upgrade all packages
+      ansible.builtin.shell: "{{ patch_commands[patch_system] }}"
+      when: patch_system in patch_commands

@@ -7,7 +7,7 @@ Pure. All results are in UTC.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import UTC, date, datetime, time, timedelta
 from itertools import islice, pairwise
 from zoneinfo import ZoneInfo
@@ -25,6 +25,12 @@ BY_DAY = frozenset({"BYMONTH", "BYDAY", "BYHOUR", "BYMINUTE", "BYSECOND"})
 """The BY… parts that DAILY and WEEKLY allow. With others, a rule may match no day, and would be
 searched day by day up to the year 9999.
 """
+_RANGES = {
+    "BYMONTH": range(1, 13),
+    "BYMONTHDAY": range(-31, 32),
+    "BYWEEKNO": range(-53, 54),
+    "BYYEARDAY": range(-366, 367),
+}
 _NOT_ONE_RULE = "it must be one RRULE, like FREQ=WEEKLY;BYDAY=SA"
 _CHECKED_FOR_OVERLAP = 2000
 
@@ -102,6 +108,8 @@ def _checked_parts(rule_text: str) -> dict[str, str]:
     parts = {}
     for part in rule_text.upper().split(";"):
         name, _, value = part.partition("=")
+        if name in parts:
+            raise ValueError(f"{name} appears twice; separate several values by commas")
         parts[name] = value
 
     if not re.fullmatch(r"[A-Z0-9=;,+\-]+", rule_text, re.IGNORECASE) or "FREQ" not in parts:
@@ -113,7 +121,33 @@ def _checked_parts(rule_text: str) -> dict[str, str]:
         raise ValueError(f"FREQ={parts['FREQ']} allows only INTERVAL, COUNT and UNTIL")
     if parts["FREQ"] in ("DAILY", "WEEKLY") and filters - BY_DAY:
         raise ValueError(f"{min(filters - BY_DAY)} needs FREQ=MONTHLY or YEARLY")
+    _check_numbers(parts)
+    _check_weekdays(parts)
     return parts
+
+
+def _check_numbers(parts: Mapping[str, str]) -> None:
+    """Raises `ValueError` for a month, week or day that does not exist. dateutil would ignore it."""
+    for name in sorted(_RANGES.keys() & parts.keys()):
+        for number in map(int, parts[name].split(",")):
+            if number == 0 or number not in _RANGES[name]:
+                raise ValueError(f"{name} cannot be {number}")
+
+
+def _check_weekdays(parts: Mapping[str, str]) -> None:
+    """Raises `ValueError` for a numbered weekday, such as 2SA, that dateutil would not read as it is meant."""
+    days = (parts.get("BYDAY") or parts.get("BYWEEKDAY", "")).split(",")
+    numbered = [day for day in days if day and not day.isalpha()]
+    if not numbered:
+        return
+    if parts["FREQ"] not in ("MONTHLY", "YEARLY"):
+        raise ValueError(f"BYDAY={numbered[0]} needs FREQ=MONTHLY or YEARLY; for every second week, use INTERVAL=2")
+    if numbered != days:
+        raise ValueError("BYDAY needs a number for all of its days, or for none")
+    most = 5 if parts["FREQ"] == "MONTHLY" or "BYMONTH" in parts else 53
+    for day in numbered:
+        if abs(int(day[:-2])) > most:
+            raise ValueError(f"BYDAY cannot be {day}")
 
 
 def begins(window: Window, after: datetime) -> Iterator[datetime]:

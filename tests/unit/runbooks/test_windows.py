@@ -104,7 +104,11 @@ def test_a_window_that_never_opens_has_no_periods() -> None:
 
 @pytest.mark.parametrize(
     "recurrence",
-    ["FREQ=YEARLY;BYMONTH=2;BYMONTHDAY=30", "FREQ=MONTHLY;BYDAY=6MO", "FREQ=SECONDLY;UNTIL=20200101T000000Z"],
+    [
+        "FREQ=YEARLY;BYMONTH=2;BYMONTHDAY=30",
+        "FREQ=MONTHLY;BYDAY=5MO;BYMONTHDAY=1",
+        "FREQ=SECONDLY;UNTIL=20200101T000000Z",
+    ],
 )
 def test_the_search_for_a_window_that_never_opens_ends(recurrence: str) -> None:
     assert list(begins(Window("UTC", datetime(2016, 1, 1), 60.0, recurrence), at("2026-01-01T00:00Z"))) == []
@@ -132,6 +136,15 @@ def test_an_old_recurrence_is_not_computed_from_its_start() -> None:
         "FREQ=DAILY\nFREQ=DAILY",
         "DTSTART:20260101T000000",
         "FREQ=NEVER",
+        "FREQ=WEEKLY;BYDAY=2SA",
+        "FREQ=DAILY;BYDAY=-1su",
+        "FREQ=MONTHLY;BYDAY=2SA,SU",
+        "FREQ=MONTHLY;BYDAY=6MO",
+        "FREQ=MONTHLY;BYDAY=20SA",
+        "FREQ=MONTHLY;BYDAY=SA;FREQ=WEEKLY",
+        "FREQ=WEEKLY;BYDAY=SA;BYDAY=SU",
+        "FREQ=MONTHLY;BYMONTHDAY=0",
+        "FREQ=MONTHLY;BYMONTH=3,13",
         "FREQ=DAILY;INTERVAL=0",
         "FREQ=DAILY;INTERVAL=-1",
         # they would be searched for through millions of hours or days

@@ -11,12 +11,16 @@ import hashlib
 import http.client
 import os
 import posixpath
+import re
 import shutil
+import ssl
 import subprocess
 import tarfile
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
+from collections.abc import Iterator
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -38,6 +42,14 @@ from ansible.module_utils.zkprov_failure import failing_on_problem
 MOST = 2_000_000_000
 """Bytes of an archive when unpacked; an official one has 30 MB."""
 SPARE = 50_000_000
+PAUSES_S = (1, 4, 10)
+"""The pauses between the attempts at a download, unless the server asks for longer ones."""
+LONGEST_PAUSE_S = 60
+PASSING_STATUSES = (408, 429, 500, 502, 503, 504)
+TRY_LATER = "try again later"
+CORRECT_URL = "correct zkprov_archive"
+LARGEST_KEYRING = 50_000_000
+ARMORED_KEY = re.compile(rb"-----BEGIN PGP PUBLIC KEY BLOCK-----(.*?)-----END", re.DOTALL)
 
 
 def place_of(params: "dict[str, Any]") -> str:
@@ -64,28 +76,84 @@ def request_for(url: str) -> urllib.request.Request:
     return request
 
 
-def fetched(url: str, folder: str, name: str) -> str:
-    """Downloads to `folder/name`, and returns that path. Python checks the certificates, and uses the environment's proxies."""
-    path = os.path.join(folder, name)
+class DownloadFailed(Exception):
+    """`may_pass`: whether another attempt can succeed. `pause_s`: how long the server has asked to wait."""
+
+    def __init__(self, reason: str, remedy: str, may_pass: bool, pause_s: int = 0) -> None:
+        super().__init__(reason[:200])
+        self.remedy = remedy
+        self.may_pass = may_pass
+        self.pause_s = pause_s
+
+
+def failure_of_status(error: urllib.error.HTTPError) -> DownloadFailed:
+    reason = f"HTTP {error.code}: {error.reason}"
+    if error.code in PASSING_STATUSES:
+        pause = error.headers.get("Retry-After", "")
+        return DownloadFailed(reason, TRY_LATER, may_pass=True, pause_s=int(pause) if pause.isdecimal() else 0)
+    is_denied = error.code in (401, 403, 407)
+    remedy = "check the credentials, and that the server admits this host" if is_denied else CORRECT_URL
+    return DownloadFailed(reason, remedy, may_pass=False)
+
+
+def failure_of_network(error: Exception) -> DownloadFailed:
+    # urllib wraps the errors that occur before it has sent the request
+    if not isinstance(error, urllib.error.URLError):
+        return DownloadFailed(f"the connection was lost: {error}", TRY_LATER, may_pass=True)
+    cause = error.reason
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        reason = f"its certificate is not trusted: {cause.verify_message}"
+        return DownloadFailed(reason, "check the host's certificate authorities and its clock", may_pass=False)
+    if isinstance(cause, (str, FileNotFoundError, IsADirectoryError)):
+        return DownloadFailed(str(cause), CORRECT_URL, may_pass=False)
+    return DownloadFailed(str(cause), "check the URL, the host's network, and https_proxy under sudo", may_pass=True)
+
+
+def received_parts(url: str) -> "Iterator[bytes]":
+    """Raises `DownloadFailed`. Python checks the certificates, and uses the environment's proxies."""
+    size = 0
     try:
-        with urllib.request.urlopen(request_for(url), timeout=60) as response, create_file(path) as out:  # noqa: S310
-            size = 0
+        with urllib.request.urlopen(request_for(url), timeout=60) as response:  # noqa: S310
+            announced = response.headers.get("Content-Length", "")
             for part in iter(lambda: response.read(1 << 20), b""):
                 size += len(part)
                 if size > MOST:
                     text = f"the download of {url} is too large: more than {MOST // 1_000_000} MB"
-                    raise Problem("unhealthy", text, "correct zkprov_archive")
-                check_disk_space(folder, len(part))
-                out.write(part)
+                    raise Problem("unhealthy", text, CORRECT_URL)
+                yield part
+    except urllib.error.HTTPError as error:
+        raise failure_of_status(error) from None
     except (ValueError, http.client.InvalidURL):
         # their messages quote parts of the URL
         raise Problem("unhealthy", f"not a valid URL: {url}", "write special characters in it as %XX") from None
-    except (TimeoutError, urllib.error.URLError, http.client.HTTPException) as error:
-        text = f"cannot fetch {url}: {str(getattr(error, 'reason', '') or error)[:200]}"
-        raise Problem(
-            "unhealthy", text, "correct zkprov_archive, or name a path on the machine that runs Ansible"
-        ) from None
-    return path
+    except (OSError, http.client.HTTPException) as error:
+        raise failure_of_network(error) from None
+    if announced.isdecimal() and size < int(announced):
+        raise DownloadFailed(f"the answer ended after {size} of {announced} bytes", TRY_LATER, may_pass=True)
+
+
+def download(url: str, path: str) -> None:
+    """One attempt. Raises `DownloadFailed` for a fault of the network, and `OSError` for one of the disk."""
+    with create_file(path) as out:
+        for part in received_parts(url):
+            check_disk_space(os.path.dirname(path), len(part))
+            out.write(part)
+
+
+def fetched(url: str, folder: str, name: str) -> str:
+    """Downloads to `folder/name`, and returns that path. It tries again after a fault that may pass."""
+    path = os.path.join(folder, name)
+    pauses_s = list(PAUSES_S)
+    while True:
+        remove_tree(path)
+        try:
+            download(url, path)
+            return path
+        except DownloadFailed as failure:
+            if not failure.may_pass or not pauses_s or failure.pause_s > LONGEST_PAUSE_S:
+                remedy = f"{failure.remedy}; or name an archive on the machine that runs Ansible"
+                raise Problem("unhealthy", f"cannot fetch {url}: {failure}", remedy) from None
+            time.sleep(max(pauses_s.pop(0), failure.pause_s))
 
 
 def check_sum(path: str, wanted: str) -> None:
@@ -98,6 +166,23 @@ def check_sum(path: str, wanted: str) -> None:
         raise Problem("unhealthy", text, "download the archive again, or correct the sum")
 
 
+def binary_keyring(keyring: str, folder: str) -> str:
+    """The path of the keys in a form that gpgv reads. A text file, like Apache's KEYS, is converted in `folder`."""
+    with open(keyring, "rb") as file:
+        blocks = ARMORED_KEY.findall(file.read(LARGEST_KEYRING))
+    if not blocks:
+        return keyring
+    path = os.path.join(folder, "keys.gpg")
+    with create_file(path) as out:
+        for block in blocks:
+            # a header has a colon, and the checksum begins with =
+            lines = [line for line in block.splitlines() if b":" not in line and not line.strip().startswith(b"=")]
+            # a damaged key must not hide the others
+            with contextlib.suppress(ValueError):
+                out.write(base64.b64decode(b"".join(lines) + b"=="))
+    return path
+
+
 def check_signature(path: str, signature: str, keyring: str) -> None:
     gpgv = shutil.which("gpgv")
     if not gpgv:
@@ -106,16 +191,16 @@ def check_signature(path: str, signature: str, keyring: str) -> None:
             "gpgv is missing, so the signature cannot be checked",
             "install gpgv, or empty zkprov_archive_keyring",
         )
-    words = [gpgv, "--keyring", keyring, signature, path]
-    done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60, check=False)
-    if done.returncode != 0:
-        lines = [line for line in done.stdout.decode(errors="replace").splitlines() if line.strip()]
-        reason = lines[-1][:200] if lines else ""
-        raise Problem(
-            "unhealthy",
-            f"the signature of the archive is not valid: {reason}",
-            "download it again",
-        )
+    words = [gpgv, "--status-fd", "1", "--keyring", keyring, signature, path]
+    done = subprocess.run(words, capture_output=True, timeout=60, check=False)
+    if done.returncode == 0:
+        return
+    unknown_key = re.search(rb"^\[GNUPG:\] NO_PUBKEY (\w+)", done.stdout, re.MULTILINE)
+    if unknown_key:
+        text = f"the archive is signed by {unknown_key[1].decode()}, which is not in zkprov_archive_keyring"
+        raise Problem("unhealthy", text, "use the present KEYS file of Apache ZooKeeper, and an archive from Apache")
+    reason = done.stderr.decode(errors="replace").strip().rpartition("\n")[2][:200]
+    raise Problem("unhealthy", f"the signature of the archive is not valid: {reason}", "download it again")
 
 
 def members_of(archive: "tarfile.TarFile", top: str) -> "list[tarfile.TarInfo]":
@@ -232,7 +317,7 @@ def install(module: Any) -> "dict[str, Any]":
         check_sum(path, params["sha512"])
         if params["keyring"]:
             signature = sent.get("signature") or fetched(params["archive"] + ".asc", folder.path, "signature")
-            check_signature(path, signature, sent["keyring"])
+            check_signature(path, signature, binary_keyring(sent["keyring"], folder.path))
         unpack(path, params)
     if params["current"]:
         point(params, check=False)

@@ -132,7 +132,8 @@ SECTIONS = (
             ),
             "zkprov_archive": (
                 "zkprov installs the release from this official `apache-zookeeper-…-bin.tar.gz`. A path means a file "
-                "on this machine. A URL must be reachable from the host."
+                "on this machine. A URL must be reachable from the host. For a proxy, set `https_proxy` in the "
+                "host's `/etc/environment`, and add it to `env_keep` in its sudoers."
             ),
             "zkprov_archive_sha512": (
                 "zkprov checks the archive against this checksum before it unpacks anything. Set this variable or "
@@ -251,7 +252,7 @@ SECTIONS = (
             ),
             "zkprov_archive_keyring": (
                 "This key ring is on this machine. The archive's `.asc` file must be a valid signature by one of its "
-                "keys."
+                "keys. Apache's text file `KEYS` works too."
             ),
             "zkprov_java": "This program starts the server. To install a server, zkprov needs Java 11 or later.",
             "zkprov_java_package": "If the host has no Java, zkprov installs this package with `apt-get`, `dnf` or `yum`.",

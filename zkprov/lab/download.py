@@ -9,6 +9,7 @@ import contextlib
 import hashlib
 import os
 import threading
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
     from jgo.maven import Artifact
 
 _CHUNK_BYTES = 65_536
+PAUSES_S = (1, 4)
+"""The pauses between the attempts at a download."""
 
 
 class NoSuchFile(Exception):
@@ -56,10 +59,20 @@ class CheckedResolver(PythonResolver):
 
     def _fetch_intact(self, url: str, artifact: Artifact) -> Path:
         for _ in range(2):
-            if path := self._fetch(url, artifact):
+            if path := self._fetch_patiently(url, artifact):
                 return path
         problem = f"{artifact.filename} was damaged in two downloads: its SHA-1 is wrong"
         raise NotHealthyError(problem, remedy="run the command again; if that does not help, check your proxy")
+
+    def _fetch_patiently(self, url: str, artifact: Artifact) -> Path | None:
+        for pause_s in PAUSES_S:
+            try:
+                return self._fetch(url, artifact)
+            except requests.RequestException as error:
+                if not _may_pass(error):
+                    raise
+            time.sleep(pause_s)
+        return self._fetch(url, artifact)
 
     def _fetch(self, url: str, artifact: Artifact) -> Path | None:
         """The downloaded file; None if it was damaged."""
@@ -112,6 +125,13 @@ class CheckedResolver(PythonResolver):
         if session is None:
             session = self._per_thread.session = requests.Session()
         return session
+
+
+def _may_pass(error: requests.RequestException) -> bool:
+    """Whether the server is busy, or has cut its answer. A machine without a network must learn that at once."""
+    if error.response is not None:
+        return error.response.status_code in (408, 429, 500, 502, 503, 504)
+    return isinstance(error, requests.exceptions.ChunkedEncodingError)
 
 
 def _check_status(response: requests.Response, logged: Exchange) -> None:

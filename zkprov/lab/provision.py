@@ -191,6 +191,11 @@ def _download(release: str, repository: Path, manifest_path: Path) -> list[Path]
                 remedy="try another release, such as 3.9.5 or 3.8.6",
             ) from None
         except requests.RequestException as error:
+            if error.response is not None:
+                problem = (
+                    f"cannot download ZooKeeper {release}: Maven Central answers HTTP {error.response.status_code}"
+                )
+                raise NotHealthyError(problem, remedy="run the command again later, or check your proxy") from None
             raise _offline(release, error) from None
     jars = [_Jar(str(path.relative_to(repository)), sha256_of(path)) for path in paths]
     unfinished = manifest_path.with_suffix(f".{os.getpid()}")

@@ -160,8 +160,9 @@ def follows(host: InventoryHost) -> int | None:
     """The leader's id according to the AdminServer of a follower (from 3.6), otherwise None."""
     if host.admin is None:
         return None
+    without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        with urllib.request.urlopen(f"http://{host.admin}/commands/leader", timeout=2) as answer:
+        with without_proxy.open(f"http://{host.admin}/commands/leader", timeout=2) as answer:
             leader = json.loads(answer.read(MAX_ANSWER)).get("leader_id")
     except (OSError, ValueError):
         return None

@@ -377,8 +377,9 @@ def ask(port: int, question: str) -> str:
 def digests(port: int) -> Dict[str, int]:
     """zxid in decimal → digest of the data, without zxids that have two (see `zkprov.model.survey.facts.Digests`).
     Empty for old releases."""
+    without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
-        with urllib.request.urlopen(f"http://{HOST}:{port}/commands/hash", timeout=5.0) as answer:
+        with without_proxy.open(f"http://{HOST}:{port}/commands/hash", timeout=5.0) as answer:
             reply = json.loads(answer.read(5_000_000).decode())
         pairs = [(entry["zxid"], entry["digest"]) for entry in reply["digests"]]
         last = dict(pairs)

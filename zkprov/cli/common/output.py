@@ -53,14 +53,24 @@ def check_writable(path: Path, option: str) -> None:
 
 
 def replace_file(path: Path, data: bytes) -> None:
-    """Write the whole file, or keep the old one."""
+    """Write the whole file, or keep the old one. The file keeps its mode, and its group if this user may set that."""
     part = _temporary_beside(path)
     try:
-        part.write_bytes(data)
+        with part.open("wb") as file:
+            _copy_permissions(path, file.fileno())
+            file.write(data)
         part.replace(path)
     except OSError:
         part.unlink(missing_ok=True)
         raise
+
+
+def _copy_permissions(original: Path, descriptor: int) -> None:
+    # the original may be missing, and some file systems have no permissions
+    with contextlib.suppress(OSError):
+        status = original.stat()
+        os.fchmod(descriptor, status.st_mode & 0o777)
+        os.fchown(descriptor, -1, status.st_gid)
 
 
 def _temporary_beside(path: Path) -> Path:

@@ -1,11 +1,12 @@
 # GitHub Actions: make the ensemble match the inventory. See docs/change/plans-and-ci.md.
 # It needs a runner with the label `zookeeper`, and with bash, git, ssh, pipx, gh and jq.
+# It does not run on GitHub Enterprise Server, which these versions of the artifact actions do not support.
 #
 # 1. Copy this file to .github/workflows/zookeeper.yml, and set ZKPROV_ENSEMBLE to your ensemble's group.
 # 2. Copy github-action.yml to .github/actions/zkprov/action.yml, and set the address and the version of zkprov in it.
 # 3. Add the repository secrets SSH_KEY, ZKPROV_SUPER_PASSWORD and VAULT_PASSWORD.
 # 4. Create the environment `zookeeper`, and give it required reviewers. Without them, `apply` starts without an approval.
-#    In a private repository, required reviewers need GitHub Enterprise.
+#    In a private repository, required reviewers need GitHub Enterprise Cloud.
 # 5. In the settings of Actions, leave "Run workflows from fork pull requests" off.
 #
 # To read the journal in a job's artifact, run `zkprov --journal journal.db history`.

@@ -35,6 +35,9 @@ default:
     - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@VERSION'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
+    # The Docker and Kubernetes executors let all users write to the checkout. There, these files count only if they are named.
+    - if [ -e zkprov.toml ]; then export ZKPROV_CONFIG="${ZKPROV_CONFIG:-$PWD/zkprov.toml}"; fi
+    - if [ -e ansible.cfg ]; then export ANSIBLE_CONFIG="${ANSIBLE_CONFIG:-$PWD/ansible.cfg}"; fi
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.
     - STORED_PLAN=$API/packages/generic/zookeeper-plan/$(git rev-parse HEAD:inventory)/plan.json
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from array import array
 from collections.abc import Iterator
-from hashlib import blake2b
+from hashlib import sha256
 
 import msgspec
 
@@ -44,12 +44,12 @@ NO_ACL = -1
 CONFIG = b"/zookeeper/config"
 UNREAD = b"\xff" * 16
 """In place of the hash of data that could not be read."""
-_EMPTY = blake2b(b"", digest_size=16).digest()
+_EMPTY = sha256().digest()[:16]
 
 
 def sum_of(data: bytes | None) -> bytes:
-    """A hash that stands for the data. Null and empty data have the same hash."""
-    return blake2b(data, digest_size=16).digest() if data else _EMPTY
+    """A hash that stands for the data. Null and empty data have the same hash. Files of stranded writes store it."""
+    return sha256(data).digest()[:16] if data else _EMPTY
 
 
 class Znode(msgspec.Struct, frozen=True, gc=False):

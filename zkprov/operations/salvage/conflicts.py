@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 import msgspec
 
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, Kind, ReplayOutcome
 from zkprov.storage.data_tree import sum_of
 
+SumOf = Callable[[bytes | None], bytes]
+
 
 class LiveZnode(msgspec.Struct, frozen=True):
     """A znode as it is now.
 
-    `sum`: checksum of its data
+    `sum`: checksum of its data, made by `sum_of`, because it depends on the format of the file
     `acl`: as on disk; None if it was not read
     `children_ever`: how many children it ever had
     """
@@ -24,6 +27,10 @@ class LiveZnode(msgspec.Struct, frozen=True):
     sum: bytes
     acl: bytes | None = None
     children_ever: int = 0
+    sum_of: SumOf = sum_of
+
+    def has_data(self, data: bytes | None) -> bool:
+        return self.sum == self.sum_of(data)
 
 
 class PathHistory(msgspec.Struct, frozen=True):
@@ -140,9 +147,9 @@ def _decide_begun(letter: DeadLetter, before: ReplayOutcome, live: LiveZnode | N
 def _shows_only_this_write(letter: DeadLetter, before: ReplayOutcome, live: LiveZnode) -> bool:
     match letter.kind:
         case Kind.CREATE:
-            return before.mzxid == -1 and live.version == 0 and live.sum == sum_of(letter.data)
+            return before.mzxid == -1 and live.version == 0 and live.has_data(letter.data)
         case Kind.STOOD | Kind.SET:
-            return live.version == before.version + 1 and live.sum == sum_of(letter.data)
+            return live.version == before.version + 1 and live.has_data(letter.data)
         case Kind.ACL:
             return live.aversion == before.aversion + 1 and live.acl in (None, letter.acl)
         case Kind.DELETE:

@@ -18,9 +18,12 @@ from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, ReplayOutcome, Why
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
+from zkprov.storage.data_tree import sum_of
 from zkprov.system.file_locks import try_lock
 
-FORMAT = 1
+FORMAT = 2
+BLAKE2_FORMAT = 1
+"""Its hashes are BLAKE2, which a machine in FIPS mode lacks. Format 2 has SHA-256."""
 APPLICATION = 0x7A6B646C
 """`zkdl`, as SQLite's application id."""
 SCHEMA = """
@@ -85,7 +88,7 @@ def _fill_database(db: sqlite3.Connection, letters: Iterable[DeadLetter], origin
     """Insert the writes, their origin, and the checksum of both."""
     db.executescript("PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA page_size=8192;")
     db.executescript(SCHEMA)
-    seal = hashlib.blake2b(digest_size=32)
+    seal = hashlib.sha256()
 
     db.execute("BEGIN")
     remaining = map(_row_of, letters)
@@ -145,7 +148,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             self._take_lock()
         try:
             self._db = database.connect(path, "rw" if to_apply else "ro", timeout=2)
-            self._check_format()
+            self._format = self._read_format()
             self.origin = self._read_verified_origin()
             if to_apply:
                 self._db.execute("PRAGMA journal_mode=WAL")
@@ -190,16 +193,34 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             return BusyError("another process is writing to it", place=str(self.path), remedy="wait until it ends")
         return self._bad_file(f"not a file of stranded writes, or damaged: {database.error_text(error)}")
 
-    def _check_format(self) -> None:
+    def _read_format(self) -> int:
         """Raises `BadInput` unless this is a file of stranded writes in a known format."""
         application = self._db.execute("PRAGMA application_id").fetchone()[0]
-        file_format = self._db.execute("PRAGMA user_version").fetchone()[0]
+        file_format: int = self._db.execute("PRAGMA user_version").fetchone()[0]
         if application != APPLICATION:
             raise self._bad_file("this file has no stranded writes of zkprov")
         if file_format > FORMAT:
             problem = f"the file has format {file_format}; this zkprov reads formats up to {FORMAT}"
             raise BadInput(problem, place=str(self.path), remedy="use a newer zkprov")
         database.check_structure(self._db, SCHEMA + AFTER_THE_WRITES)
+        return file_format
+
+    def _new_seal(self) -> hashlib._Hash | hashlib.blake2b:
+        if self._format != BLAKE2_FORMAT:
+            return hashlib.sha256()
+        try:
+            return hashlib.blake2b(digest_size=32, usedforsecurity=False)
+        except (AttributeError, TypeError, ValueError):
+            problem = "an older zkprov wrote it with BLAKE2, which this Python lacks"
+            raise BadInput(
+                problem, place=str(self.path), remedy="use the file on a machine without FIPS mode"
+            ) from None
+
+    def sum_of(self, data: bytes | None) -> bytes:
+        """The hash of a znode's data that can be compared with `DeadLetter.last` in this file."""
+        if self._format != BLAKE2_FORMAT:
+            return sum_of(data)
+        return hashlib.blake2b(data or b"", digest_size=16, usedforsecurity=False).digest()
 
     def _read_verified_origin(self) -> Origin:
         """Raises `BadInput` unless the writes and their origin match the stored checksum."""
@@ -207,7 +228,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         seal_row = self._db.execute("SELECT sum FROM seal").fetchone()
         document = origin_row[0] if origin_row and isinstance(origin_row[0], bytes) else b""
 
-        seal = hashlib.blake2b(digest_size=32)
+        seal = self._new_seal()
         encode = msgspec.msgpack.encode
         for row in self._db.execute(f"SELECT {COLUMNS} FROM letter ORDER BY number"):  # noqa: S608
             seal.update(encode(row))

@@ -19,10 +19,17 @@ from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
 from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, ReplayOutcome
 from zkprov.model.suggestion import STATUS, Suggestion
-from zkprov.operations.salvage.conflicts import CREATING, LiveZnode, PathHistory, ReplayDecision, conflict, decide
+from zkprov.operations.salvage.conflicts import (
+    CREATING,
+    LiveZnode,
+    PathHistory,
+    ReplayDecision,
+    SumOf,
+    conflict,
+    decide,
+)
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.storage.acls import acl_of, vector_of
-from zkprov.storage.data_tree import sum_of
 from zkprov.system.clock import Clock
 from zkprov.system.waiting import Deadline, attempts
 
@@ -190,7 +197,7 @@ class Replayer:
             acl = self._read_acl(path) if with_acl else None
         except NoNodeError:
             return None
-        return _live_znode(data, stat, acl)
+        return _live_znode(data, stat, acl, self._file.sum_of)
 
     def _read_without_data(self, path: str) -> LiveZnode | None:
         """A znode that zkprov may not read. Its data counts as equal to no other."""
@@ -200,7 +207,7 @@ class Replayer:
             stat = znode_writes.stat(self._client, path)
         except NoAuthError:  # since 3.9.2, the stat needs the right to read too
             return _UNREADABLE
-        return None if stat is None else _live_znode(data=None, stat=stat, acl=None)
+        return None if stat is None else _live_znode(data=None, stat=stat, acl=None, sum_of=self._file.sum_of)
 
     def _read_acl(self, path: str) -> bytes | None:
         """The ACL as on disk; None if zkprov may not see all of it."""
@@ -254,7 +261,7 @@ class Replayer:
 
     def _simulate(self, letter: DeadLetter, live: LiveZnode | None) -> ReplayOutcome:
         """For `--dry-run`: remember how the znode and its parent would be, for the writes that follow."""
-        after = _znode_after(letter, live)
+        after = _znode_after(letter, live, self._file.sum_of)
         self._simulated[letter.path] = after
         if letter.kind in CREATING:
             parent_path = _parent_of(letter.path)
@@ -268,9 +275,9 @@ def _parent_of(path: str) -> str:
     return path.rpartition("/")[0] or "/"
 
 
-def _znode_after(letter: DeadLetter, live: LiveZnode | None) -> LiveZnode | None:
+def _znode_after(letter: DeadLetter, live: LiveZnode | None, sum_of: SumOf) -> LiveZnode | None:
     """The znode as the write would leave it."""
-    before = live or LiveZnode(mzxid=-1, version=-1, aversion=0, sum=b"")
+    before = live or LiveZnode(mzxid=-1, version=-1, aversion=0, sum=b"", sum_of=sum_of)
     mzxid = -2 - letter.number  # differs from each real zxid, from −1 for none, and between writes
     match letter.kind:
         case Kind.DELETE:
@@ -280,10 +287,10 @@ def _znode_after(letter: DeadLetter, live: LiveZnode | None) -> LiveZnode | None
         case Kind.SET:
             return msgspec.structs.replace(before, mzxid=mzxid, version=before.version + 1, sum=sum_of(letter.data))
         case Kind.CREATE | Kind.STOOD:
-            return LiveZnode(mzxid=mzxid, version=0, aversion=0, sum=sum_of(letter.data), acl=letter.acl)
+            return LiveZnode(mzxid=mzxid, version=0, aversion=0, sum=sum_of(letter.data), acl=letter.acl, sum_of=sum_of)
 
 
-def _live_znode(data: bytes | None, stat: Any, acl: bytes | None) -> LiveZnode:
+def _live_znode(data: bytes | None, stat: Any, acl: bytes | None, sum_of: SumOf) -> LiveZnode:
     return LiveZnode(
         mzxid=stat.mzxid,
         version=stat.version,
@@ -292,6 +299,7 @@ def _live_znode(data: bytes | None, stat: Any, acl: bytes | None) -> LiveZnode:
         acl=acl,
         # as clients see it, cversion counts removals too
         children_ever=(stat.cversion + stat.numChildren) // 2,
+        sum_of=sum_of,
     )
 
 

@@ -19,6 +19,10 @@ rules:
   - apiGroups: [""]
     resources: [configmaps, persistentvolumeclaims]
     verbs: [get]
+  # The check of a manifest sees whether a budget would forbid every eviction.
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
   # zkprov asks the servers through port-forward, and reads their files through exec.
   - apiGroups: [""]
     resources: [pods/portforward, pods/exec]

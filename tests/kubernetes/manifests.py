@@ -169,8 +169,33 @@ class Chart:
         return [f"server.{number}={peer};2181" for number, peer in enumerate(self._peers(namespace), 1)]
 
 
-def disruption_budget(max_unavailable: int) -> Document:
-    spec = {"maxUnavailable": max_unavailable, "selector": {"matchLabels": LABELS}}
+def _strict_for(operator: str, *values: str) -> Document:
+    requirement = {"key": "app", "operator": operator, "values": list(values)}
+    return {"maxUnavailable": 0, "selector": {"matchExpressions": [requirement]}}
+
+
+BUDGETS_OF_THREE: list[tuple[Document, bool]] = [
+    ({"maxUnavailable": 1}, True),
+    ({"maxUnavailable": 0}, False),
+    ({"maxUnavailable": "1%"}, True),
+    ({"minAvailable": 2}, True),
+    ({"minAvailable": 3}, False),
+    ({"minAvailable": "66%"}, True),
+    ({"minAvailable": "67%"}, False),
+    ({}, False),
+    ({"maxUnavailable": 0, "selector": None}, True),
+    ({"maxUnavailable": 0, "selector": {}}, False),
+    ({"maxUnavailable": 0, "selector": {"matchLabels": {"app": "other"}}}, True),
+    (_strict_for("In", LABELS["app"]), False),
+    (_strict_for("NotIn", LABELS["app"]), True),
+    (_strict_for("Exists"), False),
+    (_strict_for("DoesNotExist"), True),
+]
+"""Fields of a disruption budget, and whether it allows the eviction of one of three Ready pods."""
+
+
+def disruption_budget(**fields: object) -> Document:
+    spec = {"selector": {"matchLabels": LABELS}, **fields}
     return {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": NAME}, "spec": spec}
 
 

@@ -39,15 +39,16 @@ def test_other_images_begin_to_grow_by_one(namespace: Namespace, operator: User,
 
 def test_an_upgrade_respects_a_disruption_budget_and_survives_a_kill(namespace: Namespace, operator: User) -> None:
     namespace.install(Chart(release=OLD))
-    namespace.apply(disruption_budget(max_unavailable=0))
-    check_and_apply(operator, Chart(release=NEW))
+    namespace.apply(disruption_budget(maxUnavailable=0))
+    operator.check(Chart(release=NEW)).expect(4, "PodDisruptionBudget zk would need 3 of 3 pods")
+    namespace.apply_chart(Chart(release=NEW))
     (leader,) = namespace.leaders()
     before = namespace.uids()
 
     operator.restart("--step-timeout", "20").expect(4, "disruption budget zk")
     assert namespace.uids() == before
 
-    namespace.apply(disruption_budget(max_unavailable=1))
+    namespace.apply(disruption_budget(maxUnavailable=1))
     with no_write_is_lost(namespace):
         running = operator.start("restart", *QUICK)
         try:

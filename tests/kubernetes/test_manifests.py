@@ -15,7 +15,7 @@ import yaml
 
 from tests import conda
 from tests.kubernetes.cluster import ClusterFailed
-from tests.kubernetes.manifests import Chart, Document
+from tests.kubernetes.manifests import BUDGETS_OF_THREE, Chart, Document, disruption_budget
 from tests.kubernetes.namespace import Namespace
 from tests.kubernetes.user import EXAMPLES, User, documented_role
 from tests.kubernetes.writes import no_write_is_lost
@@ -80,6 +80,32 @@ def test_predicts_what_kubectl_apply_does(
     assert check(admin, Chart(7).documents(namespace.name))["verdict"] == "unsafe"
     assert revision() == before, "a dry run changes nothing"
     assert len(namespace.pods()) == 3
+
+
+def test_kubernetes_evicts_as_the_table_of_budgets_says(namespace: Namespace) -> None:
+    """The unit tests hold the check to the same table."""
+    namespace.install(Chart())
+    budget_path = f"/apis/policy/v1/namespaces/{namespace.name}/poddisruptionbudgets/zk"
+    dry_run = ("create", "--raw", f"/api/v1/namespaces/{namespace.name}/pods/zk-0/eviction?dryRun=All", "-f", "-")
+    eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "zk-0"}})
+
+    def is_evicted() -> bool:
+        try:
+            namespace.kubectl(*dry_run, text=eviction)
+        except ClusterFailed as error:
+            if "disruption budget" not in str(error):
+                raise
+            return False
+        return True
+
+    for fields, allows in BUDGETS_OF_THREE:
+        namespace.apply(disruption_budget(**fields))
+        namespace.wait_for(lambda: namespace.cluster.get(budget_path)["status"].get("observedGeneration"), "the budget")
+        if allows:
+            namespace.wait_for(is_evicted, f"an eviction under {fields}")
+        else:
+            assert not is_evicted(), fields
+        namespace.kubectl("delete", "poddisruptionbudget", "zk")
 
 
 @pytest.mark.parametrize("release", ["3", "4"])

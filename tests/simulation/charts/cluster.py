@@ -130,8 +130,8 @@ class Cluster:
             return self._pod_document(name)
         return self._objects.get((resource, name))
 
-    def list(self, *_: object) -> tuple[Object, ...]:
-        return tuple(map(self._pod_document, self.pods))
+    def list(self, resource: Resource, *_: object) -> tuple[Object, ...]:
+        return tuple(map(self._pod_document, self.pods)) if resource is Resource.POD else ()
 
     def try_spec(self, *_: object, **__: object) -> None:
         """The documented Roles allow no dry run."""

@@ -65,6 +65,8 @@ def notes_on(outlook: Outlook) -> Iterator[str]:
         yield "the data is on a hostPath: a pod that starts on another node does not find it"
     if rollout.network_policies:
         yield f"not checked: whether the NetworkPolicy {listed(rollout.network_policies)} lets the servers connect"
+    if not rollout.are_budgets_read and any(pod.needs_restart for pod in rollout.pods):
+        yield "no permission to list poddisruptionbudgets: make sure that they allow the eviction of one pod"
     if unread := sorted({reference for start in following for reference in start.unread}):
         yield f"not checked, for lack of permission: {listed(map(str, unread))}"
 

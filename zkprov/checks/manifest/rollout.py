@@ -11,6 +11,7 @@ from zkprov.containers.pods.volumes import NODE, Storage
 from zkprov.model.cluster.members import Members
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.budget import DisruptionBudget, Labels
 from zkprov.model.kubernetes.objects import Reference
 from zkprov.model.kubernetes.statefulset import StatefulSet
 from zkprov.model.release.release import Release
@@ -146,6 +147,8 @@ class Rollout(msgspec.Struct, frozen=True):
     `old_claims`: the claims of added pods that exist already; None if zkprov may not read claims
     `changed_others`: the other StatefulSets with members of the ensemble, if the manifest changes them or their objects
     `has_dry_run`: whether the API server has answered a dry run of the StatefulSet
+    `budgets`: those of the namespace after the apply; only those of the manifest, unless `are_budgets_read`
+    `other_pods`: the labels of pods that a budget may cover together with the StatefulSet's
     """
 
     name: StatefulSetName
@@ -160,3 +163,6 @@ class Rollout(msgspec.Struct, frozen=True):
     acceptance: ManifestAcceptance
     changed_others: tuple[str, ...]
     has_dry_run: bool
+    budgets: tuple[DisruptionBudget, ...]
+    are_budgets_read: bool
+    other_pods: tuple[Labels, ...]

@@ -11,6 +11,7 @@ import msgspec
 
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.budget import DisruptionBudget
 from zkprov.model.kubernetes.documents import Document, MalformedObject, ObjectPart, convert
 from zkprov.model.kubernetes.objects import ObjectKind, Reference, data_of
 from zkprov.model.kubernetes.statefulset import read_statefulset
@@ -19,9 +20,10 @@ from zkprov.model.text.shell import shell_command
 
 STATEFULSET = "StatefulSet"
 SERVICE = "Service"
+BUDGET = "PodDisruptionBudget"
 MOST_NAMES_SHOWN = 5
 
-_GROUPS = {STATEFULSET: "apps", SERVICE: "", ObjectKind.CONFIG_MAP: "", ObjectKind.SECRET: ""}
+_GROUPS = {STATEFULSET: "apps", SERVICE: "", BUDGET: "policy", ObjectKind.CONFIG_MAP: "", ObjectKind.SECRET: ""}
 """The kinds that zkprov reads, and their API groups. Other groups may have kinds with the same names."""
 _NAME = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?|")
 """The name of an object. It is empty if Kubernetes is to generate one."""
@@ -56,6 +58,7 @@ class Manifest(msgspec.Struct, frozen=True):
     selectors: dict[str, dict[str, str]]
     network_policies: tuple[str, ...]
     hooks: tuple[str, ...]
+    budgets: tuple[DisruptionBudget, ...]
 
     def __repr__(self) -> str:
         return f"Manifest(source={self.source!r})"
@@ -108,13 +111,14 @@ def manifest_of(documents: Iterable[PlacedDocument], target: StatefulSetName, so
     statefulsets: dict[str, Document] = {}
     objects = {}
     selectors = {}
+    budgets = []
     for (kind, name), (place, _, document) in here.items():
-        if not _NAME.fullmatch(name):
-            problem = f"{kind} {name!r:.80}: a name has only lower-case letters, digits, - and ."
-            raise BadInput(problem, place=place, remedy=_CORRECT_IT)
+        _refuse_invalid_name(kind, name, place)
         try:
             if kind == SERVICE:
                 selectors[name] = convert(document, _Service).spec.selector
+            elif kind == BUDGET:
+                budgets.append(convert(document, DisruptionBudget))
             elif kind != STATEFULSET:
                 reference = Reference(ObjectKind(kind), name)
                 data_of(reference, document)
@@ -135,7 +139,7 @@ def manifest_of(documents: Iterable[PlacedDocument], target: StatefulSetName, so
     hooks = tuple(
         f"{head.kind} {head.metadata.name}".strip() for head in heads if _HOOKS & head.metadata.annotations.keys()
     )
-    return Manifest(source, statefulset, statefulsets, objects, selectors, policies, hooks)
+    return Manifest(source, statefulset, statefulsets, objects, selectors, policies, hooks, tuple(budgets))
 
 
 def _objects_in(place: str, value: object) -> Iterator[_Object]:
@@ -156,6 +160,12 @@ def _objects_in(place: str, value: object) -> Iterator[_Object]:
         except MalformedObject as error:
             raise BadInput(f"not a Kubernetes object: {error}", place=place, remedy=_CORRECT_IT) from None
         yield _Object(place, head, value)
+
+
+def _refuse_invalid_name(kind: str, name: str, place: str) -> None:
+    if not _NAME.fullmatch(name):
+        problem = f"{kind} {name!r:.80}: a name has only lower-case letters, digits, - and ."
+        raise BadInput(problem, place=place, remedy=_CORRECT_IT)
 
 
 def _refuse_misspelt_type(found: _Object) -> None:

@@ -8,6 +8,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.manifest.acceptance import check_acceptance
 from zkprov.checks.manifest.advice import advice_on_findings, advice_on_safe, safe_sequence
 from zkprov.checks.manifest.availability import check_availability
+from zkprov.checks.manifest.budgets import check_budgets
 from zkprov.checks.manifest.connections import check_connections
 from zkprov.checks.manifest.data import check_claims, check_data, check_data_settings, check_releases
 from zkprov.checks.manifest.finding import Finding
@@ -67,6 +68,7 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
         *check_acceptance(outlook),
         *check_starts(outlook),
         *check_claims(outlook),
+        *check_budgets(rollout),
         *check_present(outlook),
     ]
     # Where a danger of the new members is proved, the rule that prevents such dangers adds nothing.

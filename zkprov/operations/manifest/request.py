@@ -12,6 +12,7 @@ from zkprov.containers.pods.manifest import Manifest
 from zkprov.containers.pods.volumes import mount_of, volume_of
 from zkprov.ensemble.kubernetes.pods import Pods
 from zkprov.ensemble.kubernetes.start_evidence import LastReading, why_not_static, why_objects_differ
+from zkprov.model.kubernetes.budget import DisruptionBudget, Labels
 from zkprov.model.kubernetes.documents import Document, convert
 from zkprov.model.kubernetes.objects import Objects, Reference, objects_of_pod
 from zkprov.model.kubernetes.pod import Pod, PodSpec, PodTemplate, read_pod, zookeeper_container
@@ -22,7 +23,7 @@ from zkprov.operations.manifest.rollout import LiveObjects, SurveyedPod, statefu
 def read_cluster(surveyed: Pods, manifest: Manifest) -> LiveObjects:
     """Call it after a survey, which reads the files of the pods.
 
-    Raises `ApiError`, except for a ConfigMap, a Secret, a claim or a revision that zkprov may not read.
+    Raises `ApiError`, except for a ConfigMap, a Secret, a claim, a revision or a budget that zkprov may not read.
     """
     access = surveyed.access
     document = access.definition()
@@ -41,6 +42,7 @@ def read_cluster(surveyed: Pods, manifest: Manifest) -> LiveObjects:
     claims = [f"{claim}-{pod}" for pod in new_pods if pod not in pods for claim in after.claim_names]
     objects = _read_objects(access, specs)
     former_revisions = {pod.revision for pod in pods.values()} - {before.update_revision}
+    budgets = _read_budgets(access)
     return LiveObjects(
         name=access.name,
         statefulset=document,
@@ -53,7 +55,30 @@ def read_cluster(surveyed: Pods, manifest: Manifest) -> LiveObjects:
         dry_run=dry_run,
         others=others,
         revisions={name: stored for name in former_revisions if (stored := _read_revision(access, name))},
+        budgets=budgets,
+        other_pods=_read_other_pods(access, (*(budgets or ()), *manifest.budgets), pods),
     )
+
+
+def _read_budgets(access: StatefulSetAccess) -> tuple[DisruptionBudget, ...] | None:
+    try:
+        return tuple(convert(budget, DisruptionBudget) for budget in access.api.list(Resource.BUDGET))
+    except ApiError as error:
+        _raise_unless_forbidden(error)
+        return None
+
+
+def _read_other_pods(
+    access: StatefulSetAccess, budgets: Iterable[DisruptionBudget], own: Mapping[str, Pod]
+) -> tuple[Labels, ...]:
+    """The labels of the pods that may share one of these budgets with the `own` pods."""
+    shared = [budget for budget in budgets if any(budget.covers(pod.metadata.labels) for pod in own.values())]
+    found = {
+        pod["metadata"]["name"]: pod["metadata"].get("labels", {})
+        for selector in {budget.label_query for budget in shared}
+        for pod in access.api.list(Resource.POD, selector)
+    }
+    return tuple(labels for name, labels in found.items() if name not in own)
 
 
 def _readings(surveyed: Pods, pods: Mapping[str, Pod]) -> dict[str, LastReading]:

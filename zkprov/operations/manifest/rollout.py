@@ -24,6 +24,7 @@ from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.disclosure import names_password
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.budget import DisruptionBudget, Labels
 from zkprov.model.kubernetes.documents import Document
 from zkprov.model.kubernetes.objects import (
     ObjectKind,
@@ -65,6 +66,8 @@ class LiveObjects(msgspec.Struct, frozen=True):
     `dry_run`: that of the manifest's StatefulSet; None if it has none, or if zkprov may not ask
     `others`: the other StatefulSets that have members of the ensemble
     `revisions`: the name of a pod's revision → its part of a StatefulSet, as far as zkprov may read that
+    `budgets`: those of the namespace; None if zkprov may not list them
+    `other_pods`: the labels of pods that a budget may cover together with the StatefulSet's
     """
 
     name: StatefulSetName
@@ -78,6 +81,8 @@ class LiveObjects(msgspec.Struct, frozen=True):
     dry_run: DryRun | None = None
     others: tuple[Document, ...] = ()
     revisions: Mapping[str, Document] = {}
+    budgets: tuple[DisruptionBudget, ...] | None = ()
+    other_pods: tuple[Labels, ...] = ()
 
     def __repr__(self) -> str:
         return f"LiveObjects(name={self.name!r})"
@@ -160,6 +165,7 @@ def rollout_of(manifest: Manifest, cluster: LiveObjects) -> Rollout:
         )
     existing = {ordinal for name in cluster.pods if (ordinal := before.ordinal_of(name)) is not None}
     ordinals = sorted({*before.ordinals, *after.ordinals, *existing})
+    budgets = {budget.name: budget for budget in (*(cluster.budgets or ()), *manifest.budgets)}
     return Rollout(
         name=cluster.name,
         before=before,
@@ -173,6 +179,9 @@ def rollout_of(manifest: Manifest, cluster: LiveObjects) -> Rollout:
         acceptance=_acceptance(manifest, cluster, used),
         changed_others=tuple(_changed_others(manifest, cluster)),
         has_dry_run=cluster.dry_run is not None,
+        budgets=tuple(budgets.values()),
+        are_budgets_read=cluster.budgets is not None,
+        other_pods=cluster.other_pods,
     )
 
 

@@ -159,7 +159,7 @@ def test_the_check_assumes_nothing_if_the_kubelet_updates_zoo_cfg(
         manifest["spec"]["replicas"] = 4
         file = tmp_path / "four.json"
         file.write_text(json.dumps(manifest).replace("zk-2", "zk-2,zk-3"))
-        return json.loads(zkprov("check", "--manifest", str(file), "-o", "json", *SELECTION).text)["basis"]
+        return zkprov.document("check", "--manifest", str(file))["basis"]
 
     assert "assumed" in basis_of_growth(Path("/elsewhere"))
     assert "assumed" not in basis_of_growth(tmp_path)

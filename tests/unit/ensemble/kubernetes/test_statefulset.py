@@ -60,7 +60,11 @@ class Commands:
         return Result(code, " ".join(f"{out} {err}".split()))
 
     def status(self) -> dict[str, Any]:
-        _, out, _ = self._run(("status", *SELECTION, "-o", "json"))
+        return self.document("status")
+
+    def document(self, *words: str) -> dict[str, Any]:
+        """Only from stdout, because a slow command reports its progress on stderr."""
+        _, out, _ = self._run((*words, *SELECTION, "-o", "json"))
         return json.loads(out)
 
     def _run(self, words: tuple[str, ...]) -> tuple[int, str, str]:

@@ -63,6 +63,11 @@ def test_predicts_what_kubectl_apply_does(
         with pytest.raises(ClusterFailed, match="is invalid"):
             namespace.apply(*rejected)
 
+    expect(larger, "degraded", "--cascade=orphan")
+    larger[-1]["spec"]["template"]["spec"]["restartPolicy"] = "Never"
+    also_invalid = json.dumps(check(admin, larger))
+    assert "restartPolicy" in also_invalid and "orphan" not in also_invalid, also_invalid
+
     # The strategy and the variable stay, although the manifest has neither.
     namespace.kubectl(
         "patch", "statefulset", "zk", "-p", '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'

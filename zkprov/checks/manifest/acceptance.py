@@ -61,8 +61,8 @@ def _rejections(rollout: Rollout) -> Iterator[tuple[str, Suggestion]]:
 
     if acceptance.immutable_fields:
         fields = listed(acceptance.immutable_fields)
-        yield f"{fields} cannot be changed", manual_step(f"keep the present {fields}, and check again")
-    elif not has_both:
+        yield f"{fields} cannot be changed", manual_step(f"keep the present {fields}")
+    if not has_both:
         for reason in acceptance.rejections:
             yield f"the API server says: {reason}", manual_step("correct the manifest")
 
@@ -73,9 +73,10 @@ def _has_both_strategies(rollout: Rollout) -> bool:
 
 def _new_statefulset(rollout: Rollout) -> Iterator[Suggestion]:
     """How to change an immutable field; nothing if Kubernetes would reject a new StatefulSet too."""
-    if rollout.acceptance.immutable_fields and not _has_both_strategies(rollout):
+    acceptance = rollout.acceptance
+    if acceptance.immutable_fields and not acceptance.rejections and not _has_both_strategies(rollout):
         delete = rollout.name.kubectl(shell_command("delete statefulset {} --cascade=orphan", rollout.name.name))
-        yield Suggestion(delete, "if that check is safe: leaves the pods running; then apply this manifest")
+        yield Suggestion(delete, "or, for a new StatefulSet: leaves the pods running; then apply this manifest")
 
 
 def _applied_in_part(outlook: Outlook, what: str, reasons: Sequence[str], remedies: Sequence[Suggestion]) -> Finding:

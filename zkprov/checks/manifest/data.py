@@ -26,6 +26,7 @@ _FOLDERS = ("dataDir", "dataLogDir")
 _EMPTY_QUORUM = "empty servers can elect a leader, and the others then drop their data"
 _KEEP_FOLDERS = manual_step("keep dataDir and dataLogDir at their present places on their volumes")
 _USE_CLAIM = manual_step("put both folders on a claim")
+_COPY_DATA = manual_step("copy the data onto the claims yourself: without a quorum, an empty pod gets none back")
 _REPLACE_MANUALLY = manual_step("then delete one pod at a time, and wait until it serves before you delete the next")
 
 
@@ -85,14 +86,17 @@ def _losses_of(outlook: Outlook, pod: PlannedPod) -> list[DataLoss]:
 def _data_on_no_claim(pods: Sequence[PlannedPod], workaround: Suggestions) -> Iterator[Finding]:
     """The folders of the present pod count too: a claim that the manifest adds is empty."""
     cause = "dataDir or dataLogDir is on no claim"
+    stays_without_claim = any(None in pod.following.storage for pod in pods if pod.following)
+    use_claim = (_USE_CLAIM,) if stays_without_claim else ()
     if wiped := [pod.name for pod in pods if pod.is_rolled and None in pod.storage]:
         what = f"the rolling update would erase the data of {listed(wiped)}"
-        finding = danger(Rule.NEWCOMERS, what, [cause, _EMPTY_QUORUM], USE_ON_DELETE, _USE_CLAIM)
+        finding = danger(Rule.NEWCOMERS, what, [cause, _EMPTY_QUORUM], USE_ON_DELETE, *use_claim)
         yield finding.with_workaround(*workaround)
     elif waiting := [pod.name for pod in pods if pod.needs_restart and None in pod.storage]:
         what = f"{listed(waiting)} would lose their data when they are replaced"
         evidence = [f"{cause}, so zkprov restart refuses to replace them"]
-        yield weakness(what, evidence, _USE_CLAIM).with_workaround(*workaround)
+        remedy = use_claim if workaround else (*use_claim, _COPY_DATA)
+        yield weakness(what, evidence, *remedy).with_workaround(*workaround)
     elif on_nodes := [pod.name for pod in pods if pod.is_rolled and pod.has_data_on_node]:
         what = f"cannot determine whether {listed(on_nodes)} would find their data again"
         yield doubt(what, ["it is on a hostPath, and a new pod may start on another node"], USE_ON_DELETE)

@@ -37,7 +37,7 @@ class Basis(StrEnum):
 class ManifestAcceptance(msgspec.Struct, frozen=True):
     """What keeps the cluster from getting a part of the manifest.
 
-    `rejections`: the reasons of the API server, in a dry run
+    `rejections`: the reasons of the API server in a dry run, besides the `immutable_fields`
     `immutable_fields`, `immutable_objects`: those that the manifest changes, although Kubernetes forbids that
     `may_keep_rolling_update`: whether the field `rollingUpdate` may stay although the manifest omits it
     `used_hooks`: the hooks that would change the StatefulSet, or an object of its pods

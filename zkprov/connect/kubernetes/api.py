@@ -157,7 +157,7 @@ class KubernetesApi:
         answer = self._request(f"patch {resource.plural}/{name} (dry run)", self._path(resource, name), query, patch)
         # An admission policy may choose any of these.
         if answer.status in (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY):
-            return DryRun(None, _reasons_in(answer))
+            return _rejection_in(answer)
         return DryRun(self._object_in(answer, Permission("patch", resource)))
 
     def may(self, verb: str, resource: Resource, subresource: str = "", *, name: str = "") -> bool | None:
@@ -214,14 +214,15 @@ class KubernetesApi:
         return found
 
 
-def _reasons_in(answer: ApiResponse) -> tuple[str, ...]:
+def _rejection_in(answer: ApiResponse) -> DryRun:
     """Why a change is rejected. The message about a field quotes its value before the last colon, and that may be secret."""
     try:
         causes = json.loads(answer.body)["details"]["causes"]
         reasons = [f"{cause['field']}: {cause['message'].rpartition(': ')[2]}" for cause in causes]
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        reasons = []
-    return tuple(public_text(short_text(reason)) for reason in reasons or [message_in(answer.body)])
+        causes, reasons = [], []
+    shown = tuple(public_text(short_text(reason)) for reason in reasons or [message_in(answer.body)])
+    return DryRun(None, shown, tuple(str(cause["field"]) for cause in causes))
 
 
 def _cause_in(answer: ApiResponse) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from enum import StrEnum
 from typing import Annotated
 
@@ -39,10 +40,21 @@ class Owner(msgspec.Struct, frozen=True):
 
 
 class DryRun(msgspec.Struct, frozen=True):
-    """What the API server would make of a change. `result`: None if it rejects the change, for the `reasons`."""
+    """What the API server would make of a change. `result`: None if it rejects the change, for the `reasons`.
+
+    `fields`: the field that each reason is about; empty if the API server names none
+    """
 
     result: Document | None
     reasons: tuple[str, ...] = ()
+    fields: tuple[str, ...] = ()
+
+    def reasons_besides(self, immutable_fields: Sequence[str]) -> tuple[str, ...]:
+        """The reasons for which a new StatefulSet would be rejected too. A forbidden update is blamed on the whole spec."""
+        if not immutable_fields or not self.fields:
+            return self.reasons
+        explained = {"spec", *(f"spec.{field}" for field in immutable_fields)}
+        return tuple(reason for reason, field in zip(self.reasons, self.fields, strict=True) if field not in explained)
 
     def __repr__(self) -> str:
         return f"DryRun(reasons={self.reasons!r})"

@@ -119,10 +119,11 @@ def _acceptance(manifest: Manifest, cluster: LiveObjects, used: set[Reference]) 
     if wanted is None:
         return acceptance
     is_accepted = dry_run is not None and dry_run.result is not None
+    immutable_fields = () if is_accepted else changed_immutable_fields(applied(wanted, live), live)
     return replace(
         acceptance,
-        rejections=dry_run.reasons if dry_run else (),
-        immutable_fields=() if is_accepted else changed_immutable_fields(applied(wanted, live), live),
+        rejections=dry_run.reasons_besides(immutable_fields) if dry_run else (),
+        immutable_fields=immutable_fields,
         may_keep_rolling_update=may_keep_rolling_update(wanted, live),
     )
 

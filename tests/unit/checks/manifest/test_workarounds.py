@@ -19,6 +19,7 @@ from tests.support.statefulsets import (
 )
 from tests.unit.checks.manifest.test_judge import DEGRADED, UNSAFE, expect, rolling
 from tests.unit.checks.manifest.test_unknown_scripts import OWN, healthy
+from zkprov.model.kubernetes.statefulset import DryRun
 
 ORPHAN = "--cascade=orphan"
 WITHOUT_CLAIM = with_spec(with_container(Chart(), volumeMounts=[]), volumeClaimTemplates=[])
@@ -85,7 +86,21 @@ def test_the_data_can_still_be_moved_onto_a_new_claim() -> None:
     expect(cluster.check(Chart()), DEGRADED)
     steps = advice(cluster, documents_of(Chart()))
     assert steps.index(ORPHAN) < steps.index("delete one pod")
+    assert "check" not in steps, "with the present claim templates, no check of this change can pass"
+    assert "put both folders" not in steps
     assert ORPHAN not in advice(cluster, rolling(Chart()))
+
+
+def test_no_new_statefulset_is_advised_if_kubernetes_would_reject_that_too() -> None:
+    cluster, manifest = WORKAROUNDS[ORPHAN]()
+    assert ORPHAN in advice(cluster.having(dry_run=DryRun(None, ("forbidden",), ("spec",))), manifest)
+    for rejected in (
+        DryRun(None, ("forbidden", "too small"), ("spec", "spec.minReadySeconds")),
+        DryRun(None, ("too small",)),
+    ):
+        verdict = cluster.having(dry_run=rejected).check(manifest)
+        expect(verdict, DEGRADED, "podManagementPolicy cannot be changed", "says: too small")
+        assert ORPHAN not in str(verdict.next)
 
 
 @pytest.mark.parametrize("strategy", [documents_of, rolling])

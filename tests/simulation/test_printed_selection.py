@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.alerts import RULES
@@ -14,6 +17,9 @@ from tests.simulation.command import SimulatedCommand
 from tests.simulation.journal import JournalFile
 from tests.simulation.process import Process
 from tests.simulation.scene import Scene
+from tests.support.surveys import healthy
+from tests.unit.operations.fleet.test_plan import NOBODY
+from zkprov.cli import zkprov
 from zkprov.model.errors import BadInput
 from zkprov.resources import PACKAGE
 
@@ -67,6 +73,27 @@ def test_each_printed_command_repeats_the_selection(way: str, state: str) -> Non
         if not command.startswith("discover") and "FILE" not in command:
             pasted = PastedCommand(Process(scene.world), JournalFile(), command).run()
             assert isinstance(pasted.error, Selected), pasted
+
+
+@pytest.mark.parametrize("command", ["status", "check", "ok-to-stop 1", "prove"])
+@pytest.mark.parametrize("state", ["one is down", "no quorum"])
+def test_each_command_in_json_repeats_the_selection(state: str, command: str) -> None:
+    scene = Scene("healthy 3 observers 1", *STATES[state], checked=False)
+    text = SimulatedCommand(Process(scene.world), JournalFile(), f"{command} -o json -E main").run().text
+    printed = re.findall(r'"zkprov (?:restart|recover|status|check|ok-to-stop)[^"]*', text)
+    assert printed or command not in ("status", "check")
+    assert [line for line in printed if " -E main" not in line] == []
+
+
+def test_each_row_of_a_fleet_selects_its_own_ensemble(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    answer = SimpleNamespace(name="beta", health=healthy(3).down(1).health())
+    monkeypatch.setattr("zkprov.operations.fleet.status.survey_fleet", lambda *_, **__: [answer])
+    file = tmp_path / "hosts.ini"
+    file.write_text(NOBODY)
+    done = CliRunner().invoke(zkprov, ["status", "--all", "-i", str(file), "-o", "json"])
+    (row,) = json.loads(done.stdout)["ensembles"]
+    commands = [line for line in row["next"] if line.startswith("zkprov ")]
+    assert commands and all(f" -i {file} -E beta" in line for line in commands)
 
 
 @pytest.mark.parametrize("way", SELECTIONS)

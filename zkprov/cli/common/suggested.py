@@ -22,6 +22,7 @@ from zkprov.model.text.shell import option_words
 if TYPE_CHECKING:
     from zkprov.engine.journal.result import Result
     from zkprov.plan.plan import Refusal
+    from zkprov.reports.status.document import StatusDocument
 
 F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
@@ -125,21 +126,23 @@ def absolute_sources(path: str) -> str:
     return joined_sources(map(os.path.abspath, sources_of(path)))
 
 
-def completed(suggestions: Iterable[Suggestion]) -> Suggestions:
-    """The suggestions, with the typed options that each of their commands has."""
-    if "statefulset" in _typed():
-        suggestions = possible_with_statefulset(suggestions)
-    return tuple(step._replace(command=step.command + _missing_options(step.arguments)) for step in suggestions)
-
-
-def completed_lines(lines: Iterable[str]) -> tuple[str, ...]:
-    """`completed` for the field `next` of a document."""
-    return suggestion_lines(completed(map(parse_suggestion, lines)))
-
-
-def _missing_options(arguments: list[str]) -> str:
-    """Empty if the arguments are not valid, or select an ensemble already."""
+def completed(suggestions: Iterable[Suggestion], ensemble: str = "") -> Suggestions:
+    """The suggestions, with the typed options that each of their commands has. `ensemble`: theirs, in a fleet."""
     typed = _typed()
+    if ensemble:
+        typed = {**typed, "ensemble": f" {ensemble_options('', ensemble)}"}
+    if "statefulset" in typed:
+        suggestions = possible_with_statefulset(suggestions)
+    return tuple(step._replace(command=step.command + _missing_options(step.arguments, typed)) for step in suggestions)
+
+
+def completed_lines(lines: Iterable[str], ensemble: str = "") -> tuple[str, ...]:
+    """`completed` for the field `next` of a document."""
+    return suggestion_lines(completed(map(parse_suggestion, lines), ensemble))
+
+
+def _missing_options(arguments: list[str], typed: dict[str, str]) -> str:
+    """Empty if the arguments are not valid, or select an ensemble already."""
     if not typed:
         return ""
     try:
@@ -229,3 +232,15 @@ def completed_result(result: Result) -> Result:
     import msgspec
 
     return msgspec.structs.replace(result, next=completed_lines(result.next))
+
+
+def completed_status(document: StatusDocument, ensemble: str = "") -> StatusDocument:
+    """The document, with commands that work when pasted. `ensemble`: its name, in a fleet."""
+    from msgspec.structs import replace
+
+    def complete(lines: Iterable[str]) -> list[str]:
+        return list(completed_lines(lines, ensemble))
+
+    gates = [replace(gate, remedy="\n".join(complete(gate.remedy.splitlines()))) for gate in document.gates]
+    incidents = [replace(row, next=complete(row.next)) for row in document.incidents]
+    return replace(document, gates=gates, incidents=incidents, next=complete(document.next))

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.output import exit_with, print_document
+from zkprov.cli.common.suggested import completed_status
 from zkprov.cli.options.fleet import FleetSelection, selected_fleet
 from zkprov.cli.options.target import TargetOptions
 
@@ -49,7 +50,7 @@ def fleet_status(fleet: Fleet, timeout_s: float, *, strict: bool) -> tuple[Fleet
     surveyed = []
     for answer in survey_fleet(fleet.ensembles, timeout_s, readiness=strict):
         if answer.health is not None:
-            status = status_document(answer.health)
+            status = completed_status(status_document(answer.health), answer.name)
             surveyed.append(Surveyed(answer.health, status))
             rows.append(seen_row(status, strict=strict))
         elif answer.error is not None:

@@ -15,7 +15,7 @@ import click
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.ci_reports import current_ci_recorder, report_options
 from zkprov.cli.common.output import exit_with, show, warn
-from zkprov.cli.common.suggested import completed_lines, lasting_target
+from zkprov.cli.common.suggested import completed_status, lasting_target
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.inspect.fleet_status import fleet_status, show_fleet_status
 from zkprov.cli.inspect.statefulset_status import with_kubernetes_advice
@@ -174,8 +174,8 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
         document = _document(health)
         monitoring.publish(health, document, selection)
         monitoring.notify_of_change(document, began_s, origin)
-        shown = _with_typed_target(document)
-        update = WatchUpdate(document, [Surveyed(health, shown)], selections={document.ensemble.name: selection})
+        shown = completed_status(document)
+        update = WatchUpdate(shown, [Surveyed(health, shown)], selections={document.ensemble.name: selection})
         return update, partial(_screen(health, is_check=False), shown)
 
     with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target, is_routine=True) as watcher:
@@ -340,14 +340,14 @@ def _print(health: Health, output: str, *, is_check: bool, trees: Compared | Non
     """Print the result, and return its document."""
     document = _document(health, trees)
     if (ci_recorder := current_ci_recorder()) is not None:
-        ci_recorder.judged(_with_typed_target(document))
+        ci_recorder.judged(completed_status(document))
 
     if output == "json":
-        _print_json(document, one_line=False)
+        _print_json(completed_status(document), one_line=False)
     elif output == "nagios":
         _print_plugin_line(document)
     else:
-        show(_with_typed_target(document), _screen(health, is_check=is_check))
+        show(completed_status(document), _screen(health, is_check=is_check))
     return document
 
 
@@ -374,19 +374,5 @@ def _print_json(document: object, *, one_line: bool) -> None:
 def _print_plugin_line(document: StatusDocument) -> None:
     from zkprov.reports.status.monitoring import nagios
 
-    line, _ = nagios(_with_typed_target(document))
+    line, _ = nagios(completed_status(document))
     click.echo(line)
-
-
-def _with_typed_target(document: StatusDocument) -> StatusDocument:
-    """The document with commands that work when pasted."""
-    import msgspec
-
-    def completed_text(text: str) -> str:
-        return "\n".join(completed_lines(text.splitlines()))
-
-    gates = [msgspec.structs.replace(gate, remedy=completed_text(gate.remedy)) for gate in document.gates]
-    incidents = [msgspec.structs.replace(row, next=list(completed_lines(row.next))) for row in document.incidents]
-    return msgspec.structs.replace(
-        document, gates=gates, incidents=incidents, next=list(completed_lines(document.next))
-    )

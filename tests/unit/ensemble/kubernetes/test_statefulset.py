@@ -190,7 +190,7 @@ def test_shows_outdated_pods(zk: FakeStatefulSet, zkprov: Commands) -> None:
     assert status["ensemble"]["verdict"] == "safe"
     assert [server["outdated"] for server in status["servers"]] == [False, True, True]
     assert notes(status)["zk-1"] == "outdated: next image zookeeper:3.9.6"
-    assert status["next"] == ["zkprov restart    replaces the outdated pods: zk-1, zk-2"]
+    assert status["next"] == ["zkprov restart --statefulset ns/zk    replaces the outdated pods: zk-1, zk-2"]
 
 
 @pytest.mark.parametrize(

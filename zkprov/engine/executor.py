@@ -551,5 +551,6 @@ class Executor(ActiveRun):
 def _avoided_servers(plan: Plan, step: Step) -> frozenset[int]:
     """The servers on which a run keeps no session in `step`: the one that is restarted, or those that leave."""
     if step.kind is StepKind.RESTART:
-        return frozenset({step.server})
+        # a server that is a quorum alone serves again long before the others have found it
+        return frozenset() if step.server == step.before.sole_quorum else frozenset({step.server})
     return plan.leaving if step.kind in LEAVING else frozenset()

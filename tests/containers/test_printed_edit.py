@@ -110,7 +110,7 @@ def test_included_and_built_members_in_two_networks_get_advice_that_works(projec
 
     zkprov("check", "--timeout", "20").expect(4, "give all members quorumListenOnAllIPs=true", "zkprov restart zoo3")
     save(3, "quorumListenOnAllIPs=true")
-    zkprov("restart", "zoo3", *QUICK, **SLOW).expect(0)
+    zkprov("restart", *QUICK, **SLOW).expect(0)
 
     lines = zkprov("add-node", "zoo4", *QUICK, "-o", "json").expect(2).json["refusal"]["evidence"]
     print(*lines, sep="\n")

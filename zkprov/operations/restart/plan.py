@@ -104,6 +104,7 @@ class RestartRequest(Request, frozen=True):
     `host_notes`, `host_warnings`: what the hosts have reported that may delay the run, and that may stop it
     `new`: the server that a change by one adds, if the plan must first create its container
     `awaits_extra`: whether that server starts by itself before the first restart, as the pod that a manifest adds
+    `unreachable`: the ids of members that another one cannot reach until their restart
     """
 
     names: tuple[str, ...]
@@ -121,6 +122,7 @@ class RestartRequest(Request, frozen=True):
     host_warnings: tuple[str, ...] = ()
     new: NewContainer | None = None
     awaits_extra: bool = False
+    unreachable: frozenset[int] = frozenset()
 
     @property
     def command(self) -> str:
@@ -193,6 +195,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     """Plan a rolling restart. `health` must be checked for a change, with `excused_in_restart`."""
     draft = Draft(health, inventory, request)
     asked = in_restart_order([member_named(health.topology, name) for name in request.names])
+    asked.sort(key=lambda member: (member.up, member.part == MemberPart.LEADER, member.id not in request.unreachable))
     if any(is_outdated(health.topology, member.name) for member in asked):
         # a new container that fails must not take the quorum with it, because the rollback needs one
         needed = draft.live.indispensable
@@ -541,7 +544,8 @@ def _restart_notes(roll: RollingRestart) -> Iterator[str]:
     release_gate = roll.draft.health.gate(Gate.RELEASE)
     # a static configuration changes without a reconfig, which is what an old release cannot do
     is_only_old = len(set(running_releases(roll.draft.health.topology).values())) == 1
-    if release_gate.stops and not (change is not None and is_only_old):
+    is_recreation = any(recreated_by_restart(roll.draft.health.topology, member.host) for member in roll.members)
+    if release_gate.stops and not (is_only_old and (change is not None or is_recreation)):
         yield f"release: {release_gate.summary}"
     for gate in (Gate.SAME_CONFIG, Gate.VOTING, Gate.SYNCED):
         yield from (f"the restart must cure this: {fault}" for fault in roll.draft.health.gate(gate).warnings)

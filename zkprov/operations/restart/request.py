@@ -22,9 +22,11 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.preflight import next_container
 from zkprov.ensemble.surveys.host_answers import ask_host, is_alive, is_missed
 from zkprov.ensemble.surveys.observation import Decision, Observation
+from zkprov.ensemble.surveys.readiness import try_links
 from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import ZkprovError
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
@@ -158,8 +160,23 @@ def _plan(
 
     asked = [member_named(topology, name) for name in request.names]
     request = with_missing_rights(ensemble, topology, request, restarts_leader=leader_among(asked) is not None)
+    request = msgspec.structs.replace(request, unreachable=_unreachable_until_restart(ensemble, topology, recreated))
 
     return plan_restart(judge_for_restart(observation, asked, options), ensemble.inventory, request)
+
+
+def _unreachable_until_restart(ensemble: Ensemble, topology: Topology, recreated: Sequence[str]) -> frozenset[int]:
+    """The members that listen in the wrong one of their networks. The links are tried only if the restart changes that."""
+
+    def listens_differently(name: str) -> bool:
+        disk = topology.survey.disk(name)
+        if disk is None or disk.recreation is None or disk.recreation.project is None:
+            return False
+        return disk.recreation.settings.get(LISTEN_ON_ALL) != disk.effective.get(LISTEN_ON_ALL)
+
+    if not any(map(listens_differently, recreated)):
+        return frozenset()
+    return frozenset(link.target for link in try_links(ensemble, topology) if link.ends_with_restart)
 
 
 def _awaited(ensemble: Ensemble, topology: Topology) -> str:

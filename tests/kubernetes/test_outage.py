@@ -1,12 +1,15 @@
-"""Scaling from 3 to 7 pods in one `kubectl apply` creates a second ensemble. zkprov refuses it, and recognises it."""
+"""Scaling from 3 to 7 pods in one `kubectl apply` creates a second ensemble. zkprov refuses it, and prints the repair."""
 
 from __future__ import annotations
+
+import shlex
 
 import pytest
 
 from tests.kubernetes.manifests import Chart
 from tests.kubernetes.namespace import ZNODES, Namespace
 from tests.kubernetes.user import User
+from zkprov.model.suggestion import parse_suggestion
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -35,3 +38,12 @@ def test_without_zkprov_3_to_7_gives_two_leaders_which_zkprov_recognises(namespa
     before = namespace.uids()
     admin.restart().expect(3)
     assert namespace.uids() == before
+
+    (scale,) = (parse_suggestion(line).command for line in status["next"] if "--replicas=" in line)
+    namespace.cluster.kubectl(*shlex.split(scale)[1:])
+    namespace.wait_until_serving(3)
+    admin.check(Chart()).expect(0)
+    namespace.apply_chart(Chart())
+    admin("check").expect(0)
+    with namespace.session(old_leader) as repaired:
+        assert len(repaired.get_children("/app")) == ZNODES

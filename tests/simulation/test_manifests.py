@@ -13,6 +13,7 @@ from tests.simulation.charts.values import INVALID_HEAP, TOO_MUCH_MEMORY, Values
 from tests.simulation.edges.session import Session
 from tests.simulation.outcome import CommandOutcome
 from tests.unit.checks.manifest.test_judge import DEGRADED, SAFE, UNKNOWN, UNSAFE, expect, text_of
+from zkprov.connect.kubernetes.resources import Resource
 
 pytestmark = pytest.mark.slow
 
@@ -242,6 +243,21 @@ def test_the_step_waits_for_its_session_after_an_announced_outage(monkeypatch: p
     assert restart.exit_code == 0, restart
 
 
+def test_the_session_uses_a_restarted_server_that_serves_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The followers do not return here, so a session that avoids zk-0 would blame the ensemble, which serves."""
+    chart = InstalledChart(Values(first_weight=10))
+    stop = chart.world.stop
+
+    def stop_and_cut_off(machine: Any) -> None:
+        stop(machine)
+        chart.world.cut = {frozenset(("zk-0", other)) for other in ("zk-1", "zk-2")}
+
+    monkeypatch.setattr(chart.world, "stop", stop_and_cut_off)
+    restart = chart.zkprov(f"{RESTART} zk-0 --override R4 --reason test")
+    assert "did not answer in time" not in said(restart)
+    assert "zk-1" in restart.result.headline, restart
+
+
 @pytest.mark.parametrize("start", STARTS)
 def test_status_prints_the_repair_of_a_lost_volume(start: Any) -> None:
     chart = InstalledChart(Values(start))
@@ -278,3 +294,22 @@ def test_the_manifest_that_ends_a_split_passes() -> None:
     assert "--replicas=3" in said(chart.zkprov("status"))
     chart.scale(3)
     expect(chart.check(Values()), SAFE)
+
+
+@pytest.mark.parametrize(("first_weight", "ended"), [(0, "zk-3 zk-4 zk-5 zk-6"), (10, "zk-0 zk-1 zk-2")])
+def test_a_repair_deletes_the_pods_that_ordered_scaling_would_wait_for(first_weight: int, ended: str) -> None:
+    chart = InstalledChart(Values(first_weight=first_weight))
+    if first_weight:
+        chart.lost_volumes.add("zk-0")
+        chart.delete_pod("zk-0")
+    else:
+        assert chart.zkprov(RESTART).exit_code == 0
+        chart.apply(Values(replicas=7))
+    chart.get(Resource.STATEFULSET, "zk")["spec"]["podManagementPolicy"] = "OrderedReady"
+    status = said(chart.zkprov("status"))
+    assert status.index("--replicas=") < status.index(f"delete pod {ended} --ignore-not-found")
+
+
+def test_a_roll_of_old_pods_does_not_claim_that_their_members_cannot_change() -> None:
+    plan = InstalledChart(Values(release="3.4.10")).zkprov("restart --dry-run").plan
+    assert "changes of members" not in str(plan.notes)

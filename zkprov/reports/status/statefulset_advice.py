@@ -164,12 +164,22 @@ def _refill(pod: str, workload: Workload) -> Iterator[Suggestion]:
         retain = shell_command("patch statefulset {} -p {}", workload.name.name, RETAIN_SCALED)
         yield workload.kubectl(retain, "first: keeps the claims of stopped pods")
     yield workload.kubectl(_scale(workload, 0), "stops all servers")
+    yield from _end_pods_beyond(0, workload)
     yield manual_step(f"on the volume of {pod}, replace each folder version-2 by that of the newest disk; copy no myid")
     yield workload.kubectl(_scale(workload, statefulset.replicas), "after that")
 
 
 def _scale(workload: Workload, replicas: int) -> str:
     return shell_command("scale statefulset {} --replicas={}", workload.name.name, replicas)
+
+
+def _end_pods_beyond(replicas: int, workload: Workload) -> Iterator[Suggestion]:
+    """With OrderedReady, lower replicas may remove no pod at all while some are not Ready."""
+    statefulset = workload.statefulset
+    if not statefulset.is_parallel:
+        pods = [statefulset.pod_name(ordinal) for ordinal in statefulset.ordinals[replicas:]]
+        delete = shell_command("delete pod {} --ignore-not-found", pods)
+        yield workload.kubectl(delete, "after that, because Kubernetes would wait for pods that are not Ready")
 
 
 def _return_to(kept: SplitSide, size: int, sides: Sequence[SplitSide], workload: Workload) -> Iterator[Suggestion]:
@@ -184,6 +194,7 @@ def _return_to(kept: SplitSide, size: int, sides: Sequence[SplitSide], workload:
         if statefulset.deletes_scaled_claims:
             purpose += "; deletes the claims of the further pods"
         yield workload.kubectl(scale, purpose)
+        yield from _end_pods_beyond(size, workload)
     yield manual_step(f"apply the manifest with the {size} members of {kept_names} again, and with OnDelete")
     if taken_over := [name for name in others if name in staying]:
         names = ", ".join(taken_over)

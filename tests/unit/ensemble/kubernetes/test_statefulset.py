@@ -133,7 +133,8 @@ def test_recognises_the_outage_from_three_to_seven(zk: FakeStatefulSet, zkprov: 
     commands = [line.partition("  ")[0] for line in status["next"] if line.startswith("kubectl")]
     assert commands[0].startswith("kubectl -n ns patch statefulset zk -p ")
     assert commands[1].startswith("kubectl -n ns cp -c server zk-2:")
-    assert commands[-1] == "kubectl -n ns scale statefulset zk --replicas=3"
+    assert commands[-2] == "kubectl -n ns scale statefulset zk --replicas=3"
+    assert commands[-1] == "kubectl -n ns delete pod zk-3 zk-4 zk-5 zk-6 --ignore-not-found"
     assert "zkprov heal" not in json.dumps(status)
 
 

@@ -126,7 +126,7 @@ def test_refuses_an_object_with_a_misspelt_type(api_version: str, kind: str, rem
     [
         ("v1", "ServiceAccount"),
         ("apps/v1", "ReplicaSet"),
-        ("policy/v1", "PodDisruptionBudget"),
+        ("policy.kruise.io/v1alpha1", "PodUnavailableBudget"),
         ("serving.knative.dev/v1", "Service"),
         ("apps.kruise.io/v1beta1", "StatefulSet"),
     ],

@@ -196,3 +196,10 @@ def test_a_plan_that_leaves_a_member_down_has_a_format_that_older_releases_refus
     health = check_health(healthy(5).down(1, 2, disk=True).survey, Purpose.CHANGE, excused=frozenset({1, 2}))
     plan = plan_restart(health, inventory(5), request)
     assert isinstance(plan, Plan) and (plan.stay_down, plan.format) == ((2,), 6)
+
+
+@pytest.mark.parametrize(("unreachable", "order"), [(2, [2, 1, 3]), (3, [1, 2, 3])])
+def test_an_unreachable_follower_is_first_and_the_leader_stays_last(unreachable: int, order: list[int]) -> None:
+    request = RestartRequest(PROVENANCE, Options(), ("zk1", "zk2", "zk3"), unreachable=frozenset({unreachable}))
+    plan = plan_restart(check_health(healthy(3).topology.survey, Purpose.CHANGE), inventory(3), request)
+    assert [step.server for step in plan.steps if step.kind is StepKind.RESTART] == order

@@ -17,7 +17,7 @@ from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
 from ..process.systemd import systemctl
 from ..shell.words import UNKNOWN, file_test
-from ..software.jar_places import RELEASE_DROP_IN, RELEASE_DROP_INS, jars_in_folder, places_of_unit
+from ..software.jar_places import RELEASE_DROP_IN, RELEASE_DROP_INS, jar_places, jars_in_folder, places_of_unit
 from ..software.releases import folder_of, is_installed, starts_current
 from ..software.start_software import (
     is_server_jar,
@@ -35,7 +35,7 @@ from ..software.unit_command import (
     unit_variables,
 )
 from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
-from .mounted_jars import classpath_with_release, replace_release
+from .mounted_jars import classpath_with_release, reaches_mount, replace_release
 from .preparation import UNLESS_PREPARED, Preparation
 
 TYPE_CHECKING = False
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
 RUNNING_SYSTEMD = "/run/systemd/system"
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
 MEMBER_KEYS = ("server.", "group", "weight")
+UNKNOWN_JARS = "the start command does not show which jars it uses"
 UNKNOWN_OPTION = re.compile(r"\A(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
 
 
@@ -191,7 +192,20 @@ class StartCommand:
             self.facts["outdated_drop_in"] = True
         if self.wanted["release"] and start.classpath:
             self.switch_release(start, unit)
+        if has_mounts or self.mounts_release:
+            self.check_own_classpath(unit)
         return start
+
+    def check_own_classpath(self, unit: str) -> None:
+        """A drop-in only replaces jars, so the unit's own classpath must still lead to them."""
+        own = self.own_start
+        follows_link = any(entry.startswith(self.wanted["install_dir"] + "/current/") for entry in own.classpath)
+        if follows_link or jar_places(own.classpath) or reaches_mount(own.classpath, mounts_in(unit_settings(unit))):
+            return
+        if own.complete and not has_hidden_entry(own.classpath):
+            self.add_obstacle("jars", describe_missing_jar(own.classpath))
+        else:
+            self.add_unknown(UNKNOWN_JARS)
 
     def apply_drop_in(self, start: "JavaStart", unit: str) -> None:
         """Gives `start` the release that the unit sees through the mounts of zkprov's drop-in."""
@@ -248,20 +262,15 @@ class StartCommand:
     def note_no_jar(self, start: "JavaStart") -> None:
         link = self.wanted["install_dir"] + "/current"
         folders = [entry[:-2] for entry in start.classpath if entry.endswith("/*")]
-        hidden = any(os.path.exists(folder) and not os.access(folder, os.R_OK) for folder in folders)
-        hidden = hidden or any(file_test("-e", entry) is None for entry in start.classpath)
         # a vendor may have ZooKeeper in a jar of another name
         had_one = had_server_jar(self.opened) and not self.wanted["release"]
         expected = had_one or self.mounts_release or not any(jars_of_entry(entry) for entry in start.classpath)
-        if hidden or not start.complete or not expected:
-            self.add_unknown("the start command does not show which jars it uses")
+        if has_hidden_entry(start.classpath) or not start.complete or not expected:
+            self.add_unknown(UNKNOWN_JARS)
         elif any(folder.startswith(link + "/") for folder in folders):
             self.add_obstacle("jars", link + " does not lead to ZooKeeper's jars")
         else:
-            places = [entry for entry in start.classpath if entry.endswith(("/*", ".jar"))]
-            likely = [place for place in places if os.path.exists(os.path.dirname(place))] or places
-            searched = ":".join(likely[:3]) or "its classpath"
-            self.add_obstacle("jars", "ZooKeeper's jar is not in " + searched)
+            self.add_obstacle("jars", describe_missing_jar(start.classpath))
 
     def next_zoo_cfg(self) -> bytes:
         """Of two lines with the same key, the later one counts."""
@@ -290,6 +299,23 @@ def content_of(path: str) -> bytes:
         return read_whole(file)
 
 
+def has_hidden_entry(classpath: "List[str]") -> bool:
+    folders = [entry[:-2] for entry in classpath if entry.endswith("/*")]
+    has_closed_folder = any(os.path.exists(folder) and not os.access(folder, os.R_OK) for folder in folders)
+    return has_closed_folder or any(file_test("-e", entry) is None for entry in classpath)
+
+
+def describe_missing_jar(classpath: "List[str]") -> str:
+    places = [entry for entry in classpath if entry.endswith(("/*", ".jar"))]
+    likely = [place for place in places if os.path.exists(os.path.dirname(place))] or places
+    return "ZooKeeper's jar is not in " + (":".join(likely[:3]) or "its classpath")
+
+
+def mounts_in(settings: "Dict[str, List[str]]") -> "List[List[str]]":
+    """The paths of each mount of a unit: first its source, last its target."""
+    return [mount.split(":") for key in MOUNT_SETTINGS for mount in settings.get(key, [])]
+
+
 def missing_parts_of_drop_in(unit: str, settings: "Dict[str, List[str]]") -> "List[str]":
     """The files of zkprov without which the unit with its drop-in does not start."""
     own = start_folder(unit)
@@ -301,7 +327,7 @@ def missing_parts_of_drop_in(unit: str, settings: "Dict[str, List[str]]") -> "Li
 def apply_plain_drop_in(start: "JavaStart", unit: str, settings: "Dict[str, List[str]]") -> None:
     """Changes `start` to what the unit sees through the mounts of the drop-in that `zkprov leave` writes."""
     plain = plain_folder(unit)
-    mounts = [mount.split(":") for key in MOUNT_SETTINGS for mount in settings.get(key, [])]
+    mounts = mounts_in(settings)
     start.needs += [mount[0] for mount in mounts if mount[0].startswith(plain)]
 
     places = places_of_unit(unit)

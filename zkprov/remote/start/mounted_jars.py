@@ -30,6 +30,14 @@ def classpath_with_release(own: JavaStart, lib: str, mounted_jar: str) -> "List[
     return classpath if own.complete else [*classpath, lib + "/*"]
 
 
+def reaches_mount(classpath: "List[str]", mounts: "List[List[str]]") -> bool:
+    """Whether the classpath names a mounted jar, or all jars of a mounted folder. The host may have none there any more."""
+    named = {os.path.dirname(entry) for entry in classpath if entry.endswith("/*")}
+    named.update(entry for entry in classpath if entry.endswith(".jar"))
+    targets = {os.path.realpath(mount[-1]) for mount in mounts}
+    return not targets.isdisjoint(map(os.path.realpath, named))
+
+
 def linked_jars(lib: str, former_folder: str) -> "List[str]":
     """The jars that `drop_in_files.LINK_JARS` would link. That script writes, so a survey cannot run it; a test compares both."""
     new = jars_in_folder(lib)

@@ -20,6 +20,7 @@ from tests.unit.remote.software.test_unit_command import MAIN, Host, host
 from zkprov.hosts.zoo_cfg_edit import with_settings
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.remote.files.start_paths import PLAIN_DROP_IN
 from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.software.start_software import java_major_of, release_of_jar
 from zkprov.remote.start import command as start_command
@@ -222,6 +223,35 @@ def test_a_trial_gets_no_jar_that_the_drop_in_hides(host, monkeypatch, is_adopti
     assert facts.obstacles == ()
     release = "ROOT/opt/apache-zookeeper-3.9.5-bin/lib/zookeeper-3.9.5.jar"
     assert classpath_of_trial(host) == ["ROOT/first.jar", release, *kept, "ROOT/plugins/*"]
+
+
+@pytest.mark.parametrize("classpath", ["ROOT/gone.jar", "ROOT/plugins/*", "ROOT/zk/lib/zookeeper-3.4.jar"])
+@pytest.mark.parametrize("step", ["restart", "upgrade", "adoption", "restart after leave"])
+def test_mounted_jars_do_not_help_a_classpath_without_zookeeper(host, monkeypatch, step, classpath) -> None:
+    host.write("plugins/other.jar")
+    change = {"release": "3.9.5"} if step in ("upgrade", "adoption") else {}
+    if step == "adoption":
+        change |= {"as_before_adoption": True, "gets_drop_in": True}
+    elif step == "restart after leave":
+        host.write(f"etc/zk.service.d/{PLAIN_DROP_IN}", "[Service]\nBindPaths=ROOT/links:ROOT/zk/lib")
+    else:
+        mount_current(host, monkeypatch)
+    facts = read(host, BY_CURRENT.replace("ROOT/opt/current/lib/*", classpath), **change)
+    assert obstacles(host, facts) == [f"jars: ZooKeeper's jar is not in {classpath}"]
+
+
+def test_an_adopted_unit_does_not_need_the_jars_that_its_mount_hides(host, monkeypatch) -> None:
+    mount_current(host, monkeypatch)
+    (host.root / "zk/lib/zookeeper-3.8.6.jar").unlink()
+    assert read(host, BY_SCRIPT).obstacles == ()
+
+
+def test_the_jars_of_an_adopted_unit_are_unknown_if_a_program_chooses_them(host, monkeypatch) -> None:
+    mount_current(host, monkeypatch)
+    host.write("start.sh", f'#!/bin/sh\nexec ROOT/path/java -cp "$(hadoop classpath)" {MAIN} ROOT/zk/conf/zoo.cfg')
+    facts = read(host, "ExecStart=ROOT/start.sh")
+    assert facts.obstacles == ()
+    assert "the start command does not show which jars it uses" in facts.unknown
 
 
 @pytest.mark.parametrize("removed", ["opt/current", "opt/current/lib/zookeeper-3.8.6.jar"])

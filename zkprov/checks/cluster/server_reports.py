@@ -7,7 +7,7 @@ from functools import lru_cache
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.release.release import Release
-from zkprov.model.survey.facts import Mode, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts
 
 
 def own_config(facts: ServerFacts) -> Members | None:
@@ -212,10 +212,21 @@ def config_in_force(facts: ServerFacts) -> Members | None:
     """
     if facts.config.value is not None:
         return reported_config(facts)
+    if leads_with_empty_znode(facts):
+        return _static_in_force(facts)
     disk = facts.disk.value
     if disk is not None and disk.written_since is False and predates_reconfig(facts):
         return config_on_disk(facts)
     return None
+
+
+def leads_with_empty_znode(facts: ServerFacts) -> bool:
+    """Whether a leader has no members in `/zookeeper/config`, although its release has that znode.
+
+    Without `reconfigEnabled`, only followers fill it. A leader keeps that of its snapshot, which is empty if a standalone
+    server or 3.4 has written it. Debian's package starts a standalone server when it is installed.
+    """
+    return facts.config.outcome is FactOutcome.ABSENT and leads(facts) and not predates_reconfig(facts)
 
 
 def two_histories(one: ServerFacts, other: ServerFacts) -> bool:

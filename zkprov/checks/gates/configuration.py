@@ -12,6 +12,7 @@ from zkprov.checks.cluster.server_reports import (
     config_in_force,
     config_on_disk,
     is_standalone,
+    leads_with_empty_znode,
     predates_reconfig,
     reported_release,
 )
@@ -208,9 +209,9 @@ def _check_memory(facts: ServerFacts, live: Members) -> Evidence | None:
 
 
 def _has_unknown_static_config(facts: ServerFacts) -> bool:
-    """Whether a server before 3.5 runs with a zoo.cfg that has been written since its start."""
+    """Whether a server that does not report its members runs with a zoo.cfg that has been written since its start."""
     disk = facts.disk.value
-    return disk is not None and bool(disk.written_since) and predates_reconfig(facts)
+    return disk is not None and bool(disk.written_since) and (predates_reconfig(facts) or leads_with_empty_znode(facts))
 
 
 def _check_disk(name: str, server_id: int, disk: Disk, live: Members) -> Iterator[Evidence]:
@@ -348,9 +349,9 @@ def _has_other_servers_on_disk(facts: ServerFacts | None, live: Members) -> bool
 
 
 def unchangeable_config(topology: Topology) -> Members | None:
-    """The live configuration if it cannot be changed, because a member with a release before 3.5 serves."""
+    """The live configuration if it is static. Then any member may lack it in `/zookeeper/config`, now or once it leads."""
     is_static = topology.live is not None and not topology.live.version
-    return topology.live if is_static and any(map(predates_reconfig, topology.members)) else None
+    return topology.live if is_static else None
 
 
 def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:

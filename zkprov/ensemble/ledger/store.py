@@ -150,7 +150,7 @@ class Ledger:
         fixed: Members | None = None,
         system: LedgerSystem = REAL_SYSTEM,
     ) -> None:
-        """`fixed`: the configuration of an ensemble before 3.5, which can neither be read from memory nor changed."""
+        """`fixed`: the static configuration, for a server that has none in `/zookeeper/config`."""
         self._client = client
         self._requests = LedgerRequests(client, has_identity, stop, system.clock)
         self.approvals = LedgerApprovals(client, self._requests)
@@ -249,7 +249,7 @@ class Ledger:
     def live(self) -> Members:
         """The configuration as this session's server has it, which is no older than the last write made here."""
         znode = self._requests.get(CONFIG)
-        if znode is None and self._static_config is not None:
+        if (znode is None or not znode.data) and self._static_config is not None:
             return self._static_config
 
         text = znode.data.decode(errors="replace") if znode else ""

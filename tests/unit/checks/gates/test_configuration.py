@@ -26,7 +26,7 @@ from tests.support.surveys import (
 )
 from zkprov.checks.gates import configuration as configuration_gates
 from zkprov.checks.gates import membership as gates
-from zkprov.checks.verdict import Verdict
+from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import FactOutcome
 
@@ -72,7 +72,7 @@ class TestSameConfig:
             )
         result = of(configuration_gates.same_config, made)
         assert result.verdict is verdict and of(gates.voting_as_planned, made).verdict is verdict
-        assert (configuration_gates.unchangeable_config(made.topology) == made.live) is (release == "3.4.14")
+        assert configuration_gates.unchangeable_config(made.topology) == made.live
         assert ("after the server started" in told(result)) is ("manually" in result.remedy) is (since is True)
         # another one's file says something else: no list is taken for its own then
         other = made.having(2, disk=disk_of(2, made.live.without(3), settings={}, written_since=since))
@@ -165,3 +165,23 @@ class TestDynamic:
 
     def test_an_unread_disk_stops_a_change(self) -> None:
         assert of(configuration_gates.dynamic, healthy(3).having(2, disk=FactOutcome.NOT_ASKED)).stops
+
+
+@pytest.mark.parametrize(
+    ("server_id", "has_conf", "is_edited", "verdict"),
+    [
+        (3, False, False, Verdict.PASS),
+        (3, True, True, Verdict.PASS),
+        (3, False, True, Verdict.UNKNOWN),
+        (1, False, False, Verdict.UNKNOWN),
+    ],
+)
+def test_a_static_leader_may_have_the_empty_znode_of_a_standalone_server(
+    server_id, has_conf, is_edited, verdict
+) -> None:
+    made = ensemble(members([1, 2, 3], version=0), leader=3)
+    disk = disk_of(server_id, made.live, settings={}, written_since=is_edited)
+    made = made.having(server_id, config=FactOutcome.ABSENT, disk=disk)
+    if not has_conf:
+        made = made.having(server_id, conf=None)
+    assert configuration_gates.same_config(made.topology, Purpose.CHANGE).verdict is verdict

@@ -7,7 +7,7 @@ import pytest
 from tests.alerts import Phase, fired, firing, read_by_rules, run_rules
 from tests.cases.test_judge_cases import health_of
 from tests.cases.test_one_verdict import CASES
-from tests.support.surveys import FakeSurvey, healthy, outage
+from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, outage
 from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.overall import Condition, Severity
 from zkprov.reports.status.document import StatusDocument, status_document
@@ -67,6 +67,7 @@ THREE = healthy(3)
 FIVE = healthy(5)
 SOAKING = healthy(3).running("3.9.5").having(1, srvr=healthy(3).running("3.8.6").servers[0].srvr.value)
 NO_QUORUM = healthy(3).down(1, 2, disk=True).looking(3)
+UNSYNCED = THREE.having(1, disk=disk_of(1, THREE.live, settings={**SETTINGS, "forceSync": "no"}))
 DEGRADED = {"ZooKeeperDegraded": "warning"}
 NO_SPARE = {"ZooKeeperToleratesNoFailure": "warning"}
 
@@ -75,6 +76,8 @@ HISTORIES = {
     "an observer is dead": ([during(12, healthy(3, observers=[4]).down(4))], DEGRADED),
     "a member is in a crash loop": ([during(3, FIVE.down(2)), during(1, FIVE)] * 4, DEGRADED),
     "a member is restarted manually": ([during(5, THREE.down(1))], {}),
+    "a hazard lasts": ([during(20, UNSYNCED), during(1, THREE)] * 2, {"ZooKeeperHazard": "warning"}),
+    "a hazard is corrected soon": ([during(20, UNSYNCED)], {}),
     "an election": ([during(1, NO_QUORUM)], {}),
     "no quorum": ([during(30, NO_QUORUM)], {"ZooKeeperQuorumLost": "critical"}),
     "the quorum flaps": (

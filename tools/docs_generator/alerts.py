@@ -17,7 +17,20 @@ for the time under "after", or later [during a change](../watch/monitoring.md#al
 
 `ZooKeeperQuorumFlapping` fires at the fourth loss of the quorum.
 
-Warnings of `zkprov check`, such as a certificate that expires soon, are not in the metrics. They fire no alert.
+`ZooKeeperHazard` fires for these warnings of `zkprov check`, which need access to the hosts. To accept a risk, silence its `kind`.
+
+| `kind` in `zkprov_hazard` | warning |
+|---|---|
+| `certificate` | A certificate expires within 30 days, or a server has not loaded its new one. |
+| `disk-space` | A disk is nearly full. |
+| `unequal-voters` | The voters differ in `jute.maxbuffer` or `extendedTypesEnabled`. |
+| `unsynced-log` | A server has `forceSync=no`. |
+| `heap` | A heap may grow beyond the memory of its host. |
+| `next-start` | A server would start with another release, or without a setting that its data needs. |
+| `no-start-at-boot` | A server stays down after a boot. |
+| `volatile-folder` | A boot or a cleaner empties a folder of a server. |
+
+A watch with `--all` leaves out the last four kinds. To get them, run `check -E NAME --metrics-file FILE` from a timer.
 
 `curl http://127.0.0.1:9141/metrics` explains each metric. A scrape returns what the watch saw last, so it puts no load on ZooKeeper.
 

@@ -61,6 +61,9 @@ class Gate(StrEnum):
     - The server keeps the settings that its data needs.
     - The server's user can read its files, and write its data and Java's GC log.
     - A snapshot and all later transaction logs are complete, and the epochs fit.
+
+    zkprov only warns of a server that stays down after a boot or a crash, of data in a folder that gets emptied, of
+    `forceSync=no`, and of a heap that is larger than the host's memory.
     """
     NO_INCIDENT = "no incident"
     """There is no known incident."""
@@ -93,6 +96,9 @@ class Gate(StrEnum):
 
     zkprov warns if a data disk has less than 1 GiB free, or 5 % of a disk smaller than 20 GiB. The next snapshot and
     log need that space. Below 1 MiB, or if the server's log shows a failed write, zkprov refuses changes.
+
+    The same limits hold for the disk of `zoo.cfg`, where ZooKeeper stores each new configuration. A disk without free
+    inodes counts as full. zkprov also warns if 30 snapshots have piled up over 14 days without `autopurge`.
     """
     SAME_CONFIG = "same config"
     """All members have the same configuration, in memory and on disk, and no pending one (`.next`). If a static change

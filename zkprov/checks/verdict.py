@@ -60,6 +60,25 @@ class Evidence(msgspec.Struct, frozen=True):
         return f"{self.server}: {self.what}" if self.server else self.what
 
 
+class HazardKind(StrEnum):
+    """The values are labels of a metric."""
+
+    CERTIFICATE = "certificate"
+    DISK_SPACE = "disk-space"
+    HEAP = "heap"
+    NEXT_START = "next-start"
+    NO_START_AT_BOOT = "no-start-at-boot"
+    UNEQUAL_VOTERS = "unequal-voters"
+    UNSYNCED_LOG = "unsynced-log"
+    VOLATILE_FOLDER = "volatile-folder"
+
+
+class Hazard(Evidence, frozen=True):
+    """A warning that becomes an outage or a loss of data unless the operator acts. It fires an alert."""
+
+    kind: HazardKind
+
+
 class Unanswered(Evidence, frozen=True):
     """A question that zkprov has tried, without a result. It may hide any fault."""
 
@@ -214,6 +233,14 @@ def in_short(evidence: Sequence[Evidence]) -> str:
     line = "; ".join(map(str, evidence[:MOST_IN_SUMMARY]))
     others = len(evidence) - MOST_IN_SUMMARY
     return f"{line}; and {others} more" if others > 0 else line
+
+
+def merged(evidence: Iterable[Evidence]) -> list[Evidence]:
+    """One line for all servers with the same finding."""
+    names: dict[Evidence, list[str]] = {}
+    for line in dict.fromkeys(evidence):
+        names.setdefault(msgspec.structs.replace(line, server=""), []).append(line.server)
+    return [msgspec.structs.replace(line, server=", ".join(servers)) for line, servers in names.items()]
 
 
 def names_in(evidence: Iterable[Evidence]) -> str:

@@ -10,7 +10,16 @@ import msgspec
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Verdict, gate_result, listed
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    Hazard,
+    HazardKind,
+    OutOfReach,
+    Verdict,
+    gate_result,
+    listed,
+)
 from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.config.system_properties import common_properties, may_differ, meaning
 from zkprov.model.disclosure import HIDDEN, is_harmless, names_password, public_value
@@ -19,6 +28,9 @@ from zkprov.model.release.release import Release
 from zkprov.model.security.login_names import is_login_setting, setting_of
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
+
+DECIDE_ON_DATA = ("jute.maxbuffer", "zookeeper.extendedTypesEnabled")
+"""A voter with another value fails at znodes that the leader accepts."""
 
 
 class Properties(NamedTuple):
@@ -75,7 +87,8 @@ def _differences(voters: Mapping[str, Properties]) -> Iterator[Evidence]:
         is_of_host = not is_harmless(name) and all(name in voter.values for voter in voters.values())
         if len(groups) > 1 and not may_differ(name) and not (is_of_host and len(groups) == len(voters)):
             values = "; ".join(f"{_shown(name, voters[group[0]])} on {listed(group)}" for group in groups)
-            yield Evidence("", f"the voters differ in {name}, and each may become the leader: {values}")
+            what = f"the voters differ in {name}, and each may become the leader: {values}"
+            yield Hazard("", what, HazardKind.UNEQUAL_VOTERS) if name in DECIDE_ON_DATA else Evidence("", what)
 
 
 def with_property_warnings(result: GateResult, topology: Topology) -> GateResult:
@@ -126,7 +139,17 @@ def joiner_properties(
         required=False,
         if_failed=tuple(remedies),
     )
-    return msgspec.structs.replace(result, is_applicable=bool(result.evidence)).with_warnings(_differences(voters))
+    warnings = [*_differences(voters), *_only_on_joiner(name, own, voters, later)]
+    return msgspec.structs.replace(result, is_applicable=bool(result.evidence)).with_warnings(warnings)
+
+
+def _only_on_joiner(
+    name: str, own: Properties, voters: Mapping[str, Properties], later: Set[str]
+) -> Iterator[Evidence]:
+    for key in DECIDE_ON_DATA:
+        is_new = key not in later and not any(key in voter.values for voter in voters.values())
+        if is_new and len(_by_meaning(key, {**voters, name: own})) > 1:
+            yield Evidence(name, f"gets {key}={_shown(key, own)}, which the members lack; see zkprov plan configure")
 
 
 def _how_to_set(key: str, name: str, *, has_own_start: bool) -> Suggestion:

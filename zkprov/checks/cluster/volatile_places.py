@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
-from zkprov.checks.verdict import Evidence
+from zkprov.checks.verdict import Evidence, Hazard, HazardKind, merged
 from zkprov.model.host.volatile import Content, Emptied, VolatilePlace
 from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, manual_step
 from zkprov.model.text.shell import shell_command
@@ -24,11 +23,7 @@ CHECK_AGAIN = Suggestion("zkprov check", "then says what to move next")
 
 def volatile_evidence(places: PlacesByHost) -> list[Evidence]:
     """One line for all hosts with the same finding."""
-    names = defaultdict[str, list[str]](list)
-    for name, of_host in places.items():
-        for place in of_host:
-            names[str(place)].append(name)
-    return [Evidence(", ".join(hosts), text) for text, hosts in names.items()]
+    return merged(Hazard(name, str(place), HazardKind.VOLATILE_FOLDER) for name in places for place in places[name])
 
 
 def suggest_moving(places: PlacesByHost) -> Suggestions:

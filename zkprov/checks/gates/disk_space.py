@@ -13,17 +13,30 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.weak_setup import warnings_about_old_files
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader, our_leaders
 from zkprov.checks.gates.members_to_check import Objections, members_to_check, why_disk_unknown
-from zkprov.checks.verdict import REPEAT, Evidence, GateResult, OutOfReach, Purpose, Undecided, gate_result
+from zkprov.checks.verdict import (
+    REPEAT,
+    Evidence,
+    GateResult,
+    Hazard,
+    HazardKind,
+    OutOfReach,
+    Purpose,
+    Undecided,
+    gate_result,
+    merged,
+    names_in,
+)
 from zkprov.model.host.disk_facts import Disk, DiskSpace, History
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import is_plain_path, shell_command
 from zkprov.model.text.sizes import short_size
 
-SOURCES = ("free space of dataDir and dataLogDir", "the server's log")
+SOURCES = ("free space of dataDir, dataLogDir and the folder of zoo.cfg", "the server's log")
 FULL = 1 << 20
 """A disk with fewer free bytes is full.
 
@@ -191,6 +204,7 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
     members = members_to_check(topology, excused)
     objections = Objections(topology)
     warnings: list[Evidence] = []
+    unpurged: list[Evidence] = []
     failing: list[FullDisk] = []
     for server, facts in members:
         if facts is None or facts.disk.value is None:
@@ -203,12 +217,15 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
             else:
                 objections.failed += full.evidence
                 failing.append(full)
+        elif why := _why_no_new_file(facts.disk.value):
+            objections.failed.append(Evidence(facts.name, why))
         elif not facts.disk.value.spaces:
             objections.unknown.append(OutOfReach(facts.name, "its free disk space is unknown"))
         else:
-            scarce = _one_for_each_disk(filter(nearly_full, facts.disk.value.spaces))
-            warnings += [Evidence(facts.name, f"its disk is nearly full: {_describe([space])}") for space in scarce]
+            warnings += _nearly_full_disks(facts.name, facts.disk.value)
+            unpurged += warnings_about_old_files(facts.name, facts.disk.value)
 
+    free_disk = manual_step(f"free that disk on {names_in(objections.failed)}; df -h and df -i show its use")
     result = gate_result(
         Gate.DISK_SPACE,
         objections.failed,
@@ -216,10 +233,27 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
         passed=f"{len(members)} members have free disk space",
         sources=SOURCES,
         required=False,
-        if_failed=suggest_freeing_space(topology, failing[0])[0] if failing else (),
+        if_failed=suggest_freeing_space(topology, failing[0])[0] if failing else free_disk,
         if_unknown=REPEAT if any(full.doubtful for full in full_disks.values()) else READ_DISKS,
     )
-    return result.with_warnings(warnings)
+    return result.with_warnings(warnings + merged(unpurged))
+
+
+def _why_no_new_file(disk: Disk) -> str:
+    """Why a member that still logs its writes would fail at its next file; empty if it would not."""
+    if disk.without_inodes:
+        return f"cannot create files: the disk of {disk.without_inodes[0]} has no free inodes"
+    if disk.reconfig_enabled and disk.config_space is not None and disk.config_space.free < FULL:
+        return f"cannot store a new configuration: {_describe([disk.config_space])}"
+    return ""
+
+
+def _nearly_full_disks(name: str, disk: Disk) -> list[Evidence]:
+    scarce = _one_for_each_disk(filter(nearly_full, disk.spaces))
+    of_config = disk.config_space
+    if of_config and nearly_full(of_config) and all(space.size != of_config.size for space in scarce):
+        scarce.append(of_config)
+    return [Hazard(name, f"its disk is nearly full: {_describe([space])}", HazardKind.DISK_SPACE) for space in scarce]
 
 
 def nearly_full(space: DiskSpace) -> bool:

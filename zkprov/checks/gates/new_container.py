@@ -5,14 +5,14 @@ Whether new containers could elect a second leader is a question for the gate `o
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Iterator, Set
 from typing import NamedTuple
 
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import members_to_check, why_disk_unknown
-from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Purpose, gate_result
+from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Purpose, gate_result, merged
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.suggestion import manual_step
@@ -66,23 +66,15 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
     passed = f"new containers would keep their ids and their data ({basis})"
     result = gate_result(
         Gate.NEW_CONTAINER,
-        _merged(failed),
-        [*(OutOfReach(line.server, line.what) for line in _merged(unknown)), *unread],
+        merged(failed),
+        [*(OutOfReach(line.server, line.what) for line in merged(unknown)), *unread],
         required=bool(unknown) or not unread,
         passed="a restart keeps the containers" if warnings else passed,
         sources=tuple(dict.fromkeys(recreation.source for recreation in recreations)),
         if_failed=tuple(map(manual_step, list(dict.fromkeys(remedies))[:1])),
         if_unknown=tuple(map(manual_step, dict.fromkeys(recreation.if_unknown for recreation in advised))),
     )
-    return result.with_warnings(_merged(warnings))
-
-
-def _merged(evidence: Iterable[Evidence]) -> list[Evidence]:
-    """One line for all servers with the same finding. Their containers often have one definition."""
-    names: dict[str, list[str]] = {}
-    for line in evidence:
-        names.setdefault(line.what, []).append(line.server)
-    return [Evidence(", ".join(servers), what) for what, servers in names.items()]
+    return result.with_warnings(merged(warnings))
 
 
 def why_unknown(recreation: Recreation) -> str:

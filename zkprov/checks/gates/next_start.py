@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.cluster.volatile_places import suggest_moving, volatile_evidence
+from zkprov.checks.cluster.weak_setup import warnings_about_log
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
     NO_CONFIG,
@@ -20,7 +21,18 @@ from zkprov.checks.gates.members_to_check import (
 )
 from zkprov.checks.gates.start_data import first_data_repair
 from zkprov.checks.gates.start_obstacles import StartVerdict
-from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unanswered, Unknown, gate_result, names_in
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    Hazard,
+    HazardKind,
+    OutOfReach,
+    Unanswered,
+    Unknown,
+    gate_result,
+    merged,
+    names_in,
+)
 from zkprov.model.config.starting import NO_METRICS_PORT, StartProblem, lacks_metrics_port
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartPart
@@ -44,6 +56,7 @@ def next_start(
     members = members_to_check(topology, excused)
     failed = list[Evidence]()
     warnings = list[Evidence]()
+    weaknesses = list[Evidence]()
     suggestions = list[Suggestion]()
     data_repairs = dict[str, Suggestions]()
     unknown: list[Unknown] = [] if topology.live else [NO_CONFIG]
@@ -68,9 +81,11 @@ def next_start(
             suggestions += on_host.without(StartPart.HISTORY).next
             data_repairs[facts.name] = on_host.only(StartPart.HISTORY).next
             on_host = on_host.without(StartPart.UNANSWERED)
-            fatal = on_host.fatal
-            failed += [Evidence(facts.name, line) for line in fatal.lines]
-            warnings += [Evidence(facts.name, line) for line in on_host.lines if line not in fatal.lines]
+            failed += [Evidence(facts.name, line) for line in on_host.fatal.lines]
+            harmful = on_host.only(StartPart.RELEASE, StartPart.DATA_LOSS)
+            warnings += [Evidence(facts.name, line) for line in on_host.only(StartPart.STARTER).lines]
+            warnings += [Hazard(facts.name, line, HazardKind.NEXT_START) for line in harmful.lines]
+            weaknesses += [*on_host.weaknesses, *warnings_about_log(facts.name, facts.disk.value)]
             unknown += [OutOfReach(facts.name, why) for why in on_host.unknown]
 
     least_needed_first = sorted(topology.members, key=lambda member: (member.serving, leads(member)))
@@ -80,7 +95,7 @@ def next_start(
         result = msgspec.structs.replace(result, summary=f"{names_in(warnings)} would not start again as before")
 
     volatile = {name: start.volatile for name, start in (starts or {}).items()}
-    result = result.with_warnings([*warnings, *volatile_evidence(volatile)])
+    result = result.with_warnings([*warnings, *volatile_evidence(volatile), *merged(weaknesses)])
     if all(facts is not None and facts.serving for _, facts in members) and not any(data_repairs.values()):
         suggestions += suggest_moving(volatile)  # a move stops a member
     return result.with_next(tuple(dict.fromkeys(suggestions))) if suggestions else result

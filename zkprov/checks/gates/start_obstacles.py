@@ -13,9 +13,10 @@ from zkprov.checks.cluster.learners import why_learner_is_refused
 from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.weak_setup import warnings_about_start
 from zkprov.checks.gates.data_settings import KEEP_SETTING, SettingChange, settings_of_container
 from zkprov.checks.gates.start_data import first_data_repair, judge_data
-from zkprov.checks.verdict import WHY_NO_ANSWER
+from zkprov.checks.verdict import WHY_NO_ANSWER, Evidence
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.config.starting import integer
 from zkprov.model.host.capacity import heap_by, names_largest_heap
@@ -81,6 +82,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     `starting`, `expected`: the releases that may start, and those that should; empty if unknown
     `for_history`: what to do about an obstacle of `StartPart.HISTORY`, in order
     `warnings`: sentences to follow the name of a member that is down, and that may start nevertheless
+    `weaknesses`: warnings about its set-up, which stop nothing
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -91,6 +93,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     for_history: Suggestions = ()
     warnings: tuple[str, ...] = ()
     volatile: tuple[VolatilePlace, ...] = ()
+    weaknesses: tuple[Evidence, ...] = ()
 
     def without(self, *parts: StartPart) -> StartVerdict:
         others = tuple(obstacle for obstacle in self.obstacles if obstacle.part not in parts)
@@ -203,6 +206,7 @@ def judge_start(
         unknown=(*unknown, *data.unknown, *of_settings.unknown),
         warnings=of_settings.warnings,
         volatile=on_host.volatile,
+        weaknesses=tuple(warnings_about_start(name, on_host)),
         for_history=data.next,
         outdated_drop_in=on_host.outdated_drop_in,
         starting=frozenset(starting),

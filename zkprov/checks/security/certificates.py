@@ -36,7 +36,7 @@ from zkprov.checks.security.stores import (
     has_unseen_password,
     why_not_loaded,
 )
-from zkprov.checks.verdict import GateResult, Purpose, Unknown, listed
+from zkprov.checks.verdict import GateResult, HazardKind, Purpose, Unknown, listed
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.certificates import (
@@ -162,10 +162,11 @@ def _restart_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
         corrected = corrected_by_inventory(server.stores, server.planned_stores)
         if paths := dict.fromkeys(store.path for store in corrected.values()):
             what = f"only the settings of the inventory open {listed(paths)}; `{LOAD_STORES}` writes them"
-            yield Finding(server.label, what, fails=False)
+            yield Finding(server.label, what, fails=False, hazard=HazardKind.CERTIFICATE)
         elif outdated := server.stores.outdated_with(server.settings):
             what = f"{listed(outdated)} changed after the server started; `{LOAD_STORES}` restarts it"
-            yield Finding(server.label, what, fails=False)
+            # the server still shows its former certificate, whose end zkprov no longer sees
+            yield Finding(server.label, what, fails=False, hazard=HazardKind.CERTIFICATE)
 
 
 def _ignored_flags(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
@@ -273,7 +274,8 @@ def _check_dates(server: ServerSecurity, leaf: Certificate, path: str, now_s: fl
         yield Finding(server.label, f"{named} is not valid before {day(leaf.not_before)}", remedy)
     elif leaf.not_after - now_s < SOON_S:
         left = int((leaf.not_after - now_s) // 86400)
-        yield Finding(server.label, f"{named} expires on {day(leaf.not_after)}, in {left} days", renew, fails=False)
+        what = f"{named} expires on {day(leaf.not_after)}, in {left} days"
+        yield Finding(server.label, what, renew, fails=False, hazard=HazardKind.CERTIFICATE)
 
 
 def _check_names(server: ServerSecurity, leaf: Certificate, path: str, required: RequiredNames) -> Iterator[Finding]:
@@ -367,12 +369,18 @@ def _mutual_trust_findings(servers: Sequence[ServerSecurity], now_s: float) -> I
         return
     refusals = set()
     outdated = set()
+    expiring = set()
     for showing, checking in permutations(servers, 2):
         stores = showing.stores.quorum_keys, checking.stores.quorum_trust
         if _is_refused(*stores):
             refusals.add((showing.label, checking.label))
         elif _is_refused(*stores, now_s):
             outdated.add(showing.label)
+        elif _is_refused(*stores, now_s + SOON_S):
+            expiring.add(showing.label)
+    for label in sorted(expiring - outdated):
+        what = f"a CA's certificate in its chain expires within {SOON_S // 86400} days"
+        yield Finding(label, what, fails=False, hazard=HazardKind.CERTIFICATE)
     for label in sorted(outdated):
         what = "a CA's certificate in its chain has expired, or is not valid yet"
         yield Finding(label, what, f"put a valid certificate of that CA into the key store of {label}")

@@ -15,7 +15,18 @@ import msgspec
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import members_to_check, why_disk_unknown
-from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unknown, Verdict, gate_result, in_short, listed
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    Hazard,
+    HazardKind,
+    OutOfReach,
+    Unknown,
+    Verdict,
+    gate_result,
+    in_short,
+    listed,
+)
 from zkprov.model.cluster.server import WILDCARDS, Server
 from zkprov.model.host.certificates import ACCESS_SETTING_DEFAULTS, Stores, client_tls, quorum_tls
 from zkprov.model.host.disk_facts import Disk
@@ -104,10 +115,11 @@ class Finding(msgspec.Struct, frozen=True):
     what: str
     remedy: str = ""
     fails: bool | None = True
+    hazard: HazardKind | None = None
 
     @property
     def evidence(self) -> Evidence:
-        return Evidence(self.server, self.what)
+        return Hazard(self.server, self.what, self.hazard) if self.hazard else Evidence(self.server, self.what)
 
 
 def labels(servers: Sequence[ServerSecurity]) -> str:

@@ -39,7 +39,7 @@ from zkprov.observe.host.files import LocalFiles
 from zkprov.observe.host.key_stores import inventory_stores
 from zkprov.observe.host.programs import Call, LocalRunner
 from zkprov.observe.host.reader import HostReader
-from zkprov.remote.files.disk_space import disk_space_at, last_failed_write
+from zkprov.remote.files.disk_space import config_space_at, disk_space_at, last_failed_write, without_inodes
 from zkprov.remote.files.safe_files import open_file, read_whole
 from zkprov.remote.process import tcp_peers
 from zkprov.remote.process.java_options import started_options
@@ -107,6 +107,8 @@ class LocalReader(HostReader):
             active=is_active,
             peers=self._sockets.peers(host) if is_active else (),
             spaces=_read_disk_space(host, fact.value),
+            config_space=msgspec.convert(config_space_at(host.zoo_cfg_dir), DiskSpace | None),
+            without_inodes=tuple(without_inodes([host.data_dir, host.data_log_dir, host.zoo_cfg_dir])),
             unwritten=_last_failed_write(host),
             fence=_fence_holder(local_host),
         )

@@ -344,6 +344,10 @@ class Disk(msgspec.Struct, frozen=True):
     """The key and trust stores as a zoo.cfg from the inventory would open them."""
     superseded: ConfigOnDisk | None = None
     """The newest dynamic configuration beside a static zoo.cfg, which another program may have overwritten."""
+    config_space: DiskSpace | None = None
+    """Disk space of the folder of zoo.cfg, in which ZooKeeper stores each new configuration."""
+    without_inodes: tuple[str, ...] = ()
+    """The folders of data and configuration whose disks have no free inodes."""
 
     @property
     def unexpected_problems(self) -> tuple[str, ...]:

@@ -119,6 +119,17 @@ class PassedTrial(msgspec.Struct, frozen=True):
     needs_kdc: bool = False
 
 
+class Supervision(msgspec.Struct, frozen=True):
+    """Whether a server returns by itself. What is unknown counts as true.
+
+    `unit`: empty if it has none. `restarts`: whether that unit starts it again after a crash.
+    """
+
+    unit: str = ""
+    starts_at_boot: bool = True
+    restarts: bool = True
+
+
 class StartFacts(msgspec.Struct, frozen=True):
     """The next start of one server, as read from its unit or start command.
 
@@ -131,7 +142,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     `outdated_drop_in`: whether the drop-in of `zkprov adopt` has a command line, or no longer suits the unit
     `has_own_network`: whether it starts in a new network namespace, in which no other program has its ports
     `recreation`: as in `Disk`, and also for a host without any files; None if it was not read, or there is no container
-    `limits`: None unless they differ from those of a running server
+    `limits`: None unless they differ from those of a running server; otherwise `unchanged_limits` has them
     `sync_limit_ms`: tickTime × syncLimit in zoo.cfg; 0 if it was not read
     `learner`: as in `LoginFiles`
     `ports`: the settings and system properties that will decide its ports; None if they were not read
@@ -158,6 +169,8 @@ class StartFacts(msgspec.Struct, frozen=True):
     passed: PassedTrial | None = None
     volatile: tuple[VolatilePlace, ...] = ()
     jvm: Jvm | None = None
+    unchanged_limits: JavaLimits | None = None
+    supervision: Supervision = Supervision()
 
 
 class StartChange(msgspec.Struct, frozen=True):

@@ -155,6 +155,8 @@ class HostAnswer(msgspec.Struct, frozen=True):
     unit: Unit | None
     command: _Command | None
     fence: FetchedPath = FetchedPath()
+    config_room: DiskSpace | None = None
+    without_inodes: tuple[str, ...] = ()
 
     @property
     def own_server(self) -> RunningServer | None:
@@ -205,6 +207,8 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: HostAnswer, act
         peers=tuple(Peer(address, port) for address, port in answer.connected),
         config_writable=server.writes if server else None,
         spaces=tuple(DiskSpace(path, *found) for path, found in answer.room.items() if found is not None),
+        config_space=answer.config_room,
+        without_inodes=answer.without_inodes,
         unwritten=FullDiskWrite(*answer.unwritten) if answer.unwritten else None,
         fence=_fence_holder(answer.fence),
     )

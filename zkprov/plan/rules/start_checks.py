@@ -21,6 +21,7 @@ from zkprov.checks.gates.start_obstacles import (
     unread_start,
     with_one_data_repair,
 )
+from zkprov.checks.verdict import merged
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart
@@ -222,7 +223,8 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
     warnings = dict.fromkeys(f"{start.host} {line}" for start, verdict in verdicts.items() for line in verdict.warnings)
     if plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT):
         volatile = {start.host: verdict.volatile for start, verdict in verdicts.items()}
-        plan = plan.with_warnings(*map(str, volatile_evidence(volatile)))
+        weaknesses = merged(line for verdict in verdicts.values() for line in verdict.weaknesses)
+        plan = plan.with_warnings(*map(str, volatile_evidence(volatile) + weaknesses))
     return plan.with_notes(*_obstacle_lines(verdicts), *warnings, *_unknown_notes(verdicts))
 
 

@@ -20,7 +20,7 @@ from .other_starters import (
     unit_attached_to,
 )
 from .podman_compose import INSTALL_NEWER, is_podman_compose, why_others_replaced
-from .runtime import inspect, inspect_container, is_running, labels_of, name_of, output_of
+from .runtime import inspect, inspect_container, is_running, labels_of, name_of, output_of, policy_of
 from .stopping import stop_container
 
 TYPE_CHECKING = False
@@ -200,11 +200,3 @@ def without_pull(compose: "List[str]") -> "List[str]":
     """The options of `up` against `pull_policy: always`, by which Compose 2 would start an image that zkprov has not checked."""
     is_plugin = compose[:2] == ["docker", "compose"]
     return ["--pull=never"] if is_plugin and has_option(["docker", "compose", "up"], "--pull") else []
-
-
-def policy_of(inspected: "Optional[Dict[str, Any]]") -> str:
-    """The restart policy, as `--restart` takes it."""
-    policy = ((inspected or {}).get("HostConfig") or {}).get("RestartPolicy") or {}
-    name = policy.get("Name") or "no"
-    retries = policy.get("MaximumRetryCount")
-    return f"{name}:{retries}" if retries else str(name)

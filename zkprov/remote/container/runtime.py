@@ -161,3 +161,11 @@ def time_of(field: object) -> float:
     whole, fraction, sign, hours, minutes = match.groups()
     offset_s = int(sign + "1") * (int(hours) * 3600 + int(minutes) * 60) if sign else 0
     return calendar.timegm(time.strptime(whole, "%Y-%m-%dT%H:%M:%S")) + float(fraction or 0) - offset_s
+
+
+def policy_of(inspected: "Optional[Dict[str, Any]]") -> str:
+    """The restart policy, as `--restart` takes it."""
+    policy = ((inspected or {}).get("HostConfig") or {}).get("RestartPolicy") or {}
+    name = policy.get("Name") or "no"
+    retries = policy.get("MaximumRetryCount")
+    return f"{name}:{retries}" if retries else str(name)

@@ -32,6 +32,28 @@ def disk_space_at(path: str) -> "tuple[int, int] | None":
         return disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
 
 
+def config_space_at(folder: str) -> "dict[str, object] | None":
+    """The fields of `DiskSpace` for the folder of zoo.cfg. None for a read-only disk, which has no free space by design."""
+    disk = _writable_disk(folder)
+    if disk is None or not disk.f_blocks:
+        return None
+    return {"path": folder, "free": disk.f_bavail * disk.f_frsize, "size": disk.f_blocks * disk.f_frsize}
+
+
+def without_inodes(paths: "list[str]") -> "list[str]":
+    """Those on whose disks no file can be created. File systems without a limit, such as btrfs, count no inodes."""
+    disks = {path: _writable_disk(path) for path in paths}
+    return [path for path, disk in disks.items() if disk and disk.f_files and not disk.f_favail]
+
+
+def _writable_disk(path: str) -> "os.statvfs_result | None":
+    try:
+        disk = os.statvfs(path.encode("utf-8", "surrogateescape"))
+    except (OSError, ValueError):
+        return None
+    return None if disk.f_flag & os.ST_RDONLY else disk
+
+
 def last_failed_write(folder: str, now: float) -> "tuple[str, str, float] | None":
     """The last failed write of the server that started last: the line in its log, the log, and its age in seconds (-1: unknown)."""
     try:

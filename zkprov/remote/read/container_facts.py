@@ -13,10 +13,10 @@ import threading
 import time
 
 from ..container.paths import PATH_KEY, is_within, path_in_container, path_on_host, with_host_paths
-from ..container.runtime import folder_of_volume, inspect, inspect_container, is_running
+from ..container.runtime import folder_of_volume, inspect, inspect_container, is_running, policy_of
 from ..container.server import has_data_in, is_in, view_of, zoo_cfg_of
 from ..container.view import ContainerView, Entry
-from ..files.disk_space import disk_space_at, last_failed_write
+from ..files.disk_space import config_space_at, disk_space_at, last_failed_write, without_inodes
 from ..files.history import history_at
 from ..files.safe_files import follow_no_links_in
 from ..files.zoo_cfg import properties
@@ -27,6 +27,7 @@ from ..process.java_options import public_flags, started_options
 from ..process.programs import answer_of
 from ..process.server_processes import ServerCommand, bytes_read, java_started_at, list_server_commands
 from ..process.tcp_peers import connected, established, sockets_of
+from ..start.at_boot import NAMES_CONTAINERS, may_start_at_boot
 from .answer_budget import AnswerBudget
 from .host_commands import read_unit, start_unit_query
 from .host_facts import MOST_FENCE_BYTES, FileSurvey, record
@@ -190,6 +191,7 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
     for path in asked["files"]:
         mounted.add(path)
     answer["unit"] = read_unit(unit_query)
+    answer["supervision"] = supervision_of(container, inspected, answer["unit"] or {})
     answer["volatile"] = volatile_places(wanted.get("places"))
     answer["container"] = {
         "present": inspected and {key: inspected.get(key) for key in CONTAINER_FIELDS},
@@ -255,6 +257,17 @@ def variables_text(path: str) -> "Optional[str]":
         return None
 
 
+def supervision_of(
+    container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", unit: "Dict[str, str]"
+) -> "Dict[str, Any]":
+    """The fields of `Supervision`. `unit`: from `read_unit`."""
+    if not is_running(inspected):
+        return {}
+    if container["unit"]:
+        return {"unit": container["unit"] + ".service", "starts_at_boot": unit.get("file") != "disabled"}
+    return {"starts_at_boot": policy_of(inspected) != "no" or may_start_at_boot(NAMES_CONTAINERS)}
+
+
 def source_of_volume(runtime: str, name: str, inspected: "Optional[Dict[str, Any]]") -> str:
     """As `folder_of_volume`, without a question if the present container has the volume."""
     for mount in (inspected or {}).get("Mounts") or ():
@@ -289,6 +302,10 @@ def read_server(
         "hidden": False,
         "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
         "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir) if path != os.devnull},
+        "config_room": config_space_at(os.path.dirname(zoo_cfg)) if files.is_on_host(zoo_cfg) else None,
+        "without_inodes": without_inodes(
+            [path for path in (data_dir, data_log_dir, zoo_cfg) if files.is_on_host(path)]
+        ),
         "unwritten": last_failed_write(wanted["log"], time.time()) if files.is_on_host(wanted["log"]) else None,
         "connected": peers_of(own, wanted["ports"], inspected),
         "listeners": listeners_of(own) if shares_network(inspected) else [],

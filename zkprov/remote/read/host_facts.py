@@ -12,7 +12,7 @@ import stat
 import sys
 import time
 
-from ..files.disk_space import disk_space_at, last_failed_write
+from ..files.disk_space import config_space_at, disk_space_at, last_failed_write, without_inodes
 from ..files.dynamic_files import newest_dynamic_file, paths_beside
 from ..files.history import history_at
 from ..files.safe_files import Refused, list_folder, may_read, open_file, status_of
@@ -54,6 +54,7 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     files = FileSurvey(wanted, zoo_cfg)
     files.read()
     data_dir, data_log_dir = files.data_folders()
+    config_dir = os.path.dirname(real_path(zoo_cfg))
     users = server_users(zoo_cfg, wanted["user"], wanted["data"])
     servers, hidden = running_servers(zoo_cfg, wanted["others"], users)
     own_server = next((server for server in servers if server["here"]), None)
@@ -66,6 +67,8 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
         "hidden": hidden,
         "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
         "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir)},
+        "config_room": config_space_at(config_dir),
+        "without_inodes": without_inodes([data_dir, data_log_dir, config_dir]),
         "unwritten": last_failed_write(wanted["log"], time.time()),
         "connected": connected(wanted["ports"], established(wanted["ports"], users=users)),
         "fence": record(wanted["fence"], AnswerBudget(MOST_FENCE_BYTES, left=MOST_FENCE_BYTES)),

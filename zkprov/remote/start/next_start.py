@@ -14,6 +14,7 @@ from ..links.ports import listeners_beside
 from ..logins.names import LOGIN_CONFIG, jaas_path, login_properties, properties_in, setting_of
 from ..problem import Problem
 from ..process.java import memory_kb
+from ..process.server_processes import unit_of
 from ..read.jvm import describe_flags
 from ..read.volatile_places import volatile_places
 from ..secrets.disclosure import public_flag, public_value
@@ -39,6 +40,7 @@ from .access import (
     why_closed,
     why_no_user_writes,
 )
+from .at_boot import NAMES_SERVER, may_start_at_boot
 from .command import RUNNING_SYSTEMD, StartCommand, content_of
 from .data import read_data
 from .data_settings import read_data_settings
@@ -56,7 +58,7 @@ from .trial_inputs import (
     nearest_folder,
     runs_java,
 )
-from .unit_job import too_low_limits, why_no_job
+from .unit_job import job_properties, supervision_by, too_low_limits, why_no_job
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -113,15 +115,16 @@ class StartSurvey(StartCommand):
             self.facts["jvm"] = describe_flags([public_flag(flag) for flag in flags if UNKNOWN not in flag])
 
     def read_limits(self) -> None:
-        """The options for the heap, if they differ from those of the running server."""
+        """The options for the heap, and whether they differ from those of the running server."""
         options = self.next_flags()
         if options is None or not self.server:
             return
         running = running_options(self.server)
         if running is None:
             self.add_unknown("its running jute.maxbuffer is unknown, because its file of flags has changed")
-        if running is None or limiting_options(running) != limiting_options(options):
-            self.facts["limits"] = {"next": limiting_options(options), "memory_kb": memory_kb()}
+        is_same = running is not None and limiting_options(running) == limiting_options(options)
+        field = "unchanged_limits" if is_same else "limits"
+        self.facts[field] = {"next": limiting_options(options), "memory_kb": memory_kb()}
 
     def try_start(self) -> None:
         """Runs the trial, unless an obstacle is known already, or the same start is known to work."""
@@ -295,8 +298,14 @@ class StartSurvey(StartCommand):
 
     def read_unit(self) -> None:
         if self.unit and os.path.isdir(RUNNING_SYSTEMD) and "unit" not in self.planned:
-            for why in why_no_job(self.unit):
+            shown = job_properties(self.unit)
+            self.facts["supervision"] = supervision_by(self.unit, shown)
+            for why in why_no_job(self.unit, shown):
                 self.add_obstacle("settings", why)
+        elif not self.unit and self.wanted["start_command"] and self.start.classpath:
+            # the command starts Java itself, and asks no supervisor
+            is_from_boot = unit_of(self.pid) == "rc-local.service"
+            self.facts["supervision"] = {"starts_at_boot": is_from_boot or may_start_at_boot(NAMES_SERVER)}
         if self.settings and self.opened is not None:
             for why in too_low_limits(self.settings, self.pid):
                 self.add_obstacle("settings", why)

@@ -5,6 +5,7 @@ import os
 from ..process.programs import run_program
 from ..process.systemd import parse_properties, systemctl
 from ..software.unit_files import service_name, unit_settings
+from .at_boot import BOOT_PROPERTIES, unit_starts_at_boot
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -16,10 +17,24 @@ UNUSABLE = ("not-found", "masked", "bad-setting", "error")
 ANALYZE_S = 20.0
 
 
-def why_no_job(unit: str) -> "Iterator[str]":
+def job_properties(unit: str) -> "Dict[str, str]":
+    """All that `why_no_job` and `supervision_by` need, with one question. Raises `Problem`."""
+    names = ("LoadState", "Restart", *DEPENDENCIES, *BOOT_PROPERTIES)
+    return parse_properties(systemctl("show", "--property=" + ",".join(names), service_name(unit)))
+
+
+def supervision_by(unit: str, own: "Dict[str, str]") -> "Dict[str, object]":
+    """The fields of `Supervision`."""
+    return {
+        "unit": service_name(unit),
+        "starts_at_boot": unit_starts_at_boot(own),
+        "restarts": own.get("Restart") != "no",
+    }
+
+
+def why_no_job(unit: str, own: "Dict[str, str]") -> "Iterator[str]":
     """A sentence for each reason why `systemctl start` would not run the unit's command. Raises `Problem`."""
     name = service_name(unit)
-    own = parse_properties(systemctl("show", "--property=LoadState," + ",".join(DEPENDENCIES), name))
     if own.get("LoadState") in ("bad-setting", "error"):
         yield "systemd rejects the settings of " + name
 

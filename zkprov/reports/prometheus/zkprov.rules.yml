@@ -100,6 +100,18 @@ groups:
             Run `zkprov status
             {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
             {{ .Labels.options }}{{ end }}` to see which servers are down.
+      - alert: ZooKeeperHazard
+        # the 5 minutes bridge a survey in which a host gave no answer
+        expr: max_over_time(zkprov_hazard[5m]) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.ensemble }}: the warning {{ $labels.kind }} will become an outage or lose data"
+          description: >-
+            Run `zkprov check
+            {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}
+            {{ .Labels.options }}{{ end }}`: it names the server, and what to do.
       - alert: ZkprovRunUnfinished
         expr: zkprov_unfinished_run == 1
         for: 1h

@@ -16,7 +16,7 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import Incident, Shape
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.overall import Overall, Severity
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import GateResult, Hazard, Verdict
 from zkprov.engine.journal.events import rfc3339
 from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
@@ -118,6 +118,8 @@ class GateRow(msgspec.Struct, frozen=True):
     sources: list[str]
     remedy: str
     warnings: list[str] = []
+    hazards: list[str] = []
+    """The kind of each warning that will become an outage or lose data."""
 
     @property
     def label(self) -> str:
@@ -294,6 +296,7 @@ def gate_row(gate: GateResult) -> GateRow:
         sources=list(gate.sources),
         remedy=gate.remedy,
         warnings=[str(warning) for warning in gate.warnings],
+        hazards=[warning.kind.value for warning in gate.warnings if isinstance(warning, Hazard)],
     )
 
 

@@ -11,6 +11,7 @@ from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition, Overall
+from zkprov.checks.verdict import HazardKind
 from zkprov.model.survey.ledger_entries import OPEN_RUN
 from zkprov.model.text.printable import printable
 from zkprov.reports.status.document import EnsembleRow, StatusDocument
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 
 QUORUM_VALUES = {QuorumState.HELD: 1, QuorumState.LOST: 0, QuorumState.UNREACHABLE: 0, QuorumState.UNKNOWN: math.nan}
 MOST_LINES = 20
+HAZARDS_OF_START = (HazardKind.HEAP, HazardKind.NEXT_START, HazardKind.NO_START_AT_BOOT, HazardKind.VOLATILE_FOLDER)
+"""A watch of many ensembles does not look for these, so it must not report 0 for them."""
 
 
 def nagios(document: StatusDocument) -> tuple[str, int]:
@@ -90,6 +93,7 @@ def metrics(document: StatusDocument, time_s: float, *, with_age: bool = True, s
     """
     gauges = _Gauges()
     _add_survey(gauges, document, time_s, with_age=with_age)
+    _add_hazards(gauges, document, are_starts_read=True)
     if selection:
         _add_selection(gauges, document.ensemble.name, selection)
     return gauges.as_text()
@@ -100,6 +104,7 @@ def metrics_of_watch(update: WatchUpdate) -> bytes:
     gauges = _Gauges()
     for health, status in update.ensembles:
         _add_survey(gauges, status, health.topology.survey.began, with_age=True)
+        _add_hazards(gauges, status, are_starts_read=health.readiness is not None)
     for name in update.unsurveyed:
         _add_verdict(gauges, name, Overall(Condition.UNKNOWN, QuorumState.UNKNOWN))
     for name, selection in update.selections.items():
@@ -154,6 +159,14 @@ def _add_survey(gauges: _Gauges, document: StatusDocument, time_s: float, *, wit
     if with_age:
         gauge("look_age_seconds", "Time from the start of the survey until this scrape.", time.time() - time_s)
     gauge("look_took_seconds", "Duration of the survey.", head.took_s)
+
+
+def _add_hazards(gauges: _Gauges, document: StatusDocument, *, are_starts_read: bool) -> None:
+    seen = {kind for gate in document.gates for kind in gate.hazards}
+    what = "1 if zkprov has seen a warning of this kind, which will become an outage or lose data."
+    for kind in HazardKind:
+        if are_starts_read or kind not in HAZARDS_OF_START:
+            gauges.set(document.ensemble.name, "hazard", what, kind in seen, kind=kind.value)
 
 
 def _run_step(head: EnsembleRow) -> int:

@@ -186,7 +186,7 @@ def test_a_certificate_that_ends_soon_is_a_warning_with_its_date(
     assert bool(result.warnings) is warned
     assert result.evidence == ()
     if warned:
-        assert result.warnings[0].server == "zk2"
+        assert (result.warnings[0].server, result.warnings[0].kind) == ("zk2", "certificate")
         assert f"expires on {NOW + left:%Y-%m-%d}, in {left.days} days" in result.summary
         assert status_document(made.health()).next == [str(result.warnings[0])]
         assert "expires on" in hosts.joiner(made).summary
@@ -200,6 +200,9 @@ def test_a_chain_by_an_intermediate_ca(hosts: Hosts) -> None:
     assert hosts.joiner(
         hosts.three(), by=between, trusts=between.pem + CA.pem
     ).stops  # it does not show what is between
+    soon = Authority("soon", by=CA, ends=NOW + DAY)
+    [warning] = hosts.joiner(hosts.three(), by=soon, behind=soon.pem).warnings
+    assert (warning.kind, warning.what) == ("certificate", "a CA's certificate in its chain expires within 30 days")
     late = Authority("late", by=CA, ends=NOW - DAY)
     told = hosts.joiner(hosts.three(), by=late, behind=late.pem)
     assert "a CA's certificate in its chain has expired" in told.summary

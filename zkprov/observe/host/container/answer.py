@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.containers.inspected import InspectedContainer, InspectedImage
 from zkprov.containers.repeated_start import LastStart
-from zkprov.model.host.start_facts import Listener
+from zkprov.model.host.start_facts import Listener, Supervision
 from zkprov.model.host.volatile import VolatilePlace
 from zkprov.observe.host.host_facts import HostAnswer
 
@@ -95,6 +95,7 @@ class ContainerAnswer(msgspec.Struct, frozen=True):
 class HostWithContainer(HostAnswer, frozen=True, kw_only=True):
     container: ContainerAnswer
     volatile: tuple[VolatilePlace, ...] = ()
+    supervision: Supervision = Supervision()
 
 
 class AnswerOrProblem(msgspec.Struct, frozen=True):

@@ -149,6 +149,7 @@ def start_facts_of(host: InventoryHost, reading: Reading) -> StartFacts:
         has_own_network=has_own_network,
         recreation=recreation,
         volatile=reading.of_host.volatile,
+        supervision=reading.of_host.supervision,
     )
 
 

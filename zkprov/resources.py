@@ -34,6 +34,7 @@ PROGRAMS = {
     "private_files": "server.private_files",
     "reachability": "read.reachability",
     "release_actions": "server.release_actions",
+    "running": "read.running",
     "server_error": "read.server_error",
     "server_setup": "read.server_setup",
     "server_state": "start.server_state",

@@ -162,6 +162,42 @@ class LinkedLayout(Layout):
         machine.shell(f"mv {self.home} /opt/{folder}; ln -s {folder} {self.home}")
 
 
+class SampleLayout(Layout):
+    """As ZooKeeper's guide for beginners says: unpack the archive, write zoo.cfg and myid, and run `zkServer.sh start`.
+
+    The settings are those of the archive's sample file. There is no unit and no user for the server.
+    """
+
+    def found(self, machines: Sequence[Machine]) -> None:
+        for number, machine in enumerate(machines, 1):
+            subprocess.run(["tar", "-xzf", archive(self.release)[0], "-C", machine.root / "opt"], check=True)
+            write(machine, f"{self.home}/bin/zkServer.sh", SAMPLE_SCRIPT)
+            sample = machine.shell(f"cat {self.config_dir}/zoo_sample.cfg")
+            write(machine, self.zoo_cfg, f"{sample}\n{self.lines(len(machines), number)}")
+            machine.shell(f"""
+                mkdir {self.data_dir}
+                echo {number} >{self.data_dir}/myid
+                chmod 755 {self.home}/bin/zkServer.sh
+                systemd-run --quiet --scope setsid {self.home}/bin/zkServer.sh start
+            """)
+
+
+SAMPLE_SCRIPT = f"""\
+#!/bin/sh
+bin=$(cd "$(dirname "$0")" && pwd)
+pid=/tmp/zookeeper/zookeeper_server.pid
+case $1 in
+start)
+  mkdir -p "$bin/../logs"
+  nohup java "-Dzookeeper.log.dir=$bin/../logs" -cp "$bin/../lib/*:$bin/../conf" -Xmx1000m {BRIEF} \\
+    {MAIN} "$bin/../conf/zoo.cfg" >"$bin/../logs/zookeeper.out" 2>&1 </dev/null &
+  echo $! >$pid ;;
+stop) kill "$(cat $pid)"; rm $pid ;;
+esac
+"""
+"""The tests' archive has no scripts. This one starts Java as Apache's does without a java.env."""
+UNPACKED = "/opt/apache-zookeeper-3.8.6-bin"
+SAMPLE = SampleLayout("the guide for beginners", "3.8.6", f"{UNPACKED}/conf", UNPACKED, data_dir="/tmp/zookeeper")
 LINKED = LinkedLayout("a link to a tarball", "3.8.6", "/opt/zookeeper/conf", "/opt/zookeeper", "zookeeper")
 DEBIAN = Layout("Debian's packages", "3.8.0", "/etc/zookeeper/conf")
 TARBALL = Layout("a tarball in root's folder", "3.8.6", "/opt/zookeeper/conf", "/opt/zookeeper", any_address=True)

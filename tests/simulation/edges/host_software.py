@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import msgspec
+
 from tests.simulation.edges.container_facts import recreation
 from tests.simulation.edges.disk import FREE_BYTES
 from tests.simulation.edges.host_releases import has_drop_in, has_foreign_unit, linked_release
@@ -14,7 +16,7 @@ from zkprov.hosts.paths import place_of
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.data_settings import Content, DataNeeds, DataSettings
-from zkprov.model.host.installed import Installed, InstalledUnit
+from zkprov.model.host.installed import Installed, InstalledUnit, RunningDifferences
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import (
     DataFacts,
@@ -28,12 +30,13 @@ from zkprov.model.host.start_facts import (
     StartPart,
 )
 from zkprov.model.security.login_names import is_login_flag
-from zkprov.observe.host.installed import NAMES
+from zkprov.observe.host.installed import NAMES, running_arguments
 from zkprov.remote.files.data_properties import relevant
 from zkprov.remote.files.start_paths import drop_in_path
 from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.process.java import heap_of
 from zkprov.remote.read.jvm import describe_flags
+from zkprov.remote.read.running import compare_flags
 from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
 
 DEFAULT_HEAP = heap_of(MEMORY_KB)
@@ -44,6 +47,8 @@ def installed(machine: Machine, seal: Seal) -> Installed:
     sealed = {name: seal.text(name, text) for name, text in texts.items() if text is not None}
     if machine.compose is not None:
         return Installed(sealed, memory_kb=MEMORY_KB)
+    wanted = running_arguments(machine.host)["flags"]
+    running = msgspec.convert(compare_flags(wanted, machine.server.flags) if machine.server else {}, RunningDifferences)
     return Installed(
         sealed,
         unit=_installed_unit(machine, seal),
@@ -52,6 +57,7 @@ def installed(machine: Machine, seal: Seal) -> Installed:
         java=JAVA,
         memory_kb=MEMORY_KB,
         systemd_version=SYSTEMD_VERSION,
+        running=running,
     )
 
 

@@ -399,7 +399,9 @@ def overwrite(world: World, machine: Machine) -> None:
 def own_unit(world: World, machine: Machine) -> None:
     """No fault: the server has a unit of the operator, which starts a fixed release."""
     start = f"/opt/zookeeper-{machine.release}/bin/zkServer.sh start-foreground {machine.host.zoo_cfg}"
-    machine.files[unit_path(machine.host)] = f"[Service]\nExecStart={start}\n"
+    machine.files[unit_path(machine.host)] = (
+        f"[Service]\nEnvironment=JVMFLAGS=-Xmx{machine.host.heap}\nExecStart={start}\n"
+    )
     world.react()
 
 

@@ -5,7 +5,7 @@ A command or a playbook of the operator may succeed and do nothing, for example 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from zkprov.checks.cluster.server_reports import uptime_s
 from zkprov.checks.gate_names import Gate
@@ -73,15 +73,21 @@ def why_not_written(facts: ServerFacts, lines: Sequence[str]) -> GateResult | No
 
 def why_not_in_force(facts: ServerFacts) -> GateResult | None:
     """The running server must report the values of its zoo.cfg, as far as `conf` shows them."""
+    for key, running, written in settings_not_in_force(facts):
+        return _without_effect(facts.name, f"{key}={running}", written)
+    return None
+
+
+def settings_not_in_force(facts: ServerFacts) -> Iterator[tuple[str, str, str]]:
+    """Each setting that `conf` shows with another value than zoo.cfg: its name, the running value, and the written one."""
     if facts.conf.value is None or facts.disk.value is None:
-        return None  # `conf` may be forbidden; the gates do not pass while an answer is lost
+        return  # `conf` may be forbidden; the gates do not pass while an answer is lost
     for key in SHOWN_BY_CONF:
         written = facts.disk.value.settings.get(key, "")
         running = facts.conf.value.settings.get(key, "")
         # a negative value stands for a default
         if written.isdecimal() and running.isdecimal() and int(written) != int(running):
-            return _without_effect(facts.name, f"{key}={running}", written)
-    return None
+            yield key, running, written
 
 
 def why_other_heap(name: str, seen: HostCapacity) -> GateResult | None:

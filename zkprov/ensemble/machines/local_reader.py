@@ -140,7 +140,8 @@ class LocalReader(HostReader):
         flags = self._flags_of_process() if files["jvm_flags"].absent else None
         if flags is not None:
             files["jvm_flags"] = InstalledFile(data="\n".join(flags).encode())
-        return InstalledAnswer(files, flags_of_process=flags is not None)
+        running = self._read_running() if self.host.start_command else None
+        return InstalledAnswer(files, flags_of_process=flags is not None, running=running)
 
     def _flags_of_process(self) -> Sequence[str] | None:
         """The JVM flags in a command line that zkprov built; None for any other, and if no server runs."""

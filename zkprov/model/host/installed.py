@@ -36,6 +36,21 @@ class InstalledUnit(msgspec.Struct, frozen=True):
         return file in self.named_files or file in (self.text or "")
 
 
+class RunningDifferences(msgspec.Struct, frozen=True):
+    """How the process of a server differs from the inventory.
+
+    `flags`: those of the inventory that it lacks or overrides; print them through `public_flag`
+    `heap`: its own `-Xmx`; empty if it has none
+    `values`: field of `InventoryHost` → what it has instead
+    `unread`: a source of its flags that is unknown, so that they were not compared
+    """
+
+    flags: tuple[str, ...] = ()
+    heap: str = ""
+    values: dict[str, str] = {}
+    unread: str = ""
+
+
 class Installed(msgspec.Struct, frozen=True):
     """What a host has for its server.
 
@@ -48,6 +63,7 @@ class Installed(msgspec.Struct, frozen=True):
     `memory_kb`, `systemd_version`: 0 if unknown
     `flags_of_process`: whether jvm_flags is missing, and `files` has the flags of the running
         server instead
+    `running`: None if the process was not compared, as when zkprov itself starts Java
     """
 
     files: dict[str, str]
@@ -59,3 +75,4 @@ class Installed(msgspec.Struct, frozen=True):
     memory_kb: int = 0
     flags_of_process: bool = False
     systemd_version: int = 0
+    running: RunningDifferences | None = None

@@ -430,13 +430,17 @@ class InventoryHost(msgspec.Struct, frozen=True):
         return self.quorum_sasl or self.client_sasl
 
     @property
+    def jaas_flag(self) -> str:
+        return f"-D{jaas.LOGIN_CONFIG}={self.config_dir}/{jaas.NAME}"
+
+    @property
     def flags(self) -> tuple[str, ...]:
         """The JVM's flags: its own, the path of the file with SASL users and passwords, and that for several addresses."""
         flags = list(self.jvm_flags)
         if self.heap and self.is_child_process:
             flags.insert(0, f"-Xmx{self.heap}")  # first, as in zkprov's unit
         if self.has_sasl:
-            flags.append(f"-D{jaas.LOGIN_CONFIG}={self.config_dir}/{jaas.NAME}")
+            flags.append(self.jaas_flag)
         if self.further_addresses and MULTI_ADDRESS_FLAG not in self.jvm_flags:
             flags.append(MULTI_ADDRESS_FLAG)
         return tuple(flags)

@@ -14,7 +14,7 @@ import msgspec
 from zkprov.model.config import jaas
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import BadInput
-from zkprov.model.host.installed import Installed, InstalledUnit
+from zkprov.model.host.installed import Installed, InstalledUnit, RunningDifferences
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.files import MAX_BYTES, Files, NotRead
 
@@ -59,6 +59,7 @@ class InstalledAnswer(msgspec.Struct):
     memory_kb: int = 0
     flags_of_process: bool = False
     systemd_version: int = 0
+    running: RunningDifferences | None = None
 
     def sealed(self, seal: Seal) -> Installed:
         files = {}
@@ -80,6 +81,7 @@ class InstalledAnswer(msgspec.Struct):
             memory_kb=self.memory_kb,
             flags_of_process=self.flags_of_process,
             systemd_version=self.systemd_version,
+            running=self.running,
         )
 
 
@@ -93,6 +95,29 @@ def installed_arguments(host: InventoryHost) -> dict[str, Any]:
         "unit": "" if host.start_command else host.unit,
         "install_dir": host.install_dir,
         "java": host.java,
+        "running": running_arguments(host),
+    }
+
+
+def running_arguments(host: InventoryHost) -> dict[str, Any]:
+    """The arguments of `remote/read/running.py`. A default is not compared, because the operator has not asked for it."""
+    defaults = InventoryHost(host.name, host.address)
+    values = {field: getattr(host, field) for field in ("java", "user", "log_dir", "classpath")}
+    flags = [flag for flag in host.jvm_flags if not flag.startswith(("@", "-XX:VMOptionsFile="))]
+    if host.heap:
+        flags.insert(0, f"-Xmx{host.heap}")
+    if host.has_sasl and not host.has_image:
+        flags.append(host.jaas_flag)
+    return {
+        "zoo_cfg": host.zoo_cfg,
+        "config_dir": host.config_dir,
+        "user": host.user,
+        "folders": [host.data_dir, host.data_log_dir],
+        "container": host.container.arguments if host.container else None,
+        "unit": host.unit,
+        "install_dir": host.install_dir,
+        "flags": flags,
+        "values": {field: value for field, value in values.items() if value != getattr(defaults, field)},
     }
 
 

@@ -27,6 +27,7 @@ _FUNCTIONS = {
     "logins": "zkprov.remote.start.logins:answer",
     "next_start": "zkprov.remote.start.next_start:next_start_facts",
     "reachability": "zkprov.remote.read.reachability:main",
+    "running": "zkprov.remote.read.running:running_differences",
     "server_error": "zkprov.remote.read.server_error:answer",
     "server_setup": "zkprov.remote.read.server_setup:main",
     "server_state": "zkprov.remote.start.server_state:answer",

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from zkprov.model.config.secrets import Seal
     from zkprov.model.host.certificates import Stores
     from zkprov.model.host.disk_facts import Disk
-    from zkprov.model.host.installed import Installed
+    from zkprov.model.host.installed import Installed, RunningDifferences
     from zkprov.model.host.server_setup import HostSetup
     from zkprov.model.inventory.hosts import InventoryHost
     from zkprov.observe.host.host_facts import HostFacts
@@ -132,6 +132,16 @@ class HostReader:
         from zkprov.observe.host.installed import InstalledAnswer, installed_arguments
 
         return self.ask(Call("installed", installed_arguments(self.host)), InstalledAnswer)
+
+    def _read_running(self) -> RunningDifferences | None:
+        """For a reader that does not run the program `installed`."""
+        from zkprov.model.host.installed import RunningDifferences
+        from zkprov.observe.host.installed import running_arguments
+
+        arguments = running_arguments(self.host)
+        if self.host.has_image and not arguments["flags"]:
+            return None
+        return self.ask(Call("running", arguments), RunningDifferences)
 
     # -- the server's process
 

@@ -13,6 +13,7 @@ from zkprov.checks.changes.set_twice import set_twice_warnings, why_heap_is_igno
 from zkprov.checks.cluster.server_reports import leads, reported_release, reports_mode
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Condition, Health
+from zkprov.checks.verdict import Evidence, merged
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.java_properties import entry
 from zkprov.model.config.setting_mistakes import setting_warnings
@@ -25,7 +26,7 @@ from zkprov.model.inventory.hosts import SUPER_PASSWORD, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.tls_mode import mode_in
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.operations.configure.diff import (
     FLAGS,
@@ -40,6 +41,13 @@ from zkprov.operations.configure.diff import (
     drift_of,
     settings_in,
     stores_drift,
+)
+from zkprov.operations.configure.unapplied import (
+    Unapplied,
+    has_unused_secure_port,
+    notes_on_running,
+    unapplied_settings,
+    unapplied_start,
 )
 from zkprov.plan.plan import Refusal, warning_note
 from zkprov.plan.rules.refusals import AGAIN
@@ -88,6 +96,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     `digest_unknown`: whether a new zoo.cfg would lose the super user's digest, because the password is not given
     `compares_unit`: whether zkprov writes its unit, and so decides its heap
     `tls_mode`: the TLS mode of its zoo.cfg, and that of the new one; None if they are the same
+    `unapplied`: the variables that its running server does not follow, and that no new file would apply
     """
 
     host: str
@@ -102,6 +111,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     digest_unknown: bool = False
     tls_mode: SettingDrift | None = None
     compares_unit: bool = False
+    unapplied: tuple[Unapplied, ...] = ()
 
     @property
     def restart(self) -> bool:
@@ -140,7 +150,7 @@ class Drift(msgspec.Struct, frozen=True):
 
     @property
     def differs(self) -> bool:
-        return any(host.files for host in self.hosts)
+        return any(host.files or host.unapplied for host in self.hosts)
 
     @property
     def unread(self) -> bool:
@@ -218,6 +228,36 @@ def remaining_differences(drift: Drift) -> tuple[str, ...]:
     """What still differs after `zkprov restart --config`, though it matters to the server; a line for each host."""
     by_host = {host.host: "; ".join(map(str, host.remaining)) for host in drift.restarts if host.remaining}
     return tuple(f"{name}: {differences}" for name, differences in by_host.items())
+
+
+def unapplied_lines(hosts: Sequence[HostDrift]) -> tuple[str, ...]:
+    """A line for each variable without effect, with its hosts."""
+    lines = merged(Evidence(host.host, str(variable)) for host in hosts for variable in host.unapplied)
+    return tuple(map(str, lines))
+
+
+def suggest_applying(hosts: Sequence[HostDrift]) -> Suggestions:
+    names = [host.host for host in hosts if host.unapplied]
+    if not names:
+        return ()
+    places = merged(Evidence(host.host, variable.place) for host in hosts for variable in host.unapplied)
+    edits = [manual_step(f"on {place.server}, set that in {place.what}") for place in places if place.what]
+    restart = Suggestion(f"zkprov restart {' '.join(names)}", "applies what the hosts' files have")
+    return *edits, restart, manual_step("or give the inventory the values that these servers have")
+
+
+def refuse_unapplied(hosts: Sequence[HostDrift]) -> Refusal | None:
+    """Takes the place of "nothing to do" while a variable has no effect."""
+    evidence = unapplied_lines(hosts)
+    if not evidence:
+        return None
+    return Refusal(
+        rule=Rule.NONE,
+        headline="no file that zkprov writes corrects what differs.",
+        evidence=evidence,
+        next=suggest_applying(hosts),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _restart_does_not_help(drift: Drift) -> Refusal:
@@ -319,6 +359,14 @@ def _host_drift(seen: ComparedHost) -> HostDrift:
             files = drift_of(seen.wanted, there, running=running)
             files += stores_drift(seen.facts.disk.value if seen.facts else None)
 
+    compares_unit = seen.wanted is not None and seen.wanted.unit is not None
+    unapplied: list[Unapplied] = []
+    if there is not None and seen.wanted is not None and seen.member is not None and not seen.host.is_absent:
+        differing = {file.file for file in files if file.restart}
+        unapplied += unapplied_settings(seen.facts, differing)
+        unapplied += unapplied_start(seen.host, there, differing, writes_unit=compares_unit)
+        notes += notes_on_running(seen.host, there, differing)
+
     return HostDrift(
         host=seen.host.name,
         id=seen.member.id if seen.member else seen.host.id,
@@ -330,7 +378,8 @@ def _host_drift(seen: ComparedHost) -> HostDrift:
         unread=tuple(_why_unread(seen)),
         notes=tuple(notes),
         digest_unknown=seen.digest_unknown,
-        compares_unit=seen.wanted is not None and seen.wanted.unit is not None,
+        compares_unit=compares_unit,
+        unapplied=tuple(unapplied),
         tls_mode=_tls_mode_drift(seen),
     )
 
@@ -372,6 +421,8 @@ def _notes(seen: ComparedHost, there: Installed) -> list[str]:
     notes = []
     if seen.member is not None and seen.host.id not in (None, seen.member.id):
         notes.append(f"zkprov_id is {seen.host.id}, but the server has id {seen.member.id}, which counts (R10)")
+    if seen.wanted is not None and has_unused_secure_port(seen.host, seen.wanted):
+        notes.append(f"zkprov_secure_client_port has no effect, because zkprov_posture is {seen.host.posture}")
     if seen.digest_unknown:
         notes.append(f"the super user's digest is not compared, because {SUPER_PASSWORD} is not set")
     if there.unit is not None and there.unit.manual_drop_ins:

@@ -32,7 +32,12 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.configure.differences import differences_in
-from zkprov.operations.configure.plan import files_to_write, remaining_differences
+from zkprov.operations.configure.plan import (
+    files_to_write,
+    refuse_unapplied,
+    remaining_differences,
+    unapplied_lines,
+)
 from zkprov.operations.member_arguments import live_members, present_members
 from zkprov.operations.restart.cut_off import refuse_cut_off
 from zkprov.operations.restart.member_change import member_changes
@@ -230,7 +235,7 @@ def _with_changed_files(ensemble: Ensemble, health: Health, request: RestartRequ
     if isinstance(files, Refusal):
         return files
     if not files:
-        return None
+        return refuse_unapplied(drift.hosts)
 
     members = member_changes(health.topology, drift)
     if refusal := refuse_cut_off(members, CONFIGURE_ALL):
@@ -252,7 +257,7 @@ def _with_changed_files(ensemble: Ensemble, health: Health, request: RestartRequ
         names=names,
         files=files,
         rounds=rounds,
-        remaining=remaining_differences(drift),
+        remaining=remaining_differences(drift) + unapplied_lines(drift.hosts),
         differences=differences_in(drift, files),
     )
 

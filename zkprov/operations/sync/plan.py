@@ -25,7 +25,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.operations.configure.plan import Drift
+from zkprov.operations.configure.plan import Drift, unapplied_lines
 from zkprov.operations.restart.plan import RestartRequest
 from zkprov.operations.sync.comparison import Comparison
 from zkprov.operations.sync.draft import SyncDraft
@@ -85,6 +85,7 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
         return refusal
 
     draft.notes += remaining_notes(health.topology, inventory, comparison, request.drift)
+    draft.warnings += unapplied_lines(request.drift.hosts)
     draft.differences += files.differences
     plan = draft.as_plan(PlanKind.SYNC)
     return msgspec.structs.replace(plan, zoo_cfgs=_digests_of_rewritten(plan, health))

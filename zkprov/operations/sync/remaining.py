@@ -37,8 +37,6 @@ def _of_members(comparison: Comparison, drift: Drift) -> Iterator[tuple[str, str
         host = member.host
         for note in drifts[host.name].notes:
             yield host.name, note
-        if host.heap and not host.is_child_process and not drifts[host.name].compares_unit:
-            yield host.name, "zkprov_heap is neither compared nor applied, because zkprov does not write the unit"
         if keeps_plain_port(member):
             yield host.name, "the plain client port remains open to other hosts; close it with a firewall"
 

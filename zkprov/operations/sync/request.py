@@ -29,6 +29,7 @@ from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves
 from zkprov.operations.bootstrap.plan import BootstrapPlan
 from zkprov.operations.bootstrap.request import request_bootstrap
+from zkprov.operations.configure.plan import refuse_unapplied
 from zkprov.operations.configure.request import compare_hosts, wanted_release
 from zkprov.operations.local_archives import check_new_hosts
 from zkprov.operations.member_arguments import live_members
@@ -186,7 +187,7 @@ def _request_changes(
     if files == NewFiles() and not comparison.differs and not is_founding:
         remaining = remaining_notes(health.topology, ensemble.inventory, comparison, drift)
         silence = refuse_silence(health.topology, request.options.accepted, COMMAND)
-        return silence or InSync((*remaining, *_note_on_health(health)))
+        return silence or refuse_unapplied(drift.hosts) or InSync((*remaining, *_note_on_health(health)))
 
     for host in (*comparison.new_hosts, *(ensemble.inventory_host(moved.host) for moved in comparison.moved)):
         check_resolves(ensemble, host)

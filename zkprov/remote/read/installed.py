@@ -14,6 +14,7 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import find_java, memory_kb
 from ..process.systemd import systemd_version
 from ..software.releases import current, releases
+from .running import running_differences
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -84,6 +85,7 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
         "java": find_java(wanted["java"]) or "",
         "memory_kb": memory_kb(),
         "systemd_version": systemd_version(),
+        "running": running_differences(wanted["running"]),
     }
 
 

@@ -11,7 +11,12 @@ from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.health import Condition
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.configure.diff import RELEASE
-from zkprov.operations.configure.plan import Drift, HostDrift, Place
+from zkprov.operations.configure.plan import (
+    Drift,
+    HostDrift,
+    Place,
+    suggest_applying,
+)
 from zkprov.reports.plan.text import data_text
 from zkprov.reports.text import console, labelled, paragraph, table
 
@@ -71,10 +76,11 @@ def _restart(host: HostDrift) -> str:
 
 def _lines(host: HostDrift) -> Iterator[str]:
     yield from map(str, host.files)
+    yield from map(str, host.unapplied)
     yield from (f"REFUSED {why}" for why in host.refused)
     yield from (f"not read: {why}" for why in host.unread)
     yield from host.notes
-    if not (host.files or host.refused or host.unread or host.notes):
+    if not (host.files or host.unapplied or host.refused or host.unread or host.notes):
         yield "none"
 
 
@@ -95,6 +101,7 @@ def _next(drift: Drift) -> Iterator[str]:
     quiet = [h.host for h in drift.hosts if h.files and not h.restart and h.place is not Place.NO_MEMBER]
     if quiet:
         yield f"no restart needed on {', '.join(quiet)}: correct the files manually; for a unit: systemctl daemon-reload"
+    yield from (step.line() for step in suggest_applying(drift.hosts))
     if not drift.restarts:
         return
     if drift.condition is not Condition.SAFE:

@@ -78,7 +78,7 @@ class ContainerReader(HostReader):
         paths = paths_of(replace(self.host, config_dir=posixpath.dirname(zoo_cfg), config_file=zoo_cfg))
         reading = self._read({"more": list(paths.values())})
         files = {name: installed_file(reading.of_host.files, path) for name, path in paths.items()}
-        return InstalledAnswer(files, memory_kb=reading.answer.memory_kb)
+        return InstalledAnswer(files, memory_kb=reading.answer.memory_kb, running=self._read_running())
 
     def _read_start(self, change: StartChange, playbooks: Path | None) -> StartFacts:
         """A survey asks for the next start right after the disk, and one answer has both."""

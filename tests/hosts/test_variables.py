@@ -1,0 +1,75 @@
+"""Each variable that describes a server takes effect, or zkprov says that it does not."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.hosts.layouts import DEBIAN, started_by
+from tests.hosts.operator import BRIEF, QUICK, Operator
+from tests.hosts.test_adopted_start import ALONE
+from tests.hosts.variables import EDITS, FLAG, IN_PROCESS, JAVA, LOGS
+from tests.hosts.years import ADOPT, MakeMachines, Years
+from tests.real.driver import Done, word
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(1800)]
+
+
+def run_with(made: Operator, edit: dict[str, Any], *command: str) -> Done:
+    own = made.variables.get("host_vars", {}).get("zk1", {})
+    edited = {f"zkprov_{name}": value for name, value in edit.items()}
+    return made.of(1, host_vars={"zk1": own | edited})(*command, "--timeout", "20", timeout_s=300)
+
+
+def check_each_edit_is_noticed(made: Operator) -> None:
+    """A sync plans the change, refuses it, or says that it has no effect."""
+    made.machines["zk1"].shell(f"""
+        cp -a $(dirname $(dirname $(realpath /usr/bin/java))) {JAVA.removesuffix("/bin/java")}
+        install -d -o zookeeper {LOGS}
+    """)
+    plan = ("plan", "sync", "--detailed-exitcode", *ALONE)
+    unchanged = run_with(made, {}, *plan).expect(0, "in sync")
+    unnoticed = []
+    for edit, text in EDITS:
+        done = run_with(made, edit, *plan)
+        print("@@", edit, done.code, done.said[:600], flush=True)  # DEBUG
+        if done.code == 1 or text not in done.said or text in unchanged.said:
+            unnoticed.append((edit, done))
+    assert not unnoticed
+
+
+def test_on_zkprovs_layout_the_process_follows_the_variables(operator: Callable[[int], Operator]) -> None:
+    made = operator(1)
+    made.of(1)("bootstrap", *QUICK, timeout_s=400).expect(0)
+    check_each_edit_is_noticed(made)
+
+    run_with(made, IN_PROCESS, "restart", "--config", *QUICK, *ALONE).expect(0)
+    run_with(made, IN_PROCESS, "plan", "configure", "--detailed-exitcode").expect(0, "no drift")
+    machine = made.machines["zk1"]
+    assert {JAVA, "-Xmx96m", f"-Dzkprov.log.dir={LOGS}"} <= set(started_by(machine).split())
+    assert "maxClientCnxns=77" in word(made.host(1), "conf")
+
+    machine.shell("sed -i s/maxClientCnxns=77/maxClientCnxns=78/ /etc/zookeeper/zoo.cfg")
+    in_file_only = IN_PROCESS | {"settings": {"maxClientCnxns": 78}}
+    run_with(made, in_file_only, "restart", "--config", *QUICK, *ALONE).expect(4, "still has maxClientCnxns=77")
+
+
+def test_on_an_adopted_layout_the_advice_makes_the_process_follow(make_machines: MakeMachines, tmp_path: Path) -> None:
+    old = Years(make_machines, tmp_path, DEBIAN, 1, known=("3.8.6",))
+    made = old.made
+    old.zkprov(*ADOPT, *ALONE, timeout_s=600).expect(0)
+    run_with(made, {}, "sync", *QUICK, *ALONE).expect(0)
+    check_each_edit_is_noticed(made)
+
+    edit = {"heap": "96m", "jvm_flags": f"{BRIEF} {FLAG}"}
+    refused = run_with(made, edit, "restart", "--config", *QUICK, *ALONE)
+    refused.expect(4, f"lacks {FLAG}", "zkprov_heap has no effect", "JAVA_OPTS in /etc/default/zookeeper")
+    print(refused)  # DEBUG
+    assert "UseSerialGC" not in refused.said
+    DEBIAN.add_flag(old.machines[0], f"{FLAG} -Xmx96M")
+    run_with(made, edit, "restart", "zk1", *QUICK, *ALONE).expect(0)
+    run_with(made, edit, "plan", "configure", "--detailed-exitcode").expect(0, "no drift")
+    assert FLAG in started_by(old.machines[0])

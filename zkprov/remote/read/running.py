@@ -1,0 +1,115 @@
+"""Prints how the running server differs from the variables that decide its start. Of its flags, only the heap leaves the host.
+
+`zkprov.observe.host.installed` has the arguments, and `RunningDifferences` describes the answer.
+"""
+
+import contextlib
+import glob
+import json
+import os
+import pwd
+import re
+
+from ..files.start_paths import start_folder
+from ..files.zoo_cfg import zoo_cfg_in_use
+from ..process.java import find_java
+from ..process.java_options import options_in_file, started_options
+from ..process.server_owner import server_users
+from ..process.server_processes import ServerCommand, servers_on
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Sequence, Tuple
+
+SIZE = re.compile(r"(-Xm[xsn]|-Xss)(\d+)([kmgtKMGT]?)")
+UNITS = ("", "k", "m", "g", "t")
+
+
+def meaning_of(flag: str) -> "Tuple[str, object]":
+    """The name under which a later flag replaces this one, and its value. Flags such as `-Xlog` add to each other."""
+    size = SIZE.fullmatch(flag.replace("-XX:MaxHeapSize=", "-Xmx"))
+    if size:
+        return size.group(1), int(size.group(2)) * 1024 ** UNITS.index(size.group(3).lower())
+    if flag.startswith(("-XX:+", "-XX:-")):
+        return flag[len("-XX:+") :], flag
+    name = flag.partition("=")[0] if flag.startswith(("-D", "-XX:")) else flag
+    return name, flag
+
+
+def compare_flags(wanted: "Sequence[str]", running: "Sequence[str]") -> "Dict[str, Any]":
+    """`running`: as from `started_options`."""
+    unread = [option[1:] for option in running if option.startswith("@")]
+    if unread and wanted:
+        return {"unread": unread[0]}
+    present = dict(map(meaning_of, running))
+    last = {meaning_of(flag)[0]: flag for flag in options_in_file("\n".join(wanted))}
+    lacking = [flag for name, flag in last.items() if present.get(name) != meaning_of(flag)[1]]
+    heaps = [option for option in running if meaning_of(option)[0] == "-Xmx"]
+    return {"flags": lacking, "heap": "".join(heaps[-1:])}
+
+
+def other_java(server: ServerCommand, java: str) -> str:
+    """This function and the next ones return what the server has instead; empty if it has the wanted value."""
+    running = os.readlink("/proc/%d/exe" % server.pid).replace(" (deleted)", "")
+    path = find_java(java) or java
+    # after an update of Java, the link in its command leads elsewhere
+    return "" if running == os.path.realpath(path) or os.fsdecode(server.words[0]) == path else running
+
+
+def other_user(server: ServerCommand, user: str) -> str:
+    uid = os.stat("/proc/%d" % server.pid).st_uid
+    try:
+        name = pwd.getpwuid(uid).pw_name
+    except KeyError:
+        name = str(uid)
+    return "" if name == user else name
+
+
+def other_log_dir(server: ServerCommand, folder: str) -> str:
+    logs = {os.path.dirname(path) for path in open_files(server) if path.endswith((".log", ".out"))}
+    is_named = any(word.endswith(os.fsencode("=" + folder)) for word in server.words)
+    return "" if is_named or os.path.realpath(folder) in logs else min(logs, default="")
+
+
+def other_classpath(server: ServerCommand, classpath: str) -> str:
+    wanted = {os.path.realpath(path) for entry in classpath.split(":") for path in glob.glob(entry)}
+    jars = {path for path in open_files(server) if re.search(r"/zookeeper(-[0-9][^/]*)?\.jar\Z", path)}
+    return "" if jars & wanted else min(jars, default="")
+
+
+def open_files(server: ServerCommand) -> "List[str]":
+    paths = []
+    for link in glob.glob("/proc/%d/fd/*" % server.pid):
+        with contextlib.suppress(OSError):  # it was closed meanwhile
+            paths.append(os.readlink(link))
+    return paths
+
+
+COMPARISONS = {"java": other_java, "user": other_user, "log_dir": other_log_dir, "classpath": other_classpath}
+
+
+def running_differences(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
+    """Empty if no server is seen."""
+    if wanted["container"]:
+        from ..container.java import java_in
+
+        flags = java_in(wanted["container"]).flags
+        return {} if flags is None else compare_flags(wanted["flags"], flags)
+
+    zoo_cfg = zoo_cfg_in_use(wanted)
+    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, wanted["user"], wanted["folders"])), None)
+    if server is None:
+        return {}
+    try:
+        values = {field: COMPARISONS[field](server, value) for field, value in wanted["values"].items()}
+    except OSError:
+        return {"unread": "/proc/%d" % server.pid}
+    adopted = start_folder(wanted["unit"]) + "/current"
+    if os.path.islink(adopted) and os.readlink(adopted) != wanted["install_dir"] + "/current":
+        values["install_dir"] = os.path.dirname(os.readlink(adopted))
+    others = {field: value for field, value in values.items() if value}
+    return dict(compare_flags(wanted["flags"], started_options(server)), values=others)
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(running_differences(globals()["ARGUMENTS"])))

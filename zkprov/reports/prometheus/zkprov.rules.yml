@@ -107,7 +107,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.ensemble }}: the warning {{ $labels.kind }} will become an outage or lose data"
+          summary: "{{ $labels.ensemble }}: a warning will become an outage or lose data: {{ $labels.kind }}"
           description: >-
             Run `zkprov check
             {{ range printf "zkprov_selection_info{ensemble=%q, instance=%q}" $labels.ensemble $labels.instance | query -}}

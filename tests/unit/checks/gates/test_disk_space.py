@@ -15,7 +15,15 @@ from zkprov.checks.gates.disk_space import SOON, nearly_full
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.host.disk_facts import DiskSpace, FullDiskWrite
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.files.disk_space import BEGINS, OVER_S, TAIL, disk_space_at, failed_write_in, last_failed_write
+from zkprov.remote.files.disk_space import (
+    BEGINS,
+    OVER_S,
+    TAIL,
+    disk_space_at,
+    failed_write_in,
+    last_failed_write,
+    without_inodes,
+)
 
 NOW = time.mktime((2026, 11, 29, 19, 5, 0, 0, 0, -1))
 SEVERE = "2026-11-29 19:04:56,102 [myid:3] - ERROR [SyncThread:3:o.a.z.s.ZooKeeperCriticalThread@49] - Severe unrecoverable error"
@@ -125,3 +133,14 @@ def test_a_room_that_is_not_told_is_unknown_and_stops_nothing() -> None:
     untold = healthy(3).having(2, disk=disk_of(2, members((1, 2, 3)), spaces=()))
     gate = untold.health().gate("room")
     assert (str(gate.verdict), [str(e) for e in gate.evidence]) == ("unknown", ["zk2: its free disk space is unknown"])
+
+
+@pytest.mark.parametrize(
+    ("inodes", "free", "flags", "is_full"),
+    [(100, 0, 0, True), (100, 1, 0, False), (0, 0, 0, False), (100, 0, os.ST_RDONLY, False)],
+    ids=["used up", "one left", "no limit", "read-only"],
+)
+def test_only_a_writable_disk_with_a_limit_runs_out_of_inodes(monkeypatch, inodes, free, flags, is_full) -> None:
+    disk = os.statvfs_result((4096, 4096, 9, 9, 9, inodes, free, free, flags, 255))
+    monkeypatch.setattr(os, "statvfs", lambda _: disk)
+    assert bool(without_inodes(["/data"])) is is_full

@@ -63,7 +63,9 @@ def without_active(fact: Fact[Disk]) -> Fact[Disk]:
     if fact.value is None:
         return fact
     assert fact.value.spaces and all(0 < r.free <= r.size for r in fact.value.spaces)
-    return msgspec.structs.replace(fact, value=msgspec.structs.replace(fact.value, active=None, spaces=()))
+    return msgspec.structs.replace(
+        fact, value=msgspec.structs.replace(fact.value, active=None, spaces=(), config_space=None)
+    )
 
 
 def same(tmp_path: Path, **changes: Any) -> HostFacts:
@@ -130,6 +132,13 @@ def test_reads_a_complete_server(tmp_path: Path) -> None:
     assert look.disk.value is not None
     assert (look.disk.value.my_id, look.disk.value.disk_id, look.disk.value.data_marked) == (3, MARK, True)
     assert (look.disk.value.has_data, look.disk.value.initialize, look.disk.value.active) == (True, True, False)
+
+
+def test_measures_the_folder_to_which_zoo_cfg_was_moved(tmp_path: Path) -> None:
+    lay(tmp_path, {"data.config/zoo.cfg": f"dataDir={tmp_path}/data\n", "conf/environment": ""})
+    (tmp_path / "conf/zoo.cfg").symlink_to(tmp_path / "data.config/zoo.cfg")
+    space = ssh_reader(Here(), host(tmp_path)).facts().disk.value.config_space
+    assert space.path == f"{tmp_path}/data.config" and 0 < space.free <= space.size
 
 
 def test_reads_data_that_is_not_where_the_inventory_says(tmp_path: Path) -> None:

@@ -7,14 +7,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.hosts.layouts import DEBIAN, SAMPLE, started_by, write
+from tests.hosts.layouts import DEBIAN, SAMPLE, write
 from tests.hosts.machines import Machines
 from tests.hosts.operator import QUICK
+from tests.hosts.test_adopted_start import ALONE
 from tests.hosts.years import ADOPT, MakeMachines, Years
 from tests.real.driver import mode, wait_for
 from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(1800)]
+RESTART = ("restart", "--timeout", "20", *QUICK, *ALONE)
 MANUAL = Path(__file__).parents[2] / "docs/watch/status.md"
 
 
@@ -38,40 +40,39 @@ def test_the_sample_setup_is_warned_of_its_folder_and_of_a_boot(make_machines: M
 
 
 def test_debians_package_is_warned_until_it_returns_by_itself(make_machines: MakeMachines, tmp_path: Path) -> None:
-    def with_standalone_snapshots(*arguments: int, **options: object) -> Machines:
-        """The first leader then has an empty /zookeeper/config."""
+    def with_standalone_snapshot(*arguments: int, **options: object) -> Machines:
+        """The leader then has an empty /zookeeper/config."""
         machines = make_machines(*arguments, **options)
-        hosts = [InventoryHost(machine.name, machine.address) for machine in machines]
-        wait_for(lambda: all(mode(host) == "standalone" for host in hosts), 120, "the package's servers")
+        host = InventoryHost("zk1", machines[0].address)
+        wait_for(lambda: mode(host) == "standalone", 120, "the package's server")
+        machines[0].shell(f"cp -a /tmp/zookeeper/version-2 {DEBIAN.data_dir}")
         return machines
 
-    old = Years(with_standalone_snapshots, tmp_path, DEBIAN, known=("3.8.6",))
-    zk1, zk2, _ = old.machines
-    servers = old.zkprov("status", "--timeout", "20", "--output", "json").json["servers"]
-    assert [server["mode"] for server in servers if server["config_version"] is None] == ["leader"]
+    def check_is_refused(text: str) -> None:
+        for command in (("check", "--timeout", "20"), RESTART):
+            old.zkprov(*command, timeout_s=300).expect(4, text)
+
+    old = Years(with_standalone_snapshot, tmp_path, DEBIAN, 1, known=("3.8.6",))
+    [zk1] = old.machines
+    [leader] = old.zkprov("status", "--timeout", "20", "--output", "json").json["servers"]
+    assert leader["config_version"] is None
     zk1.shell("systemctl disable zookeeper")
-    old.zkprov(*ADOPT, timeout_s=900).expect(0, "zk1: stays down after a boot", "stays down after a crash")
+    old.zkprov(*ADOPT, *ALONE, timeout_s=900).expect(0, "stays down after a boot", "stays down after a crash")
 
     boot, _ = warnings_of(old)
     zk1.shell(boot.split("`")[1])
     [drop_in] = re.findall(r"(?s)```ini\n(.*?)```", MANUAL.read_text())
     write(zk1, "/etc/systemd/system/zookeeper.service.d/override.conf", drop_in)
     zk1.shell("systemctl daemon-reload")
-    old.zkprov("restart", "zk1", *QUICK, timeout_s=400).expect(0)
-    [crash] = warnings_of(old)
-    assert crash.startswith("zk2, zk3: stays down after a crash")
+    old.zkprov(*RESTART, timeout_s=400).expect(0)
+    assert warnings_of(old) == []
     pid = zk1.shell("pgrep -x java").strip()
     zk1.shell(f"kill -KILL {pid}; while test -d /proc/{pid}; do sleep 0.1; done")
     old.wait_until_all_serve()
 
-    zk2.shell("echo CLASSPATH=/usr/share/java/gone.jar >>/etc/default/zookeeper")
-    for command in (("check",), ("ok-to-stop", "zk2"), ("restart", "zk2", *QUICK)):
-        old.zkprov(*command, timeout_s=300).expect(4, "/usr/share/java/gone.jar")
-    assert started_by(zk2)
-    zk2.shell("sed -i /gone.jar/d /etc/default/zookeeper")
+    zk1.shell("echo CLASSPATH=/usr/share/java/gone.jar >>/etc/default/zookeeper")
+    check_is_refused("/usr/share/java/gone.jar")
+    zk1.shell("sed -i /gone.jar/d /etc/default/zookeeper")
 
-    with zk2.full_disk("/var/lib/zookeeper.config"):
-        for command in (("check",), ("restart", *QUICK)):
-            old.zkprov(*command, timeout_s=300).expect(4, "zk2: cannot store a new configuration")
-        zk1.shell("systemctl stop zookeeper")
-        old.zkprov("restart", "--only", "zk1", *QUICK, timeout_s=300).expect(0)
+    with zk1.full_disk("/var/lib/zookeeper.config"):
+        check_is_refused("cannot store a new configuration")

@@ -35,7 +35,6 @@ def check_each_edit_is_noticed(made: Operator) -> None:
     unnoticed = []
     for edit, text in EDITS:
         done = run_with(made, edit, *plan)
-        print("@@", edit, done.code, done.said[:600], flush=True)  # DEBUG
         if done.code == 1 or text not in done.said or text in unchanged.said:
             unnoticed.append((edit, done))
     assert not unnoticed
@@ -67,7 +66,6 @@ def test_on_an_adopted_layout_the_advice_makes_the_process_follow(make_machines:
     edit = {"heap": "96m", "jvm_flags": f"{BRIEF} {FLAG}"}
     refused = run_with(made, edit, "restart", "--config", *QUICK, *ALONE)
     refused.expect(4, f"lacks {FLAG}", "zkprov_heap has no effect", "JAVA_OPTS in /etc/default/zookeeper")
-    print(refused)  # DEBUG
     assert "UseSerialGC" not in refused.said
     DEBIAN.add_flag(old.machines[0], f"{FLAG} -Xmx96M")
     run_with(made, edit, "restart", "zk1", *QUICK, *ALONE).expect(0)

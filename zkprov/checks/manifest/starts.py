@@ -95,9 +95,10 @@ def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
         remedy = (manual_step("correct the configuration in the manifest"),)
     elif not all(server.pod.keeps_start for server in outlook.wanted):
         evidence.append(_CHANGES_START)
-        is_scaled = outlook.rollout.before.replicas != outlook.rollout.after.replicas
-        remedy = (_ONLY_THE_SIZE if is_scaled else _KEEP_START,)
-        workaround = _RESIZE_MANUALLY if is_scaled else _TRY_ONE_POD
+        scaled_by = abs(outlook.rollout.after.replicas - outlook.rollout.before.replicas)
+        remedy = (_ONLY_THE_SIZE if scaled_by else _KEEP_START,)
+        if scaled_by <= 1:
+            workaround = _RESIZE_MANUALLY if scaled_by else _TRY_ONE_POD
     what = f"cannot determine which members {listed(names)} would start with"
     yield doubt(what, evidence, *remedy).with_workaround(*workaround)
 

@@ -92,3 +92,9 @@ def test_the_finding_names_the_line_that_zkprov_cannot_follow() -> None:
     verdict = running(chart).check(with_container(chart, env=[{"name": "SERVERS", "value": "7"}]))
     expect(verdict, UNKNOWN, "it runs generate-config")
     assert "line 2 of its command" in verdict.findings[0].evidence[0]
+
+
+def test_no_manual_way_is_advised_for_more_than_one_added_pod() -> None:
+    verdict = healthy().check(with_spec(OWN, replicas=5))
+    expect(verdict, UNKNOWN, "both by one")
+    assert "apply it" not in str(verdict.next)

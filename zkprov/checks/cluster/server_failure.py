@@ -49,6 +49,8 @@ def evidence_of(failure: ServerFailure, host: InventoryHost) -> tuple[str, ...]:
         FailureKind.LATER_EPOCH: f"{data}/acceptedEpoch has a later epoch than the leader",
         FailureKind.EPOCH: f"currentEpoch or acceptedEpoch in {data} is damaged, or does not fit the data",
     }
+    if not failure.is_logged:
+        return (failure.said,)
     from_log = f"its log says: {failure.said}"
     return (from_log, meanings[failure.kind]) if failure.kind in meanings else (from_log,)
 

@@ -97,7 +97,7 @@ class PodReader(HostReader):
         api = self._pods.access.api
         logged = first_cause(api, name, existing.container.name, within_s, has_restarted=state.restarts > 0)
         if logged is None and state.why:
-            return ServerFailure(state.why, is_recent=True)
+            return ServerFailure(state.why, is_recent=True, is_logged=False)
         return logged
 
     def capacity(self) -> Fact[HostCapacity]:

@@ -44,6 +44,7 @@ class ServerFailure(msgspec.Struct, frozen=True):
     `while_loading`: whether the server was reading its own data
     `has_exited`: whether the server has announced its end with this error
     `is_fatal`: whether no server survives such an error
+    `is_logged`: false if Kubernetes reports it instead, as for a pod that has no log yet
     """
 
     said: str
@@ -54,6 +55,7 @@ class ServerFailure(msgspec.Struct, frozen=True):
     while_loading: bool = False
     has_exited: bool = False
     is_fatal: bool = False
+    is_logged: bool = True
 
     @property
     def is_decisive(self) -> bool:

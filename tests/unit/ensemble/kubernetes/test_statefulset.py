@@ -14,13 +14,14 @@ from tests.support.fake_kubernetes import FakeKubernetes, cluster, forget_cluste
 from tests.support.fake_statefulset import FakeStatefulSet, server_lines, statefulset
 from tests.support.peers import Stubs, stubs  # noqa: F401
 from zkprov.checks.cluster.absent_members import ASK_ALL
+from zkprov.checks.cluster.server_failure import evidence_of
 from zkprov.checks.gates.configuration import GIVE_CREDENTIALS
 from zkprov.cli import run_command_line
 from zkprov.cli.common.surroundings import Surroundings
 from zkprov.connect.kubernetes.api import KubernetesApi
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.kubernetes import pods
-from zkprov.ensemble.kubernetes.pod_machines import PodMachines
+from zkprov.ensemble.kubernetes.pod_machines import PodMachines, PodReader
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_commands import possible_with_statefulset
@@ -538,3 +539,11 @@ def test_a_reason_does_not_quote_a_secret(zk: FakeStatefulSet) -> None:
     zk.template["env"][0] = {"name": "ZOO_SERVERS", "valueFrom": {"secretKeyRef": {"name": "zk", "key": "value"}}}
     zk.document["status"]["updateRevision"] += "+"
     assert disk_of("zk-0").recreation.why_unknown.startswith("a value from a Secret is invalid")
+
+
+def test_the_state_of_a_pod_is_not_quoted_as_its_log(zk: FakeStatefulSet) -> None:
+    zk.add_pod(0, {"phase": "Pending", "conditions": [UNSCHEDULABLE]})
+    host = inventory().host("zk-0")
+    failure = PodReader(host, pods.pods_of(NAME)).first_failure(60)
+    (evidence,) = evidence_of(failure, host)
+    assert evidence.startswith("the pod is pending")

@@ -39,6 +39,11 @@ TrustedUserCAKeys /etc/test-sshd/ca.pub
 AuthorizedKeysFile /etc/test-sshd/authorized_keys
 UsePAM yes
 """
+FDPASS = """
+import socket, sys
+peer = socket.create_connection((sys.argv[1], sys.argv[2]))
+socket.send_fds(socket.socket(fileno=1), [b"0"], [peer.fileno()])
+"""
 RELAY = """
 import os, select, socket, sys, time
 time.sleep(11)
@@ -51,17 +56,24 @@ while True:
 
 
 class SetUp(NamedTuple):
-    """`options`: lines of ssh_config, with `./` for the folder. `refusal`: empty if both log in."""
+    """`options`: lines of ssh_config, with `./` for the folder. `refusal`: empty if both log in.
+
+    `sshd`: further lines of sshd_config. `only_ssh`: whether `ssh` logs in despite zkprov's refusal.
+    """
 
     options: str
     prepare: str = ""
     refusal: str = ""
+    sshd: str = ""
+    only_ssh: bool = False
 
 
 GOOD = "IdentityFile ./good; "
 ONLY = "IdentitiesOnly yes; IdentityFile "
 BY_AUTHORITY = GOOD + "UserKnownHostsFile ./authority"
 SIGN_HOST = "ssh-keygen -q -I test -n zk {} host.pub"
+POST_QUANTUM = "KexAlgorithms sntrup761x25519-sha512@openssh.com"
+TWO_KEYS = "AuthenticationMethods publickey,publickey"
 SET_UPS = {
     "a key": SetUp(GOOD),
     "another key": SetUp("IdentityFile ./other", refusal="none of these keys"),
@@ -112,6 +124,20 @@ SET_UPS = {
     ),
     "another revocation list": SetUp(GOOD + "RevokedHostKeys ./list", "ssh-keygen -k -f list other.pub"),
     "no revocation list": SetUp(GOOD + "RevokedHostKeys ./missing", refusal="RevokedHostKeys"),
+    "sshd with only new key exchanges": SetUp(GOOD, sshd=POST_QUANTUM + ",curve25519-sha256"),
+    "sshd with only sntrup": SetUp(GOOD, sshd=POST_QUANTUM, refusal="KexAlgorithms .* sntrup761", only_ssh=True),
+    "sshd with only ChaCha20": SetUp(
+        GOOD, sshd="Ciphers chacha20-poly1305@openssh.com", refusal="Ciphers .* chacha20", only_ssh=True
+    ),
+    "sshd with only UMAC": SetUp(GOOD, sshd="MACs umac-128-etm@openssh.com", refusal="MACs .* umac", only_ssh=True),
+    "two keys": SetUp(GOOD + "IdentityFile ./other; IdentityFile ./good_rsa", sshd=TWO_KEYS),
+    "two keys in the agent": SetUp("IdentityFile none", "ssh-add good good_ecdsa other", sshd=TWO_KEYS),
+    "one of two keys": SetUp(GOOD, sshd=TWO_KEYS, refusal="requires another key"),
+    "ProxyUseFdpass": SetUp(
+        GOOD + f"ProxyUseFdpass yes; ProxyCommand {sys.executable} ./fdpass.py %h %p",
+        refusal="does not follow ProxyUseFdpass",
+        only_ssh=True,
+    ),
     "a slow proxy": SetUp(GOOD + f"ConnectTimeout 60; ProxyCommand {sys.executable} ./relay.py %h %p"),
 }
 
@@ -120,7 +146,7 @@ SET_UPS = {
 def key_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("keys")
     subprocess.run(["sh", "-ec", KEYS], cwd=folder, check=True)
-    for name, text in {"sshd_config": SSHD, "relay.py": RELAY, "id_ed25519_sk": FIDO_KEY}.items():
+    for name, text in {"sshd_config": SSHD, "relay.py": RELAY, "fdpass.py": FDPASS, "id_ed25519_sk": FIDO_KEY}.items():
         (folder / name).touch(0o600)
         (folder / name).write_text(text)
     return folder
@@ -145,10 +171,15 @@ def test_zkprov_logs_in_where_ssh_does(shared_machines: Machines, key_folder: Pa
     for_sshd = f"cp -a host* ca.pub authorized_keys sshd_config {machine.root}/etc/test-sshd"
     machine.shell("install -d -m 755 /etc/test-sshd")
     subprocess.run(["sh", "-ec", f"cp -a {key_folder}/* .\n{set_up.prepare}\n{for_sshd}"], cwd=tmp_path, check=True)
-    machine.shell("""
-        systemctl is-active -q test-sshd ||
-            systemd-run -q -u test-sshd -p Type=notify /usr/sbin/sshd -D -f /etc/test-sshd/sshd_config
-    """)  # it reads its keys for each connection
+    machine.shell(f"""
+        echo '{set_up.sshd}' >>/etc/test-sshd/sshd_config
+        if systemctl is-active -q test-sshd; then
+            systemctl restart test-sshd
+        else
+            systemd-run -q -u test-sshd -p Type=notify -p StartLimitIntervalSec=0 \\
+                /usr/sbin/sshd -D -f /etc/test-sshd/sshd_config
+        fi
+    """)
     usual = (
         f"User ops; Port {PORT}; HostKeyAlias zk; UserKnownHostsFile ./known_hosts; BatchMode yes; UpdateHostKeys no"
     )
@@ -156,10 +187,10 @@ def test_zkprov_logs_in_where_ssh_does(shared_machines: Machines, key_folder: Pa
     config.write_text(f"{set_up.options}; {usual}\n".replace("; ", "\n").replace(" ./", f" {tmp_path}/"))
 
     judge = subprocess.run(["ssh", "-nF", config, machine.address, "true"], capture_output=True, check=False)
-    assert (judge.returncode == 0) == (not set_up.refusal), judge.stderr
+    assert (judge.returncode == 0) == (set_up.only_ssh or not set_up.refusal), judge.stderr
     host = InventoryHost(machine.name, machine.address, access=Access(machine.address))
     with Connections(config=str(config), timeout_s=10 if "ProxyCommand" in set_up.options else patient(10)) as ssh:
-        if judge.returncode == 0:
+        if not set_up.refusal:
             assert ssh.run(host, "print('{}')", {}) == {}
         else:
             with pytest.raises(UnreachableError, match=set_up.refusal):

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from zkprov.connect.ssh.config import SshTarget
+from zkprov.connect.ssh.config import BIND_INTERFACE, SshTarget
 from zkprov.connect.ssh.errors import unreachable
 from zkprov.connect.ssh.key_format import CERTIFICATE, kind_of
 from zkprov.connect.ssh.user_keys import UserKeys
@@ -32,6 +32,7 @@ def _try_keys(transport: paramiko.Transport, target: SshTarget, deadline: Deadli
     from zkprov.connect.ssh.key_request import send_offer
 
     tried: list[str] = []
+    accepted: list[str] = []
     for offer in keys.offers:
         label = offer.label
         asks_first = offer.is_in_agent and offer is not keys.offers[-1]
@@ -46,21 +47,25 @@ def _try_keys(transport: paramiko.Transport, target: SshTarget, deadline: Deadli
             if deadline.is_over:
                 raise unreachable(target, FactOutcome.TIMEOUT, "the login took too long") from None
             if not transport.is_active():
-                if not tried:
-                    raise unreachable(
-                        target, FactOutcome.TRUNCATED, "the connection was lost during the login"
-                    ) from None
-                raise _denied(
-                    target,
-                    f"its sshd closed the connection after {len(tried) + 1} keys ({', '.join([*tried, label])})",
-                    "name the right key (ansible_ssh_private_key_file), and set IdentitiesOnly yes",
-                ) from None
+                raise _closed(target, [*accepted, *tried, label]) from None
             tried.append(label if isinstance(error, paramiko.AuthenticationException) else f"{label} ({error})")
             continue
-        if further_methods:
+        if not further_methods:
+            return
+        if "publickey" not in further_methods:
             raise _denied(target, f"{label} was accepted, but its sshd also requires {' and '.join(further_methods)}")
-        return
+        accepted.append(label)
+    if accepted:
+        problem = "; ".join([f"its sshd has accepted {', '.join(accepted)}, but requires another key", *keys.notes])
+        raise _denied(target, problem, "name that key with IdentityFile, or add it to an ssh agent")
     raise _no_key_accepted(target, keys, tried)
+
+
+def _closed(target: SshTarget, offered: Sequence[str]) -> UnreachableError:
+    if len(offered) == 1:
+        return unreachable(target, FactOutcome.TRUNCATED, "the connection was lost during the login")
+    problem = f"its sshd closed the connection after {len(offered)} keys ({', '.join(offered)})"
+    return _denied(target, problem, "name the right key (ansible_ssh_private_key_file), and set IdentitiesOnly yes")
 
 
 def _no_key_accepted(target: SshTarget, keys: UserKeys, tried: Sequence[str]) -> UnreachableError:
@@ -69,6 +74,8 @@ def _no_key_accepted(target: SshTarget, keys: UserKeys, tried: Sequence[str]) ->
     notes = "; ".join([summary, *keys.notes])
     if target.unfollowed:
         problem = f"{notes}; zkprov does not follow {', '.join(target.unfollowed)}"
+        if BIND_INTERFACE in target.unfollowed:
+            return _denied(target, problem, "name the address of that interface with BindAddress")
         return _denied(target, problem, "add a key to an ssh agent; for a smart card: ssh-add -s LIBRARY")
     if keys.for_agent:
         return _denied(target, notes, shell_command("ssh-add {}", keys.for_agent[0]))

@@ -21,6 +21,8 @@ from zkprov.model.inventory.hosts import CONFIG_FILE, Access
 from zkprov.system.environment import for_others
 
 MAX_JUMPS = 8
+BIND_INTERFACE = "BindInterface"
+PROXY_USE_FDPASS = "ProxyUseFdpass"
 _TIMEOUT_S = 10.0
 _INSTALL = "install OpenSSH's client (openssh-client, openssh-clients); Ansible needs it too"
 
@@ -60,6 +62,7 @@ class SshTarget(msgspec.Struct, frozen=True):
     unfollowed: tuple[str, ...] = ()
     host_key_algorithms: tuple[str, ...] = ()
     authority_algorithms: tuple[str, ...] = ()
+    bind_address: str = ""
 
     def __str__(self) -> str:
         return self.host if self.port == 22 else f"{self.host}:{self.port}"
@@ -132,6 +135,7 @@ def target_from_options(name: str, options: Mapping[str, Sequence[str]], via: Ss
         certificate_files=_distinct_paths(options.get("certificatefile", ()), tokens),
         known_hosts_command=_command_words(_unless_none(one("knownhostscommand")), tokens),
         revoked_host_keys=_expand_path(_unless_none(one("revokedhostkeys")), tokens),
+        bind_address=one("bindaddress"),
         unfollowed=_unfollowed(one),
         host_key_algorithms=tuple(filter(None, one("hostkeyalgorithms").split(","))),
         authority_algorithms=tuple(filter(None, one("casignaturealgorithms").split(","))),
@@ -153,6 +157,8 @@ def _unfollowed(value_of: Callable[[str], str]) -> tuple[str, ...]:
         # many distributions switch it on for all hosts
         "GSSAPIAuthentication": value_of("gssapiauthentication") == "yes" and "KRB5CCNAME" in os.environ,
         "ControlPath": os.access(_unless_none(value_of("controlpath")), os.F_OK),
+        BIND_INTERFACE: bool(value_of("bindinterface")) and not value_of("bindaddress"),
+        PROXY_USE_FDPASS: value_of("proxyusefdpass") == "yes" and bool(_unless_none(value_of("proxycommand"))),
     }
     return tuple(option for option, used in is_used.items() if used)
 

@@ -14,7 +14,7 @@ import threading
 from typing import IO, TYPE_CHECKING
 
 from zkprov.connect.ssh.auth import log_in
-from zkprov.connect.ssh.config import SshTarget
+from zkprov.connect.ssh.config import BIND_INTERFACE, PROXY_USE_FDPASS, SshTarget
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.connect.ssh.host_keys import HostKeys
 from zkprov.model.cluster.server import HostPort
@@ -26,6 +26,7 @@ from zkprov.system.waiting import Deadline
 if TYPE_CHECKING:
     import paramiko
 
+    from zkprov.connect.ssh.transport import Transport
     from zkprov.connect.ssh.worker import Worker
 
 KEEPALIVE_S = 15
@@ -163,12 +164,12 @@ def open_connection(
     `greeting` contains the transport until the login has succeeded or failed.
     """
     import_paramiko()
-    import paramiko
+    from zkprov.connect.ssh.transport import Transport
 
     carrier = _open_carrier(target, via, deadline)
     transport = None
     try:
-        transport = paramiko.Transport(carrier.sock)
+        transport = Transport(carrier.sock)
         greeting.append(transport)
         _check_host_key(target, carrier, transport, deadline)
         log_in(transport, target, deadline)
@@ -203,6 +204,9 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
             f"the name {target.host} does not resolve: {why}",
             "correct ansible_host, or HostName in ~/.ssh/config",
         ) from None
+    source = f" (BindAddress {target.bind_address})" if target.bind_address else ""
+    if BIND_INTERFACE in target.unfollowed:
+        source = f" (zkprov does not follow {BIND_INTERFACE})"
     timed_out: UnreachableError | None = None
     refused: UnreachableError | None = None
     for number, (family, kind, protocol, _, address) in enumerate(entries):
@@ -213,6 +217,8 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
             sock.settimeout(max(0.01, deadline.left_s / remaining))
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _USER_TIMEOUT_MS)
+            if target.bind_address:
+                sock.bind((target.bind_address, 0))
             sock.connect(address)
             return Carrier(sock)
         except TimeoutError:
@@ -220,14 +226,17 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
             timed_out = unreachable(
                 target,
                 FactOutcome.TIMEOUT,
-                f"no answer from {address[0]} port {target.port}",
+                f"no answer from {address[0]} port {target.port}{source}",
                 "check that the host is up, and that its port is open",
             )
         except OSError as error:
             sock.close()
             remedy = "check that sshd runs there, on that port"
             refused = unreachable(
-                target, FactOutcome.REFUSED, f"{address[0]} port {target.port}: {error.strerror or error}", remedy
+                target,
+                FactOutcome.REFUSED,
+                f"{address[0]} port {target.port}{source}: {error.strerror or error}",
+                remedy,
             )
     raise timed_out or refused or unreachable(target, FactOutcome.REFUSED, f"{target.host} has no address")
 
@@ -260,6 +269,9 @@ def _connect_through(target: SshTarget, via: SshConnection, deadline: Deadline) 
 
 
 def _connect_by_command(target: SshTarget) -> Carrier:
+    if PROXY_USE_FDPASS in target.unfollowed:
+        remedy = "use ProxyJump, or a ProxyCommand that relays the data itself"
+        raise unreachable(target, FactOutcome.DENIED, f"zkprov does not follow {PROXY_USE_FDPASS}", remedy)
     ours, theirs = socket.socketpair()
     stderr = tempfile.TemporaryFile()  # noqa: SIM115  closed with the connection
     shell = os.environ.get("SHELL") or "/bin/sh"
@@ -282,7 +294,7 @@ def _connect_by_command(target: SshTarget) -> Carrier:
     return Carrier(ours, command, stderr)
 
 
-def _check_host_key(target: SshTarget, carrier: Carrier, transport: paramiko.Transport, deadline: Deadline) -> None:
+def _check_host_key(target: SshTarget, carrier: Carrier, transport: Transport, deadline: Deadline) -> None:
     host_keys = HostKeys(target, deadline)
     options = transport.get_security_options()
     options.key_types = host_keys.in_preferred_order(options.key_types)
@@ -298,9 +310,7 @@ def _check_host_key(target: SshTarget, carrier: Carrier, transport: paramiko.Tra
     host_keys.check(transport.host_key)
 
 
-def _greeting_failed(
-    target: SshTarget, carrier: Carrier, transport: paramiko.Transport, deadline: Deadline
-) -> UnreachableError:
+def _greeting_failed(target: SshTarget, carrier: Carrier, transport: Transport, deadline: Deadline) -> UnreachableError:
     from paramiko.ssh_exception import IncompatiblePeer
 
     error = transport.get_exception()
@@ -311,7 +321,7 @@ def _greeting_failed(
         problem = f"it accepted the connection, but sent no SSH greeting in time{proxy_note}"
         return unreachable(target, FactOutcome.TIMEOUT, problem)
     if isinstance(error, IncompatiblePeer):
-        return unreachable(target, FactOutcome.JUNK, f"no common algorithm: {printable(str(error))}", "update its sshd")
+        return _incompatible(target, transport, error)
     if transport.remote_version or "Indecipherable" in str(error):
         problem = printable(str(error)) if error and not isinstance(error, EOFError) else "the connection was closed"
         if "Indecipherable" in problem:  # paramiko has no exception class for this
@@ -323,3 +333,16 @@ def _greeting_failed(
         return unreachable(target, FactOutcome.REFUSED, problem, "run the command manually")
     remedy = "check that it is an sshd, and that MaxStartups allows more connections"
     return unreachable(target, FactOutcome.TRUNCATED, "it closed the connection without an SSH greeting", remedy)
+
+
+def _incompatible(target: SshTarget, transport: Transport, error: Exception) -> UnreachableError:
+    mismatch = transport.mismatch
+    if mismatch is None:
+        return unreachable(target, FactOutcome.JUNK, f"no common protocol: {printable(str(error))}")
+    # such names only announce an extension of the protocol
+    allowed = printable(
+        ", ".join(name for name in mismatch.theirs if not name.startswith(("ext-info-", "kex-strict-")))
+    )
+    problem = f"zkprov has none of the {mismatch.option} that its sshd allows: {allowed}"
+    remedy = f"add one of these to {mismatch.option} in its sshd_config: {', '.join(mismatch.ours[:3])}"
+    return unreachable(target, FactOutcome.JUNK, problem, remedy)

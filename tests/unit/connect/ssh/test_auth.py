@@ -237,3 +237,16 @@ def test_an_sshd_that_accepts_no_keys_is_reported(connections: Connections, keys
     found = refusal(connections, keys.host(sshd))
     assert found.outcome == FactOutcome.DENIED
     assert "accepts no keys, only password" in str(found)
+
+
+def test_the_connection_comes_from_the_bind_address(connections: Connections, keys: Keys, sshds: Make) -> None:
+    sshd = sshds()
+    connections.run(keys.host(sshd, options=(("BindAddress", "127.0.0.9"),)), ECHO, {})
+    assert sshd.transports[0].getpeername()[0] == "127.0.0.9"
+
+
+def test_a_refused_login_names_the_bind_interface(connections: Connections, keys: Keys, sshds: Make) -> None:
+    sshd = sshds()
+    sshd.authorized.clear()
+    found = refusal(connections, keys.host(sshd, options=(("BindInterface", "lo"),)))
+    assert "does not follow BindInterface" in str(found) and "BindAddress" in found.remedy

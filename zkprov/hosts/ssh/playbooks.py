@@ -50,6 +50,8 @@ from zkprov.system.orphans import cleanup_if_killed, kill_marked
 from zkprov.system.waiting import Deadline
 
 TIMEOUT_S = 600.0
+CANCELLATION_S = 15.0
+"""How long after a play or a hook zkprov itself may get the signal of a cancelled GitLab job."""
 # Environment variable of all processes of a play, by which those of an interrupted one are found.
 _MARK = "ZKPROV_PLAY"
 _REPORT = "report.json"
@@ -192,15 +194,23 @@ class Plays:
         except OSError as error:
             raise NotHealthyError(f"{hook} cannot be run: {error.strerror}", place=place, remedy=remedy) from None
 
-        if self._stop.is_set():
+        is_late = deadline.is_over
+        if self._stop.is_set() or (exit_code != 0 and self._is_cancelled()):
             raise InterruptedRun(f"interrupted in {hook}", place=place, remedy=RESUME)
-        if deadline.is_over:
+        if is_late:
             raise NotHealthyError(f"{hook} took more than {self.timeout_s:.0f} s", place=place, remedy=remedy)
         if exit_code != 0:
             problem = f"{hook} failed with exit code {exit_code}"
             if last_line:
                 problem += f": {last_line}"
             raise NotHealthyError(problem, place=place, remedy=remedy)
+
+    def _is_cancelled(self) -> bool:
+        """Whether a signal explains why a play or a hook has just failed.
+
+        In a container, GitLab signals the youngest process first, and pauses for a second or more after each.
+        """
+        return self._stop.wait(CANCELLATION_S if os.environ.get("GITLAB_CI") else 0)
 
     def _execute_hook(self, command: Path, variables: dict[str, str], deadline: Deadline) -> tuple[int, str]:
         """The exit code, and the last line of the output. The hook is killed at the deadline, and when zkprov is stopped."""
@@ -330,7 +340,7 @@ class Plays:
     def _error_of(self, play: _Play, status: str, summary: PlaySummary, ansible_error: str) -> ZkprovError:
         """Why a play was not successful. `status`: that of ansible-runner."""
         host = play.host
-        if status == "canceled":
+        if status == "canceled" or self._is_cancelled():
             problem = f"interrupted in {play.name}.yml, task `{summary.task}`"
             return InterruptedRun(problem, place=host, remedy=RESUME)
 

@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import ansible_runner
@@ -14,6 +15,7 @@ import pytest
 from tests.pace import patient
 from tests.unit.hosts.ssh.test_playbooks import HOST, folder, hook, inventory, playbook, processes_with, until
 from zkprov.hosts.ssh.playbooks import Plays
+from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.system.orphans import kill_marked
 
 pytestmark = pytest.mark.programs
@@ -87,3 +89,27 @@ def test_a_play_notices_a_signal_long_before_the_forced_exit(
     playbook(folder, "any", "- ansible.builtin.debug:")
     Plays(str(inventory), playbooks=folder, artifacts=tmp_path / "plays").play("any", HOST)
     assert [runner.config.pexpect_timeout for runner in runners] == [0.2]
+
+
+class LateSignal(threading.Event):
+    """It arrives 3 s after a wait has begun."""
+
+    def wait(self, timeout: float) -> bool:
+        return timeout > 3
+
+
+@pytest.mark.parametrize(
+    ("kind", "in_gitlab", "error"),
+    [("playbook", "true", InterruptedRun), ("command", "true", InterruptedRun), ("command", "", NotHealthyError)],
+)
+def test_a_hook_that_gitlab_ends_before_zkprov_has_not_failed(
+    inventory: Path, folder: Path, monkeypatch: pytest.MonkeyPatch, kind: str, in_gitlab: str, error: type[Exception]
+) -> None:
+    monkeypatch.setenv("GITLAB_CI", in_gitlab)
+    if kind == "playbook":
+        playbook(folder, "before-stop", "- ansible.builtin.raw: kill $$")
+    else:
+        hook(folder, "before-stop", "kill $$")
+    plays = Plays(str(inventory), playbooks=folder, artifacts=folder.with_name("plays"), stop=LateSignal())
+    with pytest.raises(error):
+        plays.hooks("before", "stop", HOST, "run")

@@ -14,6 +14,7 @@ import yaml
 
 from tests.pace import in_time, patient
 from tests.real.driver import Done, Zkprov, events_in, secrets_of, wait_for
+from tests.unit.hosts.ssh.test_playbooks import hook
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 
@@ -139,3 +140,26 @@ def test_a_signal_stops_running_changes_and_starts_no_new_one(fleet: Fleet, tmp_
     zkprov("restart", "--all", *ROLL).expect(2, "without a terminal; add --yes")
     zkprov("restart", "--limit", "beta", "--dry-run", *ROLL).expect(0, "Plan", "restart beta-zk1")
     assert fleet.pids("beta") == before["beta"]
+
+
+def test_no_further_server_restarts_after_a_kill(fleet: Fleet, tmp_path: Path) -> None:
+    zkprov = fleet.zkprov
+    fleet.write()
+    hooks = tmp_path / "hooks"
+    hooks.mkdir()
+    hook(hooks, "before-restart", f"touch {tmp_path}/begun; until [ -e {tmp_path}/killed ]; do sleep 0.1; done")
+    options = ("--playbooks", str(hooks))
+    before = fleet.pids("beta")
+    running = zkprov.start("restart", "--limit", "beta", "--yes", *ROLL, "--settle", "0", *options)
+    wait_for((tmp_path / "begun").exists, 120, "the first restart")
+    running.process.kill()
+    running.process.wait()
+    (tmp_path / "killed").touch()
+
+    def state() -> str:
+        return zkprov("history", "--output", "json", inventory=False).json[0]["state"]
+
+    wait_for(lambda: state() != "running", 120, "the end of the orphan")
+    assert state() == "stopped"
+    assert sorted(pid == before[name] for name, pid in fleet.pids("beta").items()) == [False, True]
+    zkprov("resume", "-E", "beta", *options).expect(0)

@@ -91,7 +91,7 @@ steps:
         # what stands unfinished is nobody else's to change, nor the runbook's file
         zkprov("restart", *QUICK).expect(5, plan)
         zkprov(*run[:-1], "settle=9", "--wait").expect(6, "has changed since this run began")
-        # killed while a member is restarted: the command that it began goes on, and holds its lock
+        # killed while a member is restarted: the command that it began finishes that member, and holds its lock
         running = zkprov.start(*run, "--wait")
         wait_for(lambda: "run.resumed" in kinds(zkprov.journal, plan), 2 * every_s + 20, what="the second window")
         running.process.send_signal(signal.SIGKILL)

@@ -23,6 +23,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.system.environment import for_zkprov
+from zkprov.system.parent import as_parent
 from zkprov.system.this_zkprov import this_zkprov
 from zkprov.system.waiting import Deadline, wait_until
 
@@ -65,7 +66,7 @@ class ChildZkprov:
                     stdin=subprocess.DEVNULL,
                     stdout=out,
                     stderr=err,
-                    env={**environment, **self._log.environment},
+                    env={**environment, **as_parent(), **self._log.environment},
                     pass_fds=self._log.descriptors,
                     start_new_session=True,
                 )

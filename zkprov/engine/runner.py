@@ -103,6 +103,7 @@ class Runner:
         """How long to wait for another run's lock. With 0, only as long as the lock of a dead run can remain."""
         self.finish_by: float | None = None
         """When the run must pause, in seconds since 1970."""
+        self.is_orphaned: Callable[[], bool] = lambda: False
         self.limits = NewLimits()
         """The time limits for an unfinished run that is resumed or aborted."""
         ensemble.stop = stop

@@ -51,6 +51,7 @@ from zkprov.runbooks.verbs import DEFAULT_PROBE_S, Verb, VerbKind, as_list, seco
 from zkprov.runbooks.windows import OpenWindow, open_from
 from zkprov.system.clock import Clock
 from zkprov.system.environment import for_others, for_zkprov
+from zkprov.system.parent import as_parent
 from zkprov.system.subprocesses import ProgramResult
 from zkprov.system.subprocesses import run as run_child
 from zkprov.terminal.activity import Activity
@@ -397,7 +398,7 @@ class RunbookRunner:
         return run_child(
             zkprov_command_line(words, self.records.journal.path),
             stop=self.stop,
-            environment=for_zkprov(os.environ),
+            environment=for_zkprov(os.environ) | as_parent(),
             keep_open=self.locks,
             raw=True,
             zkprov_command=words[0],

@@ -202,6 +202,7 @@ def test_every_environment_variable_is_documented() -> None:
     ours = {
         "ZKPROV_VALUES",
         "ZKPROV_LOG_PIPE",
+        "ZKPROV_PARENT",
         "ZKPROV_PLAY",
         "ZKPROV_PLAY_REPORT",
         "ZKPROV_BASE_FOLDER",

@@ -67,6 +67,7 @@ def _create_runner(ensemble: Ensemble, journal: Journal, readers: list[EventRead
     from zkprov.engine.runner import Runner
     from zkprov.ensemble.operator import operator_name
     from zkprov.operations.registry import HANDLERS
+    from zkprov.system.parent import watch_parent
 
     target_options = typed_target()  # such as " -i hosts.yml", with the blank
     resume_command = f"zkprov resume{target_options}"
@@ -82,6 +83,7 @@ def _create_runner(ensemble: Ensemble, journal: Journal, readers: list[EventRead
     )
     runner.lock_timeout_s = options.lock_timeout_s
     runner.finish_by = options.finish_by
+    runner.is_orphaned = watch_parent()
 
     # Any client can write a run into the ledger. --yes does not confirm such a run: the operator must name it.
     if sys.stdin.isatty() and not options.yes:

@@ -77,6 +77,8 @@ class RunContext(Protocol):
     """The `readers` without the journal, for events that belong to no run in the journal."""
     finish_by: float | None
     """When the run must pause, in seconds since 1970."""
+    is_orphaned: Callable[[], bool]
+    """Whether the zkprov that has started this one was killed. The run must then pause, because no operator sees it."""
 
     def traits_of(self, plan: Plan) -> Traits: ...
 

@@ -60,7 +60,7 @@ def test_own_jars_stay_and_timers_go(make_machines, tmp_path):
     machine.shell(f"systemctl enable -q --now zkprov-patch-{ensemble}.timer")
 
     leave(old.zkprov, old.machines)
-    assert "zkprov" not in machine.shell("systemctl list-timers")
+    assert "zkprov" not in machine.shell("systemctl list-timers; ls /etc/systemd/system")
     assert "our-login-1.0.jar" in machine.shell("ls -l /proc/$(pgrep java)/fd")
     restart_by_hand(old)
     machine.shell(f"nsenter -m -t $(pgrep java) test -s {ROLE.home}/lib/our-login-1.0.jar")

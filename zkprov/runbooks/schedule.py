@@ -1,27 +1,34 @@
-"""Makes what runs a runbook unattended: a systemd timer, or a line for cron.
+"""Makes what runs a runbook unattended: a systemd timer, or a file for cron.
 
 They only call the runbook often. The runbook itself decides whether it is time.
 """
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from zkprov.model.errors import BadInput
 from zkprov.system.environment import PRIVATE
 
 _READ = re.compile(
-    r"(ZKPROV|ANSIBLE|AWS|AZURE|GCP|GOOGLE|OS|VAULT|SSL|LC)_\w+"
-    r"|XDG_(STATE|CACHE|CONFIG)_HOME|PATH|PYTHONPATH|JAVA_HOME|LANG|TZ|TMPDIR|SSH_AUTH_SOCK|REQUESTS_CA_BUNDLE"
+    r"(ZKPROV|ANSIBLE|AWS|AZURE|GCP|GOOGLE|OS|VAULT|SSL|OPENSSL|LC)_\w+|KRB5\w+|KUBECONFIG"
+    r"|XDG_(STATE|CACHE|CONFIG|DATA)_HOME|PATH|PYTHONPATH|LD_LIBRARY_PATH|JAVA_HOME|LANG|TZ|TMPDIR"
+    r"|SSH_AUTH_SOCK|(REQUESTS|CURL)_CA_BUNDLE"
     r"|(?i:https?|all|no)_(proxy|PROXY)"
 )
-"""The variables that zkprov, Ansible with its inventory plugins, ssh, Java or Python read."""
+"""The variables that zkprov, Ansible with its inventory plugins, ssh, Kerberos, Java or Python read."""
 _SECRET = re.compile(r"PASS(WORD|WD|PHRASE)?(_|$)|TOKEN|SECRET|CREDENTIAL|(API|ACCESS|PRIVATE)_?KEY", re.IGNORECASE)
 _NO_SECRET = re.compile(r"_(FILE|PATH|DIR|HOME|LIST|SOCK)$|_ASK_|^ANSIBLE_BECOME_ASK", re.IGNORECASE)
 _USER_IN_URL = re.compile(r"://[^/\s]*@")
+LONGEST_CRON_LINE = 990
+"""In bytes. Debian's cron has room for 1,000, for a command as for a variable."""
+TRIAL = "--dry-run"
+"""With this option, the timer's command only tries whether it could work."""
 
 
 class TimerEnvironment(msgspec.Struct, frozen=True):
@@ -33,18 +40,23 @@ class TimerEnvironment(msgspec.Struct, frozen=True):
     withheld: tuple[str, ...]
 
 
-def timer_environment(environment: Mapping[str, str]) -> TimerEnvironment:
+def timer_environment(environment: Mapping[str, str], *, for_cron: bool = False) -> TimerEnvironment:
     """The variables that a timer must set, so that the runbook has the environment with which it was checked."""
     plain = {}
     withheld = []
     for name, value in sorted(environment.items()):
         if not value or not _READ.fullmatch(name):
             continue
-        if _is_secret(name, value) or not value.isprintable():
+        if _is_secret(name, value) or not value.isprintable() or (for_cron and not _fits_cron(name, value)):
             withheld.append(name)
         else:
             plain[name] = value
     return TimerEnvironment(plain, tuple(withheld))
+
+
+def _fits_cron(name: str, value: str) -> bool:
+    """cron has no escapes. It removes blanks and quotes around a value."""
+    return value == value.strip(" '\"") and len(f"{name}={value}".encode()) <= LONGEST_CRON_LINE
 
 
 def _is_secret(name: str, value: str) -> bool:
@@ -67,9 +79,17 @@ def systemd(
 ) -> dict[str, str]:
     """File name → its text, for /etc/systemd/system. `words`: the command, with full paths."""
     unit = f"zkprov-{name}"
+    return {
+        f"{unit}.service": _service(name, words, folder, user, environment),
+        f"{unit}.trial.service": _service(name, [*words, TRIAL], folder, user, environment),
+        f"{unit}.timer": _timer(name),
+    }
+
+
+def _service(name: str, words: Sequence[str], folder: str, user: str, environment: TimerEnvironment) -> str:
     working_directory = folder.replace("%", "%%")
     command = " ".join(_quote_for_systemd(word) for word in words)
-    service = f"""\
+    return f"""\
 [Unit]
 Description=zkprov runbook {name}
 Wants=network-online.target
@@ -85,7 +105,10 @@ TimeoutStartSec=infinity
 KillMode=mixed
 TimeoutStopSec=15
 """
-    timer = f"""\
+
+
+def _timer(name: str) -> str:
+    return f"""\
 [Unit]
 Description=Every {EVERY_MIN} minutes, run zkprov runbook {name} if its window is open
 
@@ -96,16 +119,36 @@ AccuracySec=1s
 [Install]
 WantedBy=timers.target
 """
-    return {f"{unit}.service": service, f"{unit}.timer": timer}
 
 
 def cron(words: Sequence[str], folder: str, user: str, name: str, environment: TimerEnvironment = NOTHING) -> str:
-    """A line for /etc/cron.d. `%` is escaped, because it has a meaning for cron."""
+    """A file for /etc/cron.d. Raises `BadInput` if cron would reject it."""
+    # `%` has a meaning for cron, but only in the command
+    command = _shell_line(words, folder, name).replace("%", "\\%")
+    if len(os.fsencode(command)) > LONGEST_CRON_LINE:
+        remedy = "use shorter paths, move the values of --set into the runbook, or leave --cron out"
+        raise BadInput(f"the command is too long for cron: more than {LONGEST_CRON_LINE} bytes", remedy=remedy)
+    variables = "".join(f"{variable}={value}\n" for variable, value in environment.plain.items())
+    return f"{variables}*/{EVERY_MIN} * * * * {user} {command}\n"
+
+
+def cron_file(name: str) -> str:
+    """Debian's cron ignores a file with other characters in its name."""
+    return "/etc/cron.d/zkprov-" + re.sub(r"[^A-Za-z0-9_-]", "_", name)
+
+
+def cron_trial(words: Sequence[str], folder: str, user: str, name: str, environment: TimerEnvironment) -> str:
+    """The command that tries the job as cron would start it."""
+    variables = [f"{variable}={value}" for variable, value in environment.plain.items()]
+    shell = ["/bin/sh", "-c", _shell_line([*words, TRIAL], folder, name)]
+    as_in_cron = ["/bin/sh", "-c", 'exec env -i HOME="$HOME" LOGNAME="$LOGNAME" "$@"', "sh"]
+    return shlex.join(["sudo", "-Hu", user, *as_in_cron, *variables, *shell])
+
+
+def _shell_line(words: Sequence[str], folder: str, name: str) -> str:
     file = shlex.quote(secrets_file(name))
-    load_secrets = f"set -a && {{ [ ! -r {file} ] || . {file}; }} && set +a && "
-    variables = "".join(f"{variable}={shlex.quote(value)} " for variable, value in environment.plain.items())
-    command = f"cd {shlex.quote(folder)} && {load_secrets}{variables}{shlex.join(words)}".replace("%", "\\%")
-    return f"*/{EVERY_MIN} * * * * {user} {command}\n"
+    load_secrets = f"set -a && {{ [ ! -r {file} ] || . {file}; }} && set +a"
+    return f"cd {shlex.quote(folder)} && {load_secrets} && {shlex.join(words)}"
 
 
 def _environment_lines(name: str, environment: TimerEnvironment) -> str:

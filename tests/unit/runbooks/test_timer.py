@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import re
-import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
+import zkprov
 from tests.unit.runbooks.test_runs import PASS, WINDOW, steps
 from zkprov.cli import zkprov as command
+from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.runbooks.schedule import cron, systemd, timer_environment
+from zkprov.system.notify.authorities import BUNDLE_VARIABLES
+from zkprov.system.subprocesses import ProgramResult
 
 
 class TestTimer:
@@ -31,12 +35,41 @@ class TestTimer:
         read = [re.sub(r"\\(.)", r"\1", line[1:-1]).replace("%%", "%") for line in lines]
         assert dict(one.split("=", 1) for one in read) == {k: v for k, v in given.items() if k != "EDITOR"}
 
-    @pytest.mark.programs
-    def test_the_cron_line_keeps_the_environment(self, tmp_path):
-        show = [sys.executable, "-c", "import os; print(os.environ['ANSIBLE_CONFIG'], end='')"]
-        line = cron(show, str(tmp_path), "me", "r", timer_environment({"ANSIBLE_CONFIG": self.VALUE}))
-        command = line.split(" me ", 1)[1].replace("\\%", "%")  # as crontab(5) has it
-        assert subprocess.run(["sh", "-c", command], capture_output=True, text=True, check=True).stdout == self.VALUE
+    def test_cron_gets_each_variable_on_a_line_that_it_can_read(self):
+        given = {"ANSIBLE_CONFIG": self.VALUE, "PATH": "/p" * 450, "PYTHONPATH": "/p" * 500, "ANSIBLE_X": "'a' b"}
+        environment = timer_environment(given, for_cron=True)
+        *variables, job = cron(["zkprov"], "/", "me", "r", environment).splitlines()
+        assert variables == [f"{name}={given[name]}" for name in ("ANSIBLE_CONFIG", "PATH")]
+        assert environment.withheld == ("ANSIBLE_X", "PYTHONPATH") and "PATH" not in job
+        with pytest.raises(BadInput, match="too long for cron"):
+            cron(["zkprov", "ä" * 500], "/", "me", "r")
+
+    def test_each_variable_that_zkprov_reads_is_kept(self):
+        sources = [path for path in Path(zkprov.__file__).parent.rglob("*.py") if "remote" not in path.parts]
+        read = {name for path in sources for name in re.findall(r'environ\.get\("(\w+)"', path.read_text())}
+        of_session = {name for name in read if name.startswith(("GITHUB_", "GITLAB_", "KUBERNETES_", "TERM", "SHELL"))}
+        needed = {*read, *BUNDLE_VARIABLES, "KRB5_CLIENT_KTNAME", "KRB5CCNAME", "KRB5_CONFIG"} - of_session
+        assert set(timer_environment(dict.fromkeys(needed, "x")).plain) == needed
+
+    def test_the_trial_differs_only_by_its_option(self):
+        units = systemd("r", ["zkprov", "--scheduled"], "/srv", "me", timer_environment({"TZ": "UTC"}))
+        assert units["zkprov-r.trial.service"] == units["zkprov-r.service"].replace(
+            "--scheduled", "--scheduled --dry-run"
+        )
+
+    @pytest.mark.parametrize(
+        ("folder", "mode", "warns"),
+        [("/home/me/.local", "1", True), ("/home/me/.local", "0", False), ("/opt", "1", False)],
+    )
+    def test_selinux_and_a_program_in_a_home_folder(self, tmp_path, monkeypatch, folder, mode, warns):
+        (tmp_path / "enforce").write_text(mode)
+        (tmp_path / "zkprov").symlink_to(f"{folder}/pipx/venvs/zkprov/bin/zkprov")
+        (tmp_path / "r.yml").write_text(steps(PASS, top=WINDOW.replace(";COUNT=3", "")))
+        monkeypatch.setattr("zkprov.cli.runbook.timer.SELINUX_MODE", tmp_path / "enforce")
+        monkeypatch.setattr(sys, "argv", [str(tmp_path / "zkprov")])
+        monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: Inventory("kafka", "hosts", (), ""))
+        done = CliRunner().invoke(command, ["runbook", "schedule", str(tmp_path / "r.yml"), "--print"])
+        assert (done.exit_code, "PIPX_HOME=/opt/pipx" in done.stderr) == (0, warns)
 
     def test_secrets_are_named_and_not_printed(self, tmp_path, monkeypatch):
         secrets = {
@@ -57,3 +90,27 @@ class TestTimer:
         assert done.exit_code == 0 and "hunter2" not in done.output + line
         assert all(name in done.stderr for name in secrets)
         assert "EnvironmentFile=-/etc/zkprov/r-kafka.env" in done.stdout and ". /etc/zkprov/r-kafka.env" in line
+
+
+@pytest.mark.parametrize(
+    ("step", "top", "code", "text"),
+    [
+        ("probe: {command: ['false']}", "", 0, "has passed"),
+        ("probe: {command: [no-such-probe]}", "", 4, "no-such-probe: not found"),
+        ("wait: {for: 1s}", "notify: {command: [no-such-mailer]}", 4, "no-such-mailer: not found"),
+        ("wait: {for: 1s}", "notify: {env: ZKPROV_NOTIFY}", 4, "ZKPROV_NOTIFY"),
+        ("check: {}", "", 4, "no leader"),
+        ("{check: {}, on_failure: continue}", "", 0, "has passed"),
+        ("restart: {}", "", 4, "refused"),
+    ],
+)
+def test_the_trial_fails_for_what_would_fail_in_the_window(tmp_path, monkeypatch, step, top, code, text):
+    """tests/hosts/test_timer.py has the credentials and the rights."""
+    book = tmp_path / "r.yml"
+    book.write_text(f"runbook: r\n{WINDOW.replace(';COUNT=3', '')}{top}\nsteps:\n  - {step}\n")
+    monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: Inventory("kafka", "hosts", (), ""))
+    monkeypatch.setattr("zkprov.cli.runbook.run.run_child", lambda *_, **__: ProgramResult(4, messages="no leader"))
+    monkeypatch.setattr("zkprov.cli.runbook.trial.missing_access", lambda *_: ())
+    words = ["--journal", str(tmp_path / "journal.db"), "runbook", "run", str(book), "--scheduled", "--dry-run"]
+    done = CliRunner().invoke(command, words, catch_exceptions=False)
+    assert done.exit_code == code and text in done.output, done.output

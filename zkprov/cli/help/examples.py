@@ -377,7 +377,7 @@ EXAMPLES = {
     "zkprov runbook schedule": {
         "Print a systemd service and its timer.":
             "zkprov runbook schedule patching.yml -i hosts.yml --print",
-        "Print a line for cron that runs the runbook as the user ops.":
+        "Print a file for cron that runs the runbook as the user ops.":
             "zkprov runbook schedule patching.yml -i hosts.yml --print --cron --user ops",
     },
     "zkprov runbook schema": {

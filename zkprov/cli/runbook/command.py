@@ -89,7 +89,8 @@ class RunbookRunArguments(NamedTuple):
 @click.option(
     "--scheduled",
     is_flag=True,
-    help="For timers: exit 0 if there is nothing to do now, such as outside a window.",
+    help="For timers: exit 0 if there is nothing to do now, such as outside a window. "
+    "With --dry-run: fail if a plan is refused, or a variable or right is missing.",
 )
 @click.option("--retry", is_flag=True, help="Continue the last run with the step that failed.")
 @click.option("--anew", is_flag=True, help="Give up the unfinished run and start with the first step.")
@@ -114,7 +115,7 @@ def run(args: RunbookRunArguments) -> None:
         book = book_of(file, args.runbook.values)
         timer.book = book
         if args.dry_run:
-            _show_timeline(book, args.runbook.selection, args.output)
+            _dry_run(book, args)
 
         inventory = inventory_for(book, args.runbook.selection)
         timer.read = inventory
@@ -157,22 +158,27 @@ def _print_record(record: RunbookRecord, book: Runbook, output: str) -> None:
     print_record(record, book, reboots)
 
 
-def _show_timeline(book: Runbook, selection: InventoryOptions, output: str) -> NoReturn:
+def _dry_run(book: Runbook, args: RunbookRunArguments) -> NoReturn:
     from zkprov.cli.runbook import show
-    from zkprov.cli.runbook.run import timeline_of
+    from zkprov.cli.runbook.run import Preview, timeline_of
+    from zkprov.cli.runbook.trial import try_timer
 
+    selection = args.runbook.selection
     try:
         inventory: Inventory | None = inventory_for(book, selection)
     except NoEnsemble:
-        if selection.ensemble:
+        if selection.ensemble or args.scheduled:
             raise
         inventory = None  # without an ensemble, there are no measured durations
-    timeline = timeline_of(book, inventory)
-    if output == "json":
+    preview = Preview(book)
+    timeline = timeline_of(book, inventory, preview)
+    if args.output == "json":
         print_json(timeline)
     else:
         show.timeline(timeline, book)
         show.planned_changes(timeline.changes, book)
+    if args.scheduled and inventory is not None:
+        exit_with(try_timer(book, inventory, timeline, preview))
     # a refusal is about the present state, not about the window, so it does not count here
     exit_with(ExitCode.NOT_HEALTHY if timeline.unplaced else ExitCode.DONE)
 
@@ -354,13 +360,14 @@ class RunbookScheduleArguments(NamedTuple):
 @click.option(
     "--print", "print_files", is_flag=True, required=True, help="Print the files; zkprov does not install them."
 )
-@click.option("--cron", is_flag=True, help="Print a line for /etc/cron.d instead of systemd units.")
+@click.option("--cron", is_flag=True, help="Print a file for /etc/cron.d instead of systemd units.")
 @click.option("--user", help="User that runs the runbook. [default: you]")
 @pass_arguments(RunbookScheduleArguments)
 def schedule(args: RunbookScheduleArguments) -> None:
     """Print a systemd timer that runs a runbook unattended.
 
-    The timer starts zkprov often, and zkprov runs the steps only while a window is open. With --cron, print a line for cron.
+    The timer starts zkprov often, and zkprov runs the steps only while a window is open. A second service tries the same
+    command once, without a change. With --cron, print a file for cron.
     """
     from zkprov.cli.runbook.timer import print_timer, timer_command
     from zkprov.runbooks.select_run import check_has_window

@@ -20,19 +20,20 @@ import msgspec
 from zkprov.cli.common.signal_handler import SignalHandler
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.runbook.verbs import verbs
-from zkprov.cli.running.journal import open_journal
+from zkprov.cli.running.journal import journal_path, open_journal
 from zkprov.cli.running.notified_commands import from_any_folder
 from zkprov.ensemble.operator import operator_name
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestion
+from zkprov.plan.plan import Plan
 from zkprov.reports import terminal
 from zkprov.reports.plan.summary import summary_lines
 from zkprov.reports.plan.text import plan_lines
 from zkprov.reports.run.progress import following_change
 from zkprov.reports.text import show_error
 from zkprov.runbooks import timeline as timelines
-from zkprov.runbooks.commands import zkprov_command_line
+from zkprov.runbooks.commands import change_output, zkprov_command_line
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.lock import StillRunning, is_running, locked
 from zkprov.runbooks.notify import AlreadyNotified, TimerCall
@@ -68,7 +69,7 @@ def run_runbook(book: Runbook, file: Path, inventory: Inventory, call: RunbookCa
     stop_signal = SignalHandler(give_up=False)
     new_ensemble = partial(surroundings().ensemble, inventory, SURVEY_S)
     with open_records() as records:
-        folder = _runbooks_folder(records)
+        folder = runbooks_folder(records)
         try:
             with locked(folder, book.name, inventory.ensemble, inventory.path, operator) as lock:
                 runner = RunbookRunner(
@@ -104,7 +105,7 @@ def run_runbook(book: Runbook, file: Path, inventory: Inventory, call: RunbookCa
             raise
 
 
-def _runbooks_folder(records: Records) -> Path:
+def runbooks_folder(records: Records) -> Path:
     return records.journal.path.parent / "runbooks"
 
 
@@ -160,7 +161,7 @@ def open_records() -> Iterator[Records]:
 
 def with_killed_runs_stopped(records: Records, runs: list[RunbookRecord]) -> list[RunbookRecord]:
     """The runs, shown as stopped if their process was killed, which could not record that itself."""
-    folder = _runbooks_folder(records)
+    folder = runbooks_folder(records)
 
     def corrected(run: RunbookRecord) -> RunbookRecord:
         if run.state is not State.RUNNING or is_running(folder, run.runbook, run.ensemble, run.inventory):
@@ -171,23 +172,34 @@ def with_killed_runs_stopped(records: Records, runs: list[RunbookRecord]) -> lis
     return [corrected(run) for run in runs]
 
 
-def timeline_of(book: Runbook, inventory: Inventory | None) -> timelines.Timeline:
+def timeline_of(book: Runbook, inventory: Inventory | None, preview: Preview) -> timelines.Timeline:
     """When each step would run, with the durations from this machine's journal, and the plans of its changes."""
     with open_journal() as journal:
-        journal_path = journal.path
         timeline = timelines.timeline_of(book, verbs(), journal, inventory, datetime.now(UTC))
     if inventory is None:
         return timeline
-    stopping = SignalHandler(give_up=False, first="nothing was changed", changes=False)
+    target = ("-i", inventory.path, "-E", inventory.ensemble)
+    changes = planned_changes(book, verbs(), target, preview.run, summary_lines)
+    return msgspec.structs.replace(timeline, changes=changes)
 
-    def run(words: list[str]) -> ProgramResult:
-        command = zkprov_command_line(words, journal_path)
+
+class Preview:
+    """Runs commands of zkprov that change nothing. `plans`: those that the commands have printed."""
+
+    def __init__(self, book: Runbook) -> None:
+        self._again = Suggestion(f"zkprov runbook run --dry-run {shlex.quote(book.place)}")
+        self.stop = SignalHandler(give_up=False, first="nothing was changed", changes=False).stop
+        self.plans: list[Plan] = []
+
+    def run(self, words: list[str]) -> ProgramResult:
+        command = zkprov_command_line(words, journal_path())
         environment = for_zkprov(os.environ)
-        ended = run_child(command, stop=stopping.stop, environment=environment, show=False, zkprov_command=words[0])
-        if stopping.stop.is_set():
-            again = f"zkprov runbook run --dry-run {shlex.quote(book.place)}"
-            raise InterruptedRun("stopped by a signal", remedy=Suggestion(again))
+        ended = run_child(command, stop=self.stop, environment=environment, show=False, zkprov_command=words[0])
+        self.raise_if_interrupted()
+        if plan := change_output(ended.output).plan:
+            self.plans.append(plan)
         return ended
 
-    changes = planned_changes(book, verbs(), ("-i", inventory.path, "-E", inventory.ensemble), run, summary_lines)
-    return msgspec.structs.replace(timeline, changes=changes)
+    def raise_if_interrupted(self) -> None:
+        if self.stop.is_set():
+            raise InterruptedRun("stopped by a signal", remedy=self._again)

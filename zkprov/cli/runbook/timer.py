@@ -1,7 +1,8 @@
-"""Prints the systemd units or the cron line of `runbook schedule`."""
+"""Prints the systemd units or the cron file of `runbook schedule`."""
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 from pathlib import Path
@@ -11,11 +12,15 @@ import click
 from zkprov.cli.common.output import warn
 from zkprov.cli.options.config_file import VARIABLE, path_in_use
 from zkprov.cli.running.journal import named_journal
+from zkprov.limited_read import read_text
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.limits import SYSTEM_FILE
 from zkprov.model.text.shell import shell_command
 from zkprov.runbooks import schedule
 from zkprov.runbooks.document import Runbook
 from zkprov.system.environment import for_zkprov
+
+SELINUX_MODE = Path("/sys/fs/selinux/enforce")
 
 
 def timer_command(file: Path, values: tuple[str, ...], inventory: Inventory) -> list[str]:
@@ -34,25 +39,51 @@ def print_timer(book: Runbook, inventory: Inventory, command: list[str], user: s
     """Print the files that run the command as `user`, in the present folder."""
     # the timer's user may have another configuration file
     config_file = path_in_use(click.get_current_context()) or os.devnull
-    environment = schedule.timer_environment(for_zkprov(os.environ) | {VARIABLE: config_file})
+    environment = schedule.timer_environment(for_zkprov(os.environ) | {VARIABLE: config_file}, for_cron=cron)
     unit = f"{book.name}-{inventory.ensemble}"
+    _warn_of_gaps(book, environment, unit)
 
+    folder = str(Path.cwd())
+    if cron:
+        text = schedule.cron(command, folder, user, unit, environment)
+        click.echo(f"# {schedule.cron_file(unit)}\n{text}", nl=False)
+        trial = schedule.cron_trial(command, folder, user, unit, environment)
+        click.echo(f"next   {trial}    # tries it, and changes nothing", err=True)
+        return
+    _warn_of_selinux(command[0])
+    for name, text in schedule.systemd(unit, command, folder, user, environment).items():
+        click.echo(f"# /etc/systemd/system/{name}\n{text}")
+    trial = shell_command("systemctl start zkprov-{}.trial.service", unit)
+    enable = shell_command("systemctl enable --now zkprov-{}.timer", unit)
+    click.echo(
+        "# The trial changes nothing. To read it: " + shell_command("journalctl -eu zkprov-{}.trial.service", unit)
+    )
+    click.echo(f"# then: systemctl daemon-reload && {trial} && {enable}")
+
+
+def _warn_of_gaps(book: Runbook, environment: schedule.TimerEnvironment, unit: str) -> None:
     if environment.withheld:
         names = ", ".join(environment.withheld)
-        warn(f"not printed, because they may be secret: {names}")
+        warn(f"not printed, because they may be secret or do not fit: {names}")
         click.echo(f"next   write them into {schedule.secrets_file(unit)} (mode 0600), as NAME='value' lines", err=True)
     if "SSH_AUTH_SOCK" in environment.plain:
         warn("the ssh agent must still run when the timer does, or give ssh a key file")
+    if "KRB5CCNAME" in environment.plain and "KRB5_CLIENT_KTNAME" not in environment.plain:
+        warn("your Kerberos ticket will expire; if zkprov needs it, set KRB5_CLIENT_KTNAME")
     if visible_secrets := ", ".join(sorted(book.secret & book.given.keys())):
         warn(f"ps will show the address in --set {visible_secrets}")
         click.echo("next   write `notify: {env: ZKPROV_NOTIFY}`, and set that variable", err=True)
     if book.notify is None:
         warn("the runbook has no `notify`, so failed runs are not reported")
 
-    folder = str(Path.cwd())
-    if cron:
-        click.echo(schedule.cron(command, folder, user, unit, environment), nl=False)
+
+def _warn_of_selinux(program: str) -> None:
+    """SELinux judges the file to which a link leads."""
+    file = Path(program).resolve()
+    if not any(file.is_relative_to(home) for home in ("/home", "/var/home", "/root")):
         return
-    for name, text in schedule.systemd(unit, command, folder, user, environment).items():
-        click.echo(f"# /etc/systemd/system/{name}\n{text}")
-    click.echo("# then: " + shell_command("systemctl enable --now zkprov-{}.timer", unit))
+    with contextlib.suppress(OSError):
+        if read_text(SELINUX_MODE, SYSTEM_FILE).strip() == "1":
+            warn(f"SELinux may forbid systemd to start a program in a home folder: {file}")
+            click.echo("next   install zkprov as root with PIPX_HOME=/opt/pipx PIPX_BIN_DIR=/usr/local/bin", err=True)
+            click.echo("       then print the timer again, with /usr/local/bin/zkprov", err=True)

@@ -15,6 +15,7 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.ensemble import lock
+from zkprov.ensemble.acls import IMPOSSIBLE_ZNODE_VERSION
 from zkprov.ensemble.ledger.approvals import LedgerApprovals
 from zkprov.ensemble.ledger.protection import close_ledger, protected_since
 from zkprov.ensemble.ledger.requests import LedgerRequests
@@ -196,6 +197,13 @@ class Ledger:
             return ()
         with self._requests.translating_errors(LEDGER):
             return self._requests.retry(lambda: close_ledger(self._client, self.acl, ours))
+
+    def check_writable(self) -> None:
+        """Raises `NotAllowed` if the ledger exists, and this session may not write it. Nothing is changed."""
+        from kazoo.exceptions import BadVersionError, NoNodeError
+
+        with contextlib.suppress(BadVersionError, NoNodeError), self._requests.translating_errors(LEDGER):
+            self._requests.ask(lambda: self._client.set_async(LEDGER, b"", IMPOSSIBLE_ZNODE_VERSION))
 
     def is_run_trusted(self, ours: Set[Identity]) -> bool:
         """Whether the run in the ledger was written after the ACLs were closed, so that only a client with rights can have written it."""

@@ -79,14 +79,14 @@ def remedy_for_blocker(blocker: ReconfigBlocker, ensemble: Ensemble) -> Remedy:
         case Rejection.DISABLED:
             return ENABLE_RECONFIG
         case Rejection.NO_RIGHT:
-            return _how_to_become_super_user(ensemble)
+            return how_to_become_super_user(ensemble)
         case Rejection.NOT_AUTHENTICATED:
             return GIVE_PASSWORD
         case _:
             return STATUS
 
 
-def _how_to_become_super_user(ensemble: Ensemble) -> Remedy:
+def how_to_become_super_user(ensemble: Ensemble) -> Remedy:
     host = ensemble.inventory.hosts[0]
     if host.client_sasl and host.sasl_super and not host.super_dn:
         return (

@@ -85,6 +85,10 @@ class Service(Protocol):
         """Whether the operator's hooks, playbooks or commands take part in a stop or a start."""
         return False
 
+    def check_ansible(self) -> None:
+        """Try whether a playbook can become root on the host, if playbooks run there. Raises `NotHealthyError`."""
+        return
+
     def check_can_return(self, *, reboots: bool) -> None:
         """Try the ways to the host that only the time after a stop needs. Raises `NotHealthyError`."""
         return

@@ -72,7 +72,10 @@ class SshService(Service):
         has_hook = any(map(self._plays.has_hook_playbook, HOOKS_WHILE_STOPPED))
         needs_ansible = reboots or has_hook or self._needs_playbook("start")
         if needs_ansible and not self._needs_playbook("stop"):
-            self._plays.run("reach")
+            self.check_ansible()
+
+    def check_ansible(self) -> None:
+        self._plays.run("reach")
 
     def _needs_playbook(self, phase: str) -> bool:
         return False

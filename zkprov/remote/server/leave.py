@@ -185,6 +185,7 @@ def detach(arguments: Dict[str, Any]) -> None:
         systemctl("disable", "--quiet", "--now", os.path.basename(timer))
         remove_tree(timer)
         remove_tree(service_of(timer))
+        remove_tree(os.path.splitext(timer)[0] + ".trial.service")
 
     if unit and arguments["is_member"]:
         return_to_plain_start(unit)

@@ -278,3 +278,13 @@ def test_the_advice_leads_to_a_removed_server_with_the_last_data(layout: str, re
     expect(scene, advice(scene, "--dead"), 3, "no member has any data left, but zk1 has")
     expect(scene, advice(scene, "--data-of zk1"), 0)
     assert serves_write(scene, write)
+
+
+@pytest.mark.parametrize("layout", ["healthy", "adopted"])
+@pytest.mark.parametrize("old", ["zk1, zk2", "zk1, zk2, zk3"])
+def test_the_advice_leads_out_if_stopped_members_have_a_former_configuration(layout: str, old: str) -> None:
+    grown = f"{layout} 3|spare zk4, zk5|back up {old}|add zk4|add zk5|wait 1h|crash zk1, zk2, zk3, zk4, zk5"
+    scene = scene_of(f"{grown}|partition zk1|partition zk2|restore {old}|crash {old}|mend|status")
+    write = scene["zk5"].data.last
+    expect(scene, advice(scene, "recover"), 0)
+    assert serves_write(scene, write)

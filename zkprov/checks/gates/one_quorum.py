@@ -13,8 +13,8 @@ from zkprov.checks.cluster.server_reports import client_of, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
-from zkprov.checks.gates.outsiders import suggest_ending_rivals
 from zkprov.checks.gates.rendered_config import joiner_config
+from zkprov.checks.gates.rivals import suggest_ending_rivals
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Unanswered, Undecided, Verdict, gate_result, listed
 from zkprov.model.cluster.members import Members

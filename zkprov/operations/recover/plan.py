@@ -12,7 +12,7 @@ from itertools import combinations, islice
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
-from zkprov.checks.cluster.electorate import configs_on_disk
+from zkprov.checks.cluster.electorate import configs_on_disk, servers_of
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import our_ids_in
 from zkprov.checks.cluster.topology import Topology
@@ -22,6 +22,7 @@ from zkprov.checks.copies.contradiction import why_not_lost
 from zkprov.checks.copies.copy import Copy, CopyKind, has_empty_disk, newest_on
 from zkprov.checks.copies.dropped import lost_by_election
 from zkprov.checks.copies.table import copies_table, describe_surplus
+from zkprov.checks.gates.rivals import has_quorum_of_old_disks
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
@@ -45,6 +46,7 @@ from zkprov.operations.recover.kept_copy import choose_copy
 from zkprov.operations.recover.unusable_disks import RECOVER, refuse_damaged, refuse_half_disk, refuse_unread
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import refuse_for_state
+from zkprov.proof import prove
 from zkprov.proof.possible_configs import ServerUnderProof
 
 STATUS = Suggestion("zkprov status", "shows all servers")
@@ -125,7 +127,7 @@ class _RecoveryPlanner:
         ready = sorted([*self.voters, *alive], key=lambda copy: copy.line.id)
         if not self.base.quorums.contains_quorum(frozenset(copy.line.id for copy in ready)):
             return None
-        if not alive and self._would_start_lose_writes():
+        if not alive and (self._would_start_lose_writes() or self._could_start_split()):
             return None
 
         evidence = [str(self._survivor(copy)) for copy in self.voters]
@@ -142,6 +144,9 @@ class _RecoveryPlanner:
             next=(*(steps or suggest_reaching([copy.name for copy in alive])), STATUS),
             exit_code=ExitCode.NOT_HEALTHY,
         )
+
+    def _could_start_split(self) -> bool:
+        return has_quorum_of_old_disks(self.topology, prove.prove(servers_of(self.topology)))
 
     def _would_start_lose_writes(self) -> bool:
         """Whether the voters would elect a leader without the writes of a member, or of the disk that the operator names."""

@@ -19,7 +19,7 @@ from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.outsiders import suggest_clearing_former
+from zkprov.checks.gates.rivals import suggest_clearing_former
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict

@@ -1,4 +1,4 @@
-"""Advice about hosts that are no members and do not serve, but whose files let them vote."""
+"""Advice about servers that do not serve, but could elect a second leader: outsiders, and members with old disks."""
 
 from __future__ import annotations
 
@@ -12,23 +12,33 @@ from zkprov.model.survey.facts import ServerFacts
 from zkprov.proof import prove
 
 FENCE = Suggestion("zkprov heal --plan", "shows how to fence the servers outside the ensemble")
-CHOOSE = manual_step("find out which of the two sets has your data; the next step keeps the members")
 
 
 def suggest_ending_rivals(topology: Topology, proof: prove.ProofResult) -> Suggestions:
-    """What to do if such hosts could elect a second leader. Empty if that needs a member, whose files are then wrong."""
+    """What to do about the counterexample. Empty if a member's zoo.cfg is wrong, which another gate explains."""
+    if former := suggest_clearing_former(topology):
+        return former
+    if has_quorum_of_old_disks(topology, proof):
+        return (Suggestion("zkprov recover", "some members have old disks; this rebuilds from the newest one"),)
+
     members = {facts.name for facts in topology.members}
     sides = [{one.server for one in side.servers} for side in proof.witness.sides] if proof.witness else []
     names = {name for side in sides if side.isdisjoint(members) for name in side}
     rivals = [facts for facts in _outsiders(topology) if facts.name in names]
     has_data = not all(map(has_empty_disk, rivals))
-    if former := suggest_clearing_former(topology):
-        return former
-    if not has_data:
-        return _suggest_clearing(rivals)
-    if _has_quorum(topology) and proof.verdict is prove.Verdict.UNSAFE:
+    if has_data and _has_quorum(topology) and proof.verdict is prove.Verdict.UNSAFE:
         return (FENCE,)
-    return CHOOSE, *_suggest_clearing(rivals)
+    return _suggest_clearing(rivals)
+
+
+def has_quorum_of_old_disks(topology: Topology, proof: prove.ProofResult) -> bool:
+    """Whether no server serves, and members could elect a second leader with a former dynamic configuration."""
+    live = topology.live
+    if live is None or _has_quorum(topology) or proof.verdict is not prove.Verdict.UNSAFE or proof.witness is None:
+        return False
+    configs = {facts.name: config_on_disk(facts) for facts in topology.members if not facts.is_recreated}
+    old = {name for name, own in configs.items() if own is not None and 0 < own.version < live.version}
+    return any(all(one.server in old for one in side.servers) for side in proof.witness.sides)
 
 
 def suggest_clearing_former(topology: Topology) -> Suggestions:
@@ -44,7 +54,11 @@ def _suggest_clearing(hosts: Sequence[ServerFacts]) -> Suggestions:
     if not hosts:
         return ()
     names = ", ".join(facts.name for facts in hosts)
-    return (manual_step(f"stop ZooKeeper on {names}, and move zoo.cfg and the data aside: only members may vote"),)
+    clear = manual_step(f"stop ZooKeeper on {names}, and move zoo.cfg and the data aside: only members may vote")
+    if all(map(has_empty_disk, hosts)):
+        return (clear,)
+    choose = manual_step(f"make sure that you want to keep the data of the members, and not that of {names}")
+    return choose, clear, manual_step("later, salvage can find the writes that only the moved data has")
 
 
 def _outsiders(topology: Topology) -> list[ServerFacts]:

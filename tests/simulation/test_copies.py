@@ -190,13 +190,20 @@ def test_the_operator_chooses_the_part_of_the_backup_of_a_heal() -> None:
             for rebuild in REBUILDS
         ),
         (f"{REPLACED}|start zk1|wait 30s|cut off zk1", "zk2 zk3 zk4", "zkprov retired attest 1 --wiped --reason seen"),
-        (f"{FIVE_NEW}|power off zk4|wait 20s", "zk5", f"{HEAL} --fenced zk4 --reason off"),
+        (f"{FIVE_NEW}|power off zk4|wait 20s", "zk1 zk2 zk3 zk5 zk6 zk7 zk8", f"{HEAL} --fenced zk4 --reason off"),
     ],
 )
 def test_a_port_test_without_a_result_confirms_nothing(faults: str, asked: str, command: str) -> None:
     scene = scene_of(faults)
     scene.play(*(f"withhold reachability of {host} lost" for host in asked.split()))
     expect(scene, command, 4, "gave no result for its election port")
+
+
+def test_one_host_without_a_result_does_not_block_a_recovery() -> None:
+    scene = scene_of("healthy 5|power off zk2, zk3, zk4|wait 30s|withhold reachability of zk5 lost")
+    write = scene["zk5"].data.last
+    scene.play(f"zkprov recover {DEAD} --dead zk4=x")
+    assert serves_write(scene, write)
 
 
 @pytest.mark.parametrize("fate", ["destroyed", "wiped"])

@@ -23,18 +23,18 @@ def open_election_ports(ensemble: Ensemble, copies: Copies) -> dict[str, str]:
     """The name of a copy that was not read → a host from which its election port accepts connections.
 
     A port that is not open proves nothing, because the network may be split.
-    Raises NotHealthyError if a host gives no result for a port that no other host has found open.
+    Raises NotHealthyError if hosts were asked about a port, and none gave a result.
     """
     tried = _try_election_ports(ensemble, copies)
-    seen_from = {name: host for name, host, outcome in tried if outcome == LinkOutcome.OPEN}
-    for name, host, outcome in tried:
-        if outcome is None and name not in seen_from:
+    with_result = {name for name, _, outcome in tried if outcome is not None}
+    for name, host, _ in tried:
+        if name not in with_result:
             raise NotHealthyError(
                 f"cannot determine whether it runs: {host} gave no result for its election port",
                 place=name,
-                remedy=f"run the command again; {host} must answer over SSH, and its lookups of names must not hang",
+                remedy=f"run the command again; if DNS is down, first add the servers to /etc/hosts on {host}",
             )
-    return seen_from
+    return {name: host for name, host, outcome in tried if outcome == LinkOutcome.OPEN}
 
 
 def possibly_open_election_ports(ensemble: Ensemble, copies: Copies) -> set[str]:

@@ -295,3 +295,12 @@ def test_the_advice_leads_out_if_stopped_members_have_a_former_configuration(lay
     write = scene["zk5"].data.last
     expect(scene, advice(scene, "recover"), 0)
     assert serves_write(scene, write)
+
+
+@pytest.mark.parametrize("command", ["status", "zkprov recover", "zkprov restart --only zk1"])
+def test_no_start_with_an_overwritten_file_is_advised_beside_an_unfinished_run(command: str) -> None:
+    unfinished = "adopted 3|spare zk4|add zk4|after step 1: kill"
+    scene = scene_of(f"{unfinished}|crash zk1, zk2|overwrite zk1, zk2|wait 30s|{command}")
+    assert scene.last.commands[0] == "adopt", scene.last
+    scene.play("zkprov adopt")
+    assert scene.world.leaders

@@ -7,6 +7,7 @@ from enum import StrEnum
 from functools import partial
 
 from zkprov.checks.changes.silent_quorum import SILENT_HOSTS, SilentQuorum, silent_quorum
+from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, overwritten
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
@@ -191,6 +192,8 @@ def ways_to_quorum(
         elif server_id in left_to_run:
             parts[server_id] = MemberState.WAITS
     startable = ids_with(parts, MemberState.STARTABLE)
+    if startable and overwritten(topology):
+        return ways_without_start(topology) or (REPAIR_ZOO_CFG,)
     if startable and (silent := silent_quorum(topology, live, recorded)):
         despite_silence = ways_despite_silence(topology, silent, startable)
         return manual_step(silent.summary), *despite_silence, *ways_without_start(topology)

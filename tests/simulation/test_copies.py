@@ -304,3 +304,9 @@ def test_no_start_with_an_overwritten_file_is_advised_beside_an_unfinished_run(c
     assert scene.last.commands[0] == "adopt", scene.last
     scene.play("zkprov adopt")
     assert scene.world.leaders
+
+
+def test_an_observer_loads_the_backup_if_no_voter_is_left() -> None:
+    scene = scene_of("healthy 3 observers 1|zkprov backup create --data-of zk4|power off zk1, zk2, zk3|wait 30s")
+    expect(scene, f"zkprov backup restore BACKUP --dead zk1=x {DEAD}", 0, "zk4 becomes a voter")
+    assert scene.stage.members() == "{4}"

@@ -55,6 +55,9 @@ class Clearing(NamedTuple):
     def notes(self, first: Copy, base: Members) -> list[str]:
         """What the plan says about servers that do not come back as they were."""
         notes = superseded_notes(self.cleared, base)
+        if first.kind is not CopyKind.VOTER:
+            way_back = "once the others vote, use set-role or remove-node to change that"
+            notes.append(f"{first.name} becomes a voter; {way_back}")
         for copy in (copy for copy in self.cleared if copy != first):
             if not copy.is_member:
                 notes.append(f"{copy.name} is no member today; it is not added")

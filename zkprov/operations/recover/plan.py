@@ -217,8 +217,6 @@ class _RecoveryPlanner:
         lower = [copy.name for copy in self.copies.members if copy.is_reachable and copy.line.id < kept.line.id]
         if lower and kept.host and kept.host.quorum_sasl:
             yield f"with quorum SASL, {', '.join(lower)} may need a zkprov_id above {kept.line.id} to join again"
-        if kept.kind is not CopyKind.VOTER:
-            yield f"{kept.name} becomes a voter; once the others vote, use set-role or remove-node to change that"
 
     def _refuse_groups(self) -> Refusal | None:
         """Refuse to rebuild an ensemble with quorum groups, and name the servers that would complete a quorum."""

@@ -18,6 +18,7 @@ from zkprov.checks.copies.copy import Copy, CopyKind
 from zkprov.checks.copies.table import copies_table
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
@@ -120,10 +121,10 @@ class _RestorePlanner:
             return clearing
 
         returning = sorted((copy for copy in clearing.cleared if copy.is_member), key=order_of_start)
-        if not returning or not returning[0].line.votes:
+        if not returning:
             return Refusal(
                 Rule.ASK_EVERY_SERVER,
-                "no voter is left that could load the backup.",
+                "no member is left that could load the backup.",
                 evidence=tuple(map(str, clearing.gone)),
                 next=(
                     manual_step(
@@ -135,7 +136,8 @@ class _RestorePlanner:
         if refusal := _refuse_unreadable(first, self.request) or _refuse_without_space(returning, self.request):
             return refusal
 
-        proof = prove_one_quorum(self.health.topology, first.line, clearing, request.again)
+        founder = first.line.with_role(Role.PARTICIPANT)
+        proof = prove_one_quorum(self.health.topology, founder, clearing, request.again)
         if isinstance(proof, Refusal):
             return proof
         unmeasured = [copy.name for copy in returning if copy.name not in request.free]
@@ -145,7 +147,7 @@ class _RestorePlanner:
         return Recovery(
             ensemble=self.inventory.ensemble,
             base=self.base,
-            founder=first.line,
+            founder=founder,
             host=first.name,
             survivors=(),
             gone=clearing.gone,

@@ -310,3 +310,10 @@ def test_an_observer_loads_the_backup_if_no_voter_is_left() -> None:
     scene = scene_of("healthy 3 observers 1|zkprov backup create --data-of zk4|power off zk1, zk2, zk3|wait 30s")
     expect(scene, f"zkprov backup restore BACKUP --dead zk1=x {DEAD}", 0, "zk4 becomes a voter")
     assert scene.stage.members() == "{4}"
+
+
+def test_the_advice_leads_to_a_joiner_with_the_last_data() -> None:
+    scene = scene_of("adopted 3|spare zk4|add zk4|after step 1: kill|power off zk1, zk2, zk3|wait 30s")
+    write = scene["zk4"].data.last
+    scene.play("rescue")
+    assert serves_write(scene, write)

@@ -88,9 +88,9 @@ def _newest_without_session(survey: Survey) -> Members | None:
 
 
 def configs_of_removed(survey: Survey) -> list[Members]:
-    """The committed configurations on the disks of servers that they do not name, if their members are in the inventory.
+    """The committed configurations on the disks of servers that they do not name.
 
-    A removed server follows the leader until it is stopped, so it may be the last one with any data.
+    A removed server or a joiner follows the leader, so it may be the last one with any data.
     """
     listed = [facts for facts in survey.servers if "inventory" in facts.known_as]
     configs = []
@@ -99,6 +99,6 @@ def configs_of_removed(survey: Survey) -> list[Members]:
         on_disk = config_on_disk(facts)
         if disk is None or on_disk is None or disk.my_id is None or member_at(on_disk, facts):
             continue
-        if disk.has_data and on_disk.version and any(member_at(on_disk, other) for other in listed):
+        if disk.has_data and on_disk.version:
             configs.append(on_disk)
     return configs

@@ -312,6 +312,7 @@ class CheckedStage(SimulatedStage):
         """Until the backup is loaded, as after an abort, no write may be lost. From then on, `restored` judges them."""
         if act.startswith("backup-restore "):
             self._may_lose_writes = True
+            self._kept_writes = KeptWrites()
             restored.note_loaded()
         elif act.startswith("start "):
             restored.note_started()
@@ -517,7 +518,8 @@ def _kind_of(words: Sequence[str]) -> str:
 def _kept_by(outcome: CommandOutcome, with_data: Collection[str]) -> Collection[str]:
     """The machines whose data the command promises to keep; none if it is no repair, or only continues one."""
     if outcome.name == "heal" and outcome.plan is not None and outcome.plan.split is not None:
-        return _kept_side(outcome)
+        has_only_tried_backup = outcome.failed_step is not None and outcome.failed_step.step == 1
+        return () if has_only_tried_backup else _kept_side(outcome)
     if outcome.name != "recover":
         return ()
     if OLDER_DATA in outcome.words:

@@ -27,8 +27,8 @@ from ..process.java_options import public_flags, started_options
 from ..process.programs import answer_of
 from ..process.server_processes import ServerCommand, bytes_read, java_started_at, list_server_commands
 from ..process.tcp_peers import connected, established, sockets_of
-from ..start.at_boot import NAMES_CONTAINERS, may_start_at_boot
 from .answer_budget import AnswerBudget
+from .at_boot import NAMES_CONTAINERS, boot_properties, may_start_at_boot, unit_starts_at_boot
 from .host_commands import read_unit, start_unit_query
 from .host_facts import MOST_FENCE_BYTES, FileSurvey, record
 from .volatile_places import volatile_places
@@ -264,8 +264,13 @@ def supervision_of(
     if not is_running(inspected):
         return {}
     if container["unit"]:
-        return {"unit": container["unit"] + ".service", "starts_at_boot": unit.get("file") != "disabled"}
-    return {"starts_at_boot": policy_of(inspected) != "no" or may_start_at_boot(NAMES_CONTAINERS)}
+        name = container["unit"] + ".service"
+        return {
+            "unit": name,
+            "starts_at_boot": unit.get("file") != "disabled" or unit_starts_at_boot(boot_properties(name)),
+        }
+    has_policy = policy_of(inspected) in ("always", "unless-stopped")
+    return {"starts_at_boot": has_policy or may_start_at_boot(NAMES_CONTAINERS)}
 
 
 def source_of_volume(runtime: str, name: str, inspected: "Optional[Dict[str, Any]]") -> str:
@@ -304,7 +309,7 @@ def read_server(
         "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir) if path != os.devnull},
         "config_room": config_space_at(os.path.dirname(zoo_cfg)) if files.is_on_host(zoo_cfg) else None,
         "without_inodes": without_inodes(
-            [path for path in (data_dir, data_log_dir, zoo_cfg) if files.is_on_host(path)]
+            [path for path in (data_dir, data_log_dir, os.path.dirname(zoo_cfg)) if files.is_on_host(path)]
         ),
         "unwritten": last_failed_write(wanted["log"], time.time()) if files.is_on_host(wanted["log"]) else None,
         "connected": peers_of(own, wanted["ports"], inspected),

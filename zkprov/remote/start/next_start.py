@@ -15,6 +15,7 @@ from ..logins.names import LOGIN_CONFIG, jaas_path, login_properties, properties
 from ..problem import Problem
 from ..process.java import memory_kb
 from ..process.server_processes import unit_of
+from ..read.at_boot import NAMES_SERVER, may_start_at_boot
 from ..read.jvm import describe_flags
 from ..read.volatile_places import volatile_places
 from ..secrets.disclosure import public_flag, public_value
@@ -40,7 +41,6 @@ from .access import (
     why_closed,
     why_no_user_writes,
 )
-from .at_boot import NAMES_SERVER, may_start_at_boot
 from .command import RUNNING_SYSTEMD, StartCommand, content_of
 from .data import read_data
 from .data_settings import read_data_settings

@@ -4,8 +4,8 @@ import os
 
 from ..process.programs import run_program
 from ..process.systemd import parse_properties, systemctl
+from ..read.at_boot import BOOT_PROPERTIES, unit_starts_at_boot
 from ..software.unit_files import service_name, unit_settings
-from .at_boot import BOOT_PROPERTIES, unit_starts_at_boot
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from zkprov.remote.read import at_boot
 from zkprov.remote.read.container_facts import supervision_of
-from zkprov.remote.start import at_boot
 
 OTHER_UNITS = {
     "kafka": "UnitFileState=enabled",
@@ -50,7 +50,8 @@ def test_a_server_without_a_unit_needs_a_line_that_may_start_it(boot_file, line:
 
 
 @pytest.mark.parametrize(
-    ("policy", "line", "starts"), [("always", "", True), ("", "ExecStart=docker compose up -d", True), ("", "", False)]
+    ("policy", "line", "starts"),
+    [("always", "", True), ("", "ExecStart=docker compose up -d", True), ("", "", False), ("on-failure", "", False)],
 )
 def test_a_container_needs_a_restart_policy_or_a_unit(boot_file, policy: str, line: str, starts: bool) -> None:
     boot_file.write_text(line)

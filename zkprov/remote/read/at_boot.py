@@ -38,8 +38,11 @@ def unit_starts_at_boot(shown: "Dict[str, str]", seen: "Sequence[str]" = ()) -> 
     starters = {name for kind in STARTERS for name in shown.get(kind, "").split()}.difference(seen)
     if starters & BOOT_TARGETS:
         return True
-    answers = (systemctl("show", "--property=" + ",".join(BOOT_PROPERTIES), "--", name) for name in starters)
-    return any(unit_starts_at_boot(parse_properties(answer), [*seen, *starters]) for answer in answers)
+    return any(unit_starts_at_boot(boot_properties(name), [*seen, *starters]) for name in starters)
+
+
+def boot_properties(name: str) -> "Dict[str, str]":
+    return parse_properties(systemctl("show", "--property=" + ",".join(BOOT_PROPERTIES), "--", name))
 
 
 def may_start_at_boot(pattern: str) -> bool:

@@ -48,10 +48,6 @@ def test_debians_package_is_warned_until_it_returns_by_itself(make_machines: Mak
         machines[0].shell(f"cp -a /tmp/zookeeper/version-2 {DEBIAN.data_dir}")
         return machines
 
-    def check_is_refused(text: str) -> None:
-        for command in (("check", "--timeout", "20"), RESTART):
-            old.zkprov(*command, timeout_s=300).expect(4, text)
-
     old = Years(with_standalone_snapshot, tmp_path, DEBIAN, 1, known=("3.8.6",))
     [zk1] = old.machines
     [leader] = old.zkprov("status", "--timeout", "20", "--output", "json").json["servers"]
@@ -71,8 +67,9 @@ def test_debians_package_is_warned_until_it_returns_by_itself(make_machines: Mak
     old.wait_until_all_serve()
 
     zk1.shell("echo CLASSPATH=/usr/share/java/gone.jar >>/etc/default/zookeeper")
-    check_is_refused("/usr/share/java/gone.jar")
+    for command in (("check", "--timeout", "20"), RESTART):
+        old.zkprov(*command, timeout_s=300).expect(4, "/usr/share/java/gone.jar")
     zk1.shell("sed -i /gone.jar/d /etc/default/zookeeper")
 
     with zk1.full_disk("/var/lib/zookeeper.config"):
-        check_is_refused("cannot store a new configuration")
+        old.zkprov("check", "--timeout", "20").expect(4, "cannot store a new configuration")

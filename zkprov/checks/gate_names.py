@@ -97,7 +97,7 @@ class Gate(StrEnum):
     zkprov warns if a data disk has less than 1 GiB free, or 5 % of a disk smaller than 20 GiB. The next snapshot and
     log need that space. Below 1 MiB, or if the server's log shows a failed write, zkprov refuses changes.
 
-    The same limits hold for the disk of `zoo.cfg`, where ZooKeeper stores each new configuration. A disk without free
+    A full disk under `zoo.cfg` stops only the changes that need a `reconfig`. A disk without free
     inodes counts as full. zkprov also warns if 30 snapshots have piled up over 14 days without `autopurge`.
     """
     SAME_CONFIG = "same config"

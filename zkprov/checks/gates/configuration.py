@@ -19,6 +19,7 @@ from zkprov.checks.cluster.server_reports import (
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.disk_space import suggest_freeing_disks, why_no_new_config
 from zkprov.checks.gates.members_to_check import (
     NO_RESTARTS,
     CheckedMember,
@@ -357,6 +358,7 @@ def unchangeable_config(topology: Topology) -> Members | None:
 def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
     """Whether the configuration is dynamic. For a change, each member must also be able to write a new one."""
     objections = Objections(topology)
+    full = []
     if topology.live and topology.live.version == 0:
         objections.add(Evidence("", "the configuration is static, and zkprov changes only dynamic ones (R12)"))
     for server, facts in members_to_check(topology, excused):
@@ -366,12 +368,17 @@ def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(
             objections.unknown.append(OutOfReach(facts.name, elsewhere))
         elif not facts.disk.value.reconfig_enabled:
             objections.add(Evidence(facts.name, "reconfigEnabled is not true in its zoo.cfg"))
+        elif why := why_no_new_config(facts.disk.value):
+            full.append(Evidence(facts.name, why))
 
     remedy = Suggestion("zkprov adopt", "make the configuration dynamic")
     closed = members_that_cannot_write_config(topology, excused)
     if closed and purpose is Purpose.CHANGE and not objections.failed:
         objections.extend(Evidence(name, CANNOT_WRITE) for name in closed)
         remedy = open_config_folder(closed)
+    if full and purpose is Purpose.CHANGE and not objections.failed:
+        objections.extend(full)
+        remedy = suggest_freeing_disks(full)
     return gate_result(
         Gate.DYNAMIC,
         objections.failed,

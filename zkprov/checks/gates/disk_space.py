@@ -217,7 +217,7 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
             else:
                 objections.failed += full.evidence
                 failing.append(full)
-        elif why := _why_no_new_file(facts.disk.value):
+        elif why := _why_no_new_file(facts.disk.value, purpose):
             objections.failed.append(Evidence(facts.name, why))
         elif not facts.disk.value.spaces:
             objections.unknown.append(OutOfReach(facts.name, "its free disk space is unknown"))
@@ -225,7 +225,6 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
             warnings += _nearly_full_disks(facts.name, facts.disk.value)
             unpurged += warnings_about_old_files(facts.name, facts.disk.value)
 
-    free_disk = manual_step(f"free that disk on {names_in(objections.failed)}; df -h and df -i show its use")
     result = gate_result(
         Gate.DISK_SPACE,
         objections.failed,
@@ -233,19 +232,35 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
         passed=f"{len(members)} members have free disk space",
         sources=SOURCES,
         required=False,
-        if_failed=suggest_freeing_space(topology, failing[0])[0] if failing else free_disk,
+        if_failed=suggest_freeing_space(topology, failing[0])[0]
+        if failing
+        else suggest_freeing_disks(objections.failed),
         if_unknown=REPEAT if any(full.doubtful for full in full_disks.values()) else READ_DISKS,
     )
     return result.with_warnings(warnings + merged(unpurged))
 
 
-def _why_no_new_file(disk: Disk) -> str:
+def _why_no_new_file(disk: Disk, purpose: Purpose) -> str:
     """Why a member that still logs its writes would fail at its next file; empty if it would not."""
-    if disk.without_inodes:
-        return f"cannot create files: the disk of {disk.without_inodes[0]} has no free inodes"
-    if disk.reconfig_enabled and disk.config_space is not None and disk.config_space.free < FULL:
-        return f"cannot store a new configuration: {_describe([disk.config_space])}"
-    return ""
+    for space in disk.spaces:
+        if space.path in disk.without_inodes:
+            return f"cannot create files: the disk of {space.path} has no free inodes"
+    # a change that needs a reconfig asks the gate `dynamic`
+    return why_no_new_config(disk) if purpose is Purpose.LOOK else ""
+
+
+def why_no_new_config(disk: Disk) -> str:
+    """Why the disk of zoo.cfg has no space for the next `reconfig`; empty if it has."""
+    space = disk.config_space
+    if space is None or not disk.reconfig_enabled:
+        return ""
+    if space.path in disk.without_inodes:
+        return f"cannot store a new configuration: the disk of {space.path} has no free inodes"
+    return f"cannot store a new configuration: {_describe([space])}" if space.free < FULL else ""
+
+
+def suggest_freeing_disks(evidence: Iterable[Evidence]) -> Suggestion:
+    return manual_step(f"free that disk on {names_in(evidence)}; df -h and df -i show its use")
 
 
 def _nearly_full_disks(name: str, disk: Disk) -> list[Evidence]:

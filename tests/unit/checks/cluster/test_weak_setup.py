@@ -79,13 +79,17 @@ def test_a_sound_setup_has_no_warning(name: str) -> None:
     assert status_document(HARMLESS[name].health()).next == []
 
 
-@pytest.mark.parametrize("fault", [{"config_space": DiskSpace("/etc/zk", 0, GIB)}, {"without_inodes": ("/etc/zk",)}])
-def test_a_leader_that_cannot_create_files_stops_changes_but_is_no_incident(fault: dict[str, object]) -> None:
-    made = THREE.having(3, disk=disk_of(3, THREE.live, **fault))
+@pytest.mark.parametrize(
+    ("free", "without_inodes", "stopping"),
+    [(0, (), Gate.DYNAMIC), (GIB, ("/etc/zk",), Gate.DYNAMIC), (GIB, ("/var/lib/zookeeper",), Gate.DISK_SPACE)],
+)
+def test_a_disk_without_space_for_a_file_stops_only_the_changes_that_need_it(free, without_inodes, stopping) -> None:
+    disk = disk_of(3, THREE.live, config_space=DiskSpace("/etc/zk", free, GIB), without_inodes=without_inodes)
+    made = THREE.having(3, disk=disk)
     assert (made.health().condition, made.health().incidents) == ("degraded", ())
-    gate = made.health(Purpose.CHANGE).gate(Gate.DISK_SPACE)
-    assert gate.stops and "/etc/zk" in gate.summary and "zk3" in gate.remedy
-    assert not made.health(Purpose.CHANGE, leaving={3}).gate(Gate.DISK_SPACE).stops
+    [gate] = [gate for gate in made.health(Purpose.CHANGE).gates if gate.stops]
+    assert gate.gate is stopping and gate.remedy.startswith("free that disk on zk3")
+    assert not made.health(Purpose.CHANGE, leaving={3}).gate(stopping).stops
 
 
 def test_a_static_member_needs_no_space_beside_zoo_cfg() -> None:

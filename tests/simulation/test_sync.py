@@ -31,7 +31,8 @@ UPGRADE_WITH_SETTING = ("release 3.8.6", "leader zk3", "edit all release=3.9.5 s
 )
 def test_a_variable_that_cannot_be_applied_is_named(edit: str, command: str, other_edit: str, code: int) -> None:
     outcome = Scene("healthy 3", "own unit zk1, zk2, zk3", f"edit all {edit} {other_edit}", checked=False).play(command)
-    assert outcome.exit_code == code
+    may_be_for_new_servers = edit.startswith("heap")
+    assert outcome.exit_code == (0 if code == 4 and may_be_for_new_servers else code)
     assert f"zkprov_{edit.partition('=')[0]} has no effect" in " ".join(outcome.text.split())
 
 

@@ -414,3 +414,9 @@ class Refusal(msgspec.Struct, frozen=True):
     def __str__(self) -> str:
         rule = f" ({self.rule})" if self.rule else ""
         return f"Refused{rule}: {self.headline}"
+
+
+class Unchanged(msgspec.Struct, frozen=True):
+    """Nothing differs that the command could correct. `notes`: what the operator should know nevertheless."""
+
+    notes: tuple[str, ...]

@@ -9,12 +9,10 @@ import click
 from zkprov.cli.options.general import duration_option, with_options
 from zkprov.cli.options.steps import drain_option, no_backup_option, no_handover_option, season_option
 from zkprov.cli.running.change_command import ChangeDefinition
-from zkprov.cli.running.plan_output import exit_nothing_to_do
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
-from zkprov.cli.running.unfinished_run import check_no_unfinished_run, open_run_of
+from zkprov.cli.running.unfinished_run import open_run_of
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.model.survey.facts import Survey
@@ -43,7 +41,7 @@ class SyncArguments(NamedTuple):
 
 def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
     from zkprov.ensemble.surveys.observation import Decision
-    from zkprov.operations.sync.request import InSync, request_sync
+    from zkprov.operations.sync.request import request_sync
     from zkprov.plan.plan import Refusal
 
     options = change.options(
@@ -55,15 +53,7 @@ def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
     outcome, observation = request_sync(change.ensemble, options, change.made_by, allows_downgrade=args.allow_downgrade)
     if isinstance(outcome, Refusal):
         return Decision(_busy_if_unfinished(outcome, change, observation.survey), observation)
-    if not isinstance(outcome, InSync):
-        return Decision(outcome, observation)
-    for note in outcome.notes:
-        say(f"note: {note}", err=True)
-    if change.output in ("markdown", "json"):
-        # the reader of a document has only stdout, so the notes belong into it
-        of_run = check_no_unfinished_run(change.ensemble, observation.survey, plan=None, needs_lock_now=False)
-        exit_nothing_to_do(change.ensemble, change.output, change.unchanged, remarks=(*outcome.notes, *of_run))
-    return Decision(None, observation)
+    return Decision(outcome, observation)
 
 
 def _busy_if_unfinished(refusal: Refusal, change: ChangeInput, survey: Survey) -> Refusal:

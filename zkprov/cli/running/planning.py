@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.ensemble.surveys.observation import Decision, Observation
     from zkprov.model.survey.facts import Survey
-    from zkprov.plan.plan import Options, Plan, Refusal
+    from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
 
 
 MIN_LOCK_TIMEOUT_S = 1.0
 """What remains of `--lock-timeout` at least. With 0, the run would act as if the operator had not asked it to wait."""
 
-PlanningOutcome: TypeAlias = "Decision[Plan | Refusal | None]"
+PlanningOutcome: TypeAlias = "Decision[Plan | Refusal | Unchanged | None]"
 """The outcome None, like a plan without steps, means that there is nothing to do."""
 
 
@@ -64,7 +64,7 @@ def make_checked_plan(
     """
     from zkprov.ensemble.preflight import check_pythons, hosts_of
     from zkprov.operations.plan_checks import annotate_plan, check_plan
-    from zkprov.plan.plan import Plan, Refusal
+    from zkprov.plan.plan import Plan, Refusal, Unchanged
     from zkprov.terminal.line import working
 
     ensemble = change.ensemble
@@ -80,8 +80,11 @@ def make_checked_plan(
     survey = observation.survey
     if isinstance(outcome, Refusal):
         exit_refused(mention_unfinished_run(ensemble, survey, outcome), change.output)
-    if outcome is None or not outcome.steps:
-        notes = check_no_unfinished_run(ensemble, survey, plan=None, needs_lock_now=False)
+    if not isinstance(outcome, Plan) or not outcome.steps:
+        notes = outcome.notes if isinstance(outcome, Unchanged) else ()
+        for note in notes:
+            say(f"note: {note}", err=True)
+        notes += check_no_unfinished_run(ensemble, survey, plan=None, needs_lock_now=False)
         exit_nothing_to_do(ensemble, change.output, change.unchanged, remarks=notes)
     check_no_unfinished_run(ensemble, survey, outcome, needs_lock_now=needs_lock_now)
 

@@ -20,14 +20,14 @@ from zkprov.operations.add_node.service_draft import ServiceDraft
 from zkprov.operations.member_arguments import live_members
 from zkprov.operations.restart.new_member import refuse_creation, refuse_definitions
 from zkprov.operations.restart.request import request_restart
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
 from zkprov.plan.rules.kept_config import refuse_unfit_container
 from zkprov.plan.rules.new_service import Model, NewContainer, next_line
 
 
 def request_in_containers(
     ensemble: Ensemble, survey: Survey, names: Sequence[str], options: Options, made_by: str | None
-) -> Decision[Plan | Refusal | None] | None:
+) -> Decision[Plan | Refusal | Unchanged | None] | None:
     """Static members get a plan of restarts, or a refusal with the lines to add. None if a `reconfig` must add the hosts."""
     topology = topology_of(survey)
     model = _model_in(ensemble, topology)

@@ -240,21 +240,23 @@ def suggest_applying(hosts: Sequence[HostDrift]) -> Suggestions:
     names = [host.host for host in hosts if host.unapplied]
     if not names:
         return ()
+    keep = manual_step("if these servers are right, give their hosts these values in the inventory")
     places = merged(Evidence(host.host, variable.place) for host in hosts for variable in host.unapplied)
-    edits = [manual_step(f"on {place.server}, set that in {place.what}") for place in places if place.what]
+    edits = [
+        manual_step(f"otherwise, on {place.server}, set the value in {place.what}") for place in places if place.what
+    ]
     restart = Suggestion(f"zkprov restart {' '.join(names)}", "applies what the hosts' files have")
-    return *edits, restart, manual_step("or give the inventory the values that these servers have")
+    return keep, *edits, restart
 
 
 def refuse_unapplied(hosts: Sequence[HostDrift]) -> Refusal | None:
-    """Takes the place of "nothing to do" while a variable has no effect."""
-    evidence = unapplied_lines(hosts)
-    if not evidence:
+    """Takes the place of "nothing to do" while a value that all members need has no effect."""
+    if not any(variable.is_required for host in hosts for variable in host.unapplied):
         return None
     return Refusal(
         rule=Rule.NONE,
         headline="no file that zkprov writes corrects what differs.",
-        evidence=evidence,
+        evidence=unapplied_lines(hosts),
         next=suggest_applying(hosts),
         exit_code=ExitCode.NOT_HEALTHY,
     )

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 import msgspec
 
 from zkprov.checks.changes.effects import settings_not_in_force
+from zkprov.checks.cluster.properties import DECIDE_ON_DATA
 from zkprov.model.disclosure import public_flag
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import InventoryHost, variable_of
@@ -21,11 +22,13 @@ class Unapplied(msgspec.Struct, frozen=True):
 
     `what`: how the running server differs
     `place`: where the operator must set the value; empty if the files have it, so that a restart is enough
+    `is_required`: whether all members need it. Any other value may be meant only for new servers
     """
 
     variable: str
     what: str
     place: str = ""
+    is_required: bool = False
 
     def __str__(self) -> str:
         return f"{self.variable} has no effect: the server {self.what}"
@@ -35,7 +38,7 @@ def unapplied_settings(facts: ServerFacts | None, differing: Collection[str]) ->
     """`differing`: the files that a restart will write."""
     if facts is not None and ZOO_CFG not in differing:
         for key, running, _ in settings_not_in_force(facts):
-            yield Unapplied("zkprov_settings", f"still has {key}={running}")
+            yield Unapplied("zkprov_settings", f"still has {key}={running}", is_required=True)
 
 
 def unapplied_start(
@@ -49,7 +52,8 @@ def unapplied_start(
         if flag == f"-Xmx{host.heap}":
             yield Unapplied("zkprov_heap", f"has {running.heap or 'the default heap'} instead of {flag}", place)
         elif flag != host.jaas_flag or flag in host.jvm_flags:
-            yield Unapplied("zkprov_jvm_flags", f"lacks {public_flag(flag)}", place)
+            is_required = flag.removeprefix("-D").partition("=")[0] in DECIDE_ON_DATA
+            yield Unapplied("zkprov_jvm_flags", f"lacks {public_flag(flag)}", place, is_required)
         elif host.sasl_users:
             yield Unapplied("zkprov_sasl_users", f"lacks {flag}", place)
     for field, value in running.values.items():

@@ -56,7 +56,7 @@ from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.operations.restart.security_rounds import rounds_of
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.system.clock import sleep
@@ -74,10 +74,10 @@ def request_restart(
     options: Options,
     made_by: str | None = None,
     first: Survey | None = None,
-) -> Decision[Plan | Refusal | None]:
+) -> Decision[Plan | Refusal | Unchanged | None]:
     """Plan to restart `servers` (names or ids), or else the outdated members, or else all.
 
-    None if only changed files were asked for, and there are none.
+    `Unchanged` if only changed files were asked for, and there are none.
 
     Without a quorum, the plan only starts those of `servers` that are down. `first`: see `observe`.
 
@@ -131,7 +131,7 @@ def _names_to_restart(observation: Observation, servers: Sequence[str], options:
 
 def _plan(
     ensemble: Ensemble, observation: Observation, servers: Sequence[str], options: Options, made_by: str | None
-) -> Plan | Refusal | None:
+) -> Plan | Refusal | Unchanged | None:
     topology = observation.topology
     only_restarts = not (options.configure or options.reboot)
     names = _names_to_restart(observation, servers, options)
@@ -225,8 +225,10 @@ def _with_notes_on_stop(request: RestartRequest, ensemble: Ensemble, survey: Sur
     return msgspec.structs.replace(request, host_notes=notes)
 
 
-def _with_changed_files(ensemble: Ensemble, health: Health, request: RestartRequest) -> RestartRequest | Refusal | None:
-    """The request for only those members whose files differ, with these files. None if no file differs."""
+def _with_changed_files(
+    ensemble: Ensemble, health: Health, request: RestartRequest
+) -> RestartRequest | Refusal | Unchanged:
+    """The request for only those members whose files differ, with these files."""
     from zkprov.operations.configure.request import find_drift
 
     known = [name for name in request.names if ensemble.inventory.host(name)]
@@ -235,7 +237,7 @@ def _with_changed_files(ensemble: Ensemble, health: Health, request: RestartRequ
     if isinstance(files, Refusal):
         return files
     if not files:
-        return refuse_unapplied(drift.hosts)
+        return refuse_unapplied(drift.hosts) or Unchanged(unapplied_lines(drift.hosts))
 
     members = member_changes(health.topology, drift)
     if refusal := refuse_cut_off(members, CONFIGURE_ALL):

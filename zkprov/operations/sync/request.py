@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import NamedTuple
 
 import msgspec
 
@@ -29,7 +28,7 @@ from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves
 from zkprov.operations.bootstrap.plan import BootstrapPlan
 from zkprov.operations.bootstrap.request import request_bootstrap
-from zkprov.operations.configure.plan import refuse_unapplied
+from zkprov.operations.configure.plan import refuse_unapplied, unapplied_lines
 from zkprov.operations.configure.request import compare_hosts, wanted_release
 from zkprov.operations.local_archives import check_new_hosts
 from zkprov.operations.member_arguments import live_members
@@ -53,20 +52,14 @@ from zkprov.operations.sync.wrong_inventory import (
     refuse_tls_too_early,
 )
 from zkprov.operations.upgrade.request import switch_request
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.readiness import refuse_silence
 
 
-class InSync(NamedTuple):
-    """Nothing differs that a sync could correct. `notes`: what the operator should know nevertheless."""
-
-    notes: tuple[str, ...]
-
-
 def request_sync(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, allows_downgrade: bool = False
-) -> Decision[Plan | Refusal | InSync]:
+) -> Decision[Plan | Refusal | Unchanged]:
     """Plans to make the ensemble match the inventory. Raises `BadInput` for a wrong inventory."""
     inventory = ensemble.inventory
     check_has_voter(inventory)
@@ -101,7 +94,7 @@ def _judge_before_hosts_are_read(inventory: Inventory, observation: Observation)
 
 def _plan(
     ensemble: Ensemble, observation: Observation, request: RestartRequest, *, allows_downgrade: bool
-) -> Plan | Refusal | InSync:
+) -> Plan | Refusal | Unchanged:
     health = observation.status()
     comparison = refuse_unmanageable(health) or _compare_members(ensemble, health)
     if isinstance(comparison, Refusal):
@@ -178,7 +171,7 @@ def _is_downgrade(health: Health, comparison: Comparison) -> bool:
 
 def _request_changes(
     ensemble: Ensemble, observation: Observation, comparison: Comparison, request: RestartRequest
-) -> Plan | Refusal | InSync:
+) -> Plan | Refusal | Unchanged:
     health = observation.status()
     drift = compare_hosts(ensemble, health, comparison.restartable_hosts, release=str(comparison.release or ""))
     files = new_files(health.topology, drift, comparison, with_leavers=False)
@@ -187,7 +180,11 @@ def _request_changes(
     if files == NewFiles() and not comparison.differs and not is_founding:
         remaining = remaining_notes(health.topology, ensemble.inventory, comparison, drift)
         silence = refuse_silence(health.topology, request.options.accepted, COMMAND)
-        return silence or refuse_unapplied(drift.hosts) or InSync((*remaining, *_note_on_health(health)))
+        return (
+            silence
+            or refuse_unapplied(drift.hosts)
+            or Unchanged((*unapplied_lines(drift.hosts), *remaining, *_note_on_health(health)))
+        )
 
     for host in (*comparison.new_hosts, *(ensemble.inventory_host(moved.host) for moved in comparison.moved)):
         check_resolves(ensemble, host)

@@ -21,19 +21,25 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Sequence, Tuple
 
-SIZE = re.compile(r"(-Xm[xsn]|-Xss)(\d+)([kmgtKMGT]?)")
+SIZE = re.compile(r"(\d+|0x[0-9a-f]+)([kmgt]?)")
+HAS_VALUE = re.compile(r"(-Xm[xsn]|-Xss|-D[^=]*|-XX:\w+)=?(.*)")
 UNITS = ("", "k", "m", "g", "t")
 
 
 def meaning_of(flag: str) -> "Tuple[str, object]":
     """The name under which a later flag replaces this one, and its value. Flags such as `-Xlog` add to each other."""
-    size = SIZE.fullmatch(flag.replace("-XX:MaxHeapSize=", "-Xmx"))
-    if size:
-        return size.group(1), int(size.group(2)) * 1024 ** UNITS.index(size.group(3).lower())
     if flag.startswith(("-XX:+", "-XX:-")):
         return flag[len("-XX:+") :], flag
-    name = flag.partition("=")[0] if flag.startswith(("-D", "-XX:")) else flag
-    return name, flag
+    parts = HAS_VALUE.fullmatch(flag.replace("-XX:MaxHeapSize=", "-Xmx"))
+    if not parts:
+        return flag, flag
+    name, value = parts.groups()
+    size = SIZE.fullmatch(value.lower())
+    # a property is a plain number: Java ignores jute.maxbuffer=4m
+    if not size or (size.group(2) and name.startswith("-D")):
+        return name, value
+    digits, unit = size.groups()
+    return name, int(digits, 16 if "x" in digits else 10) * 1024 ** UNITS.index(unit)
 
 
 def compare_flags(wanted: "Sequence[str]", running: "Sequence[str]") -> "Dict[str, Any]":
@@ -53,7 +59,9 @@ def other_java(server: ServerCommand, java: str) -> str:
     running = os.readlink("/proc/%d/exe" % server.pid).replace(" (deleted)", "")
     path = find_java(java) or java
     # after an update of Java, the link in its command leads elsewhere
-    return "" if running == os.path.realpath(path) or os.fsdecode(server.words[0]) == path else running
+    named = find_java(os.fsdecode(server.words[0])) or running
+    is_updated = not os.path.exists(running) or named == path
+    return "" if os.path.realpath(path) == (os.path.realpath(named) if is_updated else running) else running
 
 
 def other_user(server: ServerCommand, user: str) -> str:
@@ -66,7 +74,8 @@ def other_user(server: ServerCommand, user: str) -> str:
 
 
 def other_log_dir(server: ServerCommand, folder: str) -> str:
-    logs = {os.path.dirname(path) for path in open_files(server) if path.endswith((".log", ".out"))}
+    files = [os.path.split(path) for path in open_files(server) if path.endswith((".log", ".out"))]
+    logs = {place for place, name in files if "gc" not in name}
     is_named = any(word.endswith(os.fsencode("=" + folder)) for word in server.words)
     return "" if is_named or os.path.realpath(folder) in logs else min(logs, default="")
 

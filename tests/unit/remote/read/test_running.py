@@ -15,6 +15,8 @@ from zkprov.remote.read.running import compare_flags
         ("-Xmx1g", "-Xmx1000m -Xmx1024M", ""),
         ("-Xmx1g", "-XX:MaxHeapSize=1g", ""),
         ("-Xmx1g", "-Xmx1g -Xmx2g", "-Xmx1g"),
+        ("-XX:MaxMetaspaceSize=256m -Da=0xff", "-XX:MaxMetaspaceSize=256M -Da=255", ""),
+        ("-Da=1024", "-Da=1k", "-Da=1024"),
         ("-Xmx1g -Xmx2g", "-Xmx2g", ""),
         ("-Da=1 -Db=2", "-Da=1 -Db=2 -Da=3", "-Da=1"),
         ("-XX:+UseG1GC", "-XX:+UseG1GC -XX:-UseG1GC", "-XX:+UseG1GC"),

@@ -209,6 +209,7 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
         source = f" (zkprov does not follow {BIND_INTERFACE})"
     timed_out: UnreachableError | None = None
     refused: UnreachableError | None = None
+    unbound: UnreachableError | None = None
     for number, (family, kind, protocol, _, address) in enumerate(entries):
         sock = socket.socket(family, kind, protocol)
         try:
@@ -217,8 +218,11 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
             sock.settimeout(max(0.01, deadline.left_s / remaining))
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _USER_TIMEOUT_MS)
-            if target.bind_address:
-                sock.bind((target.bind_address, 0))
+            if why := _bind(sock, target.bind_address):
+                sock.close()
+                # this says nothing about the host, so it must not look like a dead one
+                unbound = unreachable(target, FactOutcome.DENIED, why, "name an address that this machine has")
+                continue
             sock.connect(address)
             return Carrier(sock)
         except TimeoutError:
@@ -238,7 +242,17 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
                 f"{address[0]} port {target.port}{source}: {error.strerror or error}",
                 remedy,
             )
-    raise timed_out or refused or unreachable(target, FactOutcome.REFUSED, f"{target.host} has no address")
+    raise timed_out or refused or unbound or unreachable(target, FactOutcome.REFUSED, f"{target.host} has no address")
+
+
+def _bind(sock: socket.socket, address: str) -> str:
+    """Gives the socket its source address, if there is one. Returns why that has failed, or an empty string."""
+    if address:
+        try:
+            sock.bind((address, 0))
+        except OSError as error:
+            return f"BindAddress {address}: {error.strerror}"
+    return ""
 
 
 def _connect_through(target: SshTarget, via: SshConnection, deadline: Deadline) -> Carrier:

@@ -250,3 +250,8 @@ def test_a_refused_login_names_the_bind_interface(connections: Connections, keys
     sshd.authorized.clear()
     found = refusal(connections, keys.host(sshd, options=(("BindInterface", "lo"),)))
     assert "does not follow BindInterface" in str(found) and "BindAddress" in found.remedy
+
+
+def test_an_unusable_bind_address_is_no_fault_of_the_host(connections: Connections, keys: Keys, sshds: Make) -> None:
+    found = refusal(connections, keys.host(sshds(), options=(("BindAddress", "::1"),)))
+    assert found.outcome == FactOutcome.DENIED and "this machine" in found.remedy

@@ -8,8 +8,8 @@
     # The module dnf fails on RHEL 8, whose own Python is too old for Ansible.
     patch_commands:
       RedHat: dnf -y --refresh upgrade
-      # Without --releasever, Amazon Linux 2023 sees only the packages of the installed release.
-      Amazon: dnf -y --refresh --releasever=latest upgrade
+      # Without --releasever, Amazon Linux 2023 sees only the packages of the installed release. Amazon Linux 2 has yum.
+      Amazon: if command -v dnf; then dnf -y --refresh --releasever=latest upgrade; else yum -y update; fi
       Suse: zypper --non-interactive refresh && zypper --non-interactive update
   tasks:
     - name: Refuse a system that would stay unpatched

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import signal
+import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -14,6 +16,7 @@ import pytest
 from click.testing import CliRunner
 
 from tests.pace import patient
+from tests.real.driver import wait_for
 from tests.support.inventories import own_cache, write
 from tests.support.plans import plan
 from tests.unit.operations.fleet.test_plan import FLEET
@@ -303,3 +306,28 @@ def test_the_last_message_of_a_process_without_a_document_is_read(program, tmp_p
         time.sleep(0.02)
     assert child.code == 2 and child.read_document() == ChangeOutput() and child.events() == []
     assert child.read_last_message() == "MemoryError"
+
+
+def test_a_process_notices_that_its_parent_was_killed(tmp_path: Path) -> None:
+    child = """
+import os, signal, time
+from zkprov.system.parent import watch_parent
+is_orphaned = watch_parent()
+before = is_orphaned()
+parent = os.getppid()
+os.kill(parent, signal.SIGKILL)
+while os.getppid() == parent:
+    time.sleep(0.01)
+print(before, is_orphaned())
+"""
+    parent = f"""
+import pathlib
+from zkprov.engine.child_process import ChildZkprov
+from zkprov.system import this_zkprov
+this_zkprov._CODE = {child!r}
+ChildZkprov([], pathlib.Path("{tmp_path}/child"))._process.wait()
+"""
+    assert subprocess.run([sys.executable, "-c", parent], check=False).returncode == -signal.SIGKILL
+    output = tmp_path / "child/out"
+    wait_for(lambda: output.read_text().endswith("\n"), what="the orphan's answer")
+    assert output.read_text() == "False True\n"

@@ -17,6 +17,8 @@ from tests.hosts.machines import Machine
 from tests.hosts.operator import PASSWORD, QUICK, Operator
 from tests.pace import patient
 
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
+
 ROOT = Path(__file__).parents[2]
 UNIT = "zkprov-nightly-kafka"
 SECRETS = "/etc/zkprov/nightly-kafka.env"

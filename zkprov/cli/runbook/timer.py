@@ -41,7 +41,7 @@ def print_timer(book: Runbook, inventory: Inventory, command: list[str], user: s
     config_file = path_in_use(click.get_current_context()) or os.devnull
     environment = schedule.timer_environment(for_zkprov(os.environ) | {VARIABLE: config_file}, for_cron=cron)
     unit = f"{book.name}-{inventory.ensemble}"
-    _warn_of_gaps(book, environment, unit)
+    _warn_of_gaps(book, environment, unit, reader=user if cron else "root")
 
     folder = str(Path.cwd())
     if cron:
@@ -53,19 +53,21 @@ def print_timer(book: Runbook, inventory: Inventory, command: list[str], user: s
     _warn_of_selinux(command[0])
     for name, text in schedule.systemd(unit, command, folder, user, environment).items():
         click.echo(f"# /etc/systemd/system/{name}\n{text}")
-    trial = shell_command("systemctl start zkprov-{}.trial.service", unit)
+    trial = shell_command("systemctl daemon-reload && systemctl start zkprov-{}.trial.service", unit)
     enable = shell_command("systemctl enable --now zkprov-{}.timer", unit)
     click.echo(
         "# The trial changes nothing. To read it: " + shell_command("journalctl -eu zkprov-{}.trial.service", unit)
     )
-    click.echo(f"# then: systemctl daemon-reload && {trial} && {enable}")
+    click.echo(f"# then: {trial} && {enable}")
 
 
-def _warn_of_gaps(book: Runbook, environment: schedule.TimerEnvironment, unit: str) -> None:
+def _warn_of_gaps(book: Runbook, environment: schedule.TimerEnvironment, unit: str, reader: str) -> None:
+    """`reader`: the user that opens the file of secrets."""
     if environment.withheld:
         names = ", ".join(environment.withheld)
         warn(f"not printed, because they may be secret or do not fit: {names}")
-        click.echo(f"next   write them into {schedule.secrets_file(unit)} (mode 0600), as NAME='value' lines", err=True)
+        file = schedule.secrets_file(unit)
+        click.echo(f"next   write them into {file} (owner {reader}, mode 0600), as NAME='value' lines", err=True)
     if "SSH_AUTH_SOCK" in environment.plain:
         warn("the ssh agent must still run when the timer does, or give ssh a key file")
     if "KRB5CCNAME" in environment.plain and "KRB5_CLIENT_KTNAME" not in environment.plain:

@@ -317,3 +317,12 @@ def test_the_advice_leads_to_a_joiner_with_the_last_data() -> None:
     write = scene["zk4"].data.last
     scene.play("rescue")
     assert serves_write(scene, write)
+
+
+@pytest.mark.parametrize("point", ["after backup-seal zk4", "before set-aside zk4", "before start zk4"])
+def test_a_newer_backup_is_preferred_to_the_substitute_of_a_dead_first_server(point: str) -> None:
+    scene = scene_of("healthy 3 observers 1|crash zk1|wait 1h")
+    write = scene["zk2"].data.last
+    scene.play("zkprov backup create --data-of zk2", *LOSE_TWO.split("|"))
+    scene.play(f"zkprov recover {WIPED}", f"at {point}: power off zk4", "rescue")
+    assert serves_write(scene, write)

@@ -107,7 +107,7 @@ def copies_of(topology: Topology, known: BeyondSurvey | None = None, base: Membe
         by_name.setdefault(copy.name, copy)
     servers = [_with_writes(copy, known) for copy in by_name.values()]
     last_write_ms = max((copy.writes.last_ms for copy in servers if copy.is_member and copy.writes), default=0)
-    listed = known.backups or _saved_after(topology.survey, last_write_ms)
+    listed = known.backups or list(map(SavedData, saved_after(topology.survey, last_write_ms)))
     backups = [backup_copy(saved) for saved in listed if _counts(saved.backup, last_write_ms)]
     return Copies(topology, (*servers, *backups), known.open_ports)
 
@@ -131,11 +131,11 @@ def newest_configuration(survey: Survey, hosts: Iterable[InventoryHost]) -> Memb
     return max(candidates, key=lambda members: (members.version, len(members.servers)), default=None)
 
 
-def _saved_after(survey: Survey, last_write_ms: int) -> list[SavedData]:
-    """The backups that show whether all members have old disks. An earlier one may have writes that a repair gave up."""
+def saved_after(survey: Survey, last_write_ms: int) -> list[Backup]:
+    """The backups that can show that a disk is old. An earlier one may have writes that a repair gave up."""
     backups = [backup for facts in survey.servers for backup in facts.backups]
     ours = [backup for backup in backups if backup.ensemble == survey.ensemble and not may_be_of_split(backup)]
-    return [SavedData(backup) for backup in ours if backup.made_at * 1000 > last_write_ms]
+    return [backup for backup in ours if backup.made_at * 1000 > last_write_ms and _counts(backup, last_write_ms)]
 
 
 def _counts(backup: Backup, last_write_ms: int) -> bool:

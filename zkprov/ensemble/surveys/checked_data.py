@@ -42,6 +42,10 @@ def with_backups(ensemble: Ensemble, survey: Survey) -> Survey:
     topology = topology_of(survey)
     if not lacks_quorum(topology) or not ids_with(member_states(topology), MemberState.STARTABLE):
         return survey
+    return with_listed_backups(ensemble, survey)
+
+
+def with_listed_backups(ensemble: Ensemble, survey: Survey) -> Survey:
     return replace(survey, servers=tuple(at_once(ensemble.tasks, partial(_with_backups, ensemble), survey.servers)))
 
 

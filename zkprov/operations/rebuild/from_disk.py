@@ -8,8 +8,10 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.checks.changes.effects import why_not_stopped
+from zkprov.checks.copies.all_copies import saved_after
 from zkprov.engine.steps.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
+from zkprov.ensemble.surveys.checked_data import with_listed_backups
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.data_copy import find_moved, where_moved
@@ -18,9 +20,10 @@ from zkprov.hosts.paths import possible_places_aside
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.backup import BackupInfo, DataExtent
 from zkprov.model.repair.recovery import Survivor
-from zkprov.model.suggestion import Remedy
+from zkprov.model.suggestion import Remedy, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.rebuild.first_server import FirstSession
 from zkprov.operations.rebuild.progress import describe_return, hosts_moved_aside, returned_servers, why_disk_changed
@@ -32,10 +35,25 @@ class FromDisk(RebuildRun):
     def provide_copy(self) -> BackupCopy:
         best = self.recovery.survivors[0]
         if self.recovery.fence:
+            self._check_no_newer_backup(best)
             self.say(f"{best.host} starts first now; writes after zxid {best.reached.zxid:#x} are lost")
         for survivor in (best,) if self.begun.moving else self.recovery.survivors:
             self._back_up(survivor, self.ensemble.host(survivor.host))
         return BackupCopy.made_on(self.first, self.begun.backup)
+
+    def _check_no_newer_backup(self, substitute: Survivor) -> None:
+        """End the recovery if a restore would lose less. The plan has compared the backups only with the first choice."""
+        survey = with_listed_backups(self.ensemble, self._survey().topology.survey)
+        for facts in survey.servers:
+            if why := facts.why_backups_unread:
+                self.say(f"cannot determine whether {facts.name} has a backup with newer data: {why}")
+        newest = max(saved_after(survey, substitute.reached.last_ms), key=lambda backup: backup.zxid, default=None)
+        if newest is None or newest.zxid <= substitute.reached.zxid:
+            return
+        ended = self.end_as_outdated(f"a backup on {newest.host} has newer data than {substitute.host}", survey)
+        restore = shell_command("zkprov backup restore {} --data-of {}", newest.name, newest.host)
+        ended.next = (Suggestion(restore, "keeps the newest data"), *ended.next)
+        raise ended
 
     def _back_up(self, survivor: Survivor, host: Host) -> None:
         """Stop the survivor's server and back up its disk, unless an earlier attempt has done that."""

@@ -289,7 +289,9 @@ class CheckedStage(SimulatedStage):
     def note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
             is_founding_sync = words[0] in ("sync", "apply") and self._is_being_founded
-            self._purpose = ("bootstrap" if is_founding_sync else _kind_of(words), *words[1:])
+            is_continued = words[0] == "recover" and any(map(truth.has_unfinished_recovery, self.journals.values()))
+            accepted = [OLDER_DATA] if is_continued and OLDER_DATA in self._purpose else []
+            self._purpose = ("bootstrap" if is_founding_sync else _kind_of(words), *words[1:], *accepted)
         if words[0] in ("heal", "recover"):
             # they give up writes on purpose; `KeptWrites` judges those that they must keep
             self._may_lose_writes = True

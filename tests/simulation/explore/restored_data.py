@@ -18,6 +18,7 @@ def chosen_part(world: World, words: Sequence[str]) -> tuple[Machine, Data] | No
     parts = [
         (name, machine, backup.data)
         for machine in world.machines.values()
+        if not machine.is_written_off
         for name, backup in machine.backups.items()
         if backup.manifest is not None and backup.data is not None and data_of in (None, machine.name)
     ]

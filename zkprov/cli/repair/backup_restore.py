@@ -99,7 +99,7 @@ def restore(args: RestoreArguments) -> None:
         if isinstance(plan, Refusal):
             exit_refused(plan, "text")
         show = partial(_show, wait=args.founding.steps.wait)
-        confirm_and_found(ensemble, args.founding, plan, show=show, carry_out=carry_out)
+        confirm_and_found(ensemble, args.founding, plan, show=show, carry_out=carry_out, kept_release=plan.release)
 
 
 def _continue_or_replace(

@@ -28,6 +28,7 @@ def continue_additions(ensemble: Ensemble, args: FoundingArguments, is_same: Cal
             rebuilt,
             show=_show,
             carry_out=lambda runner, rebuilt, options, _: add_members(runner, rebuilt.begun, options),
+            kept_release=rebuilt.begun.release,
         )
 
 

@@ -79,7 +79,9 @@ def recover(args: RecoverArguments) -> None:
         if isinstance(recovery, Refusal):
             exit_refused(recovery, "text")
         show = partial(_show, wait=args.founding.steps.wait)
-        confirm_and_found(ensemble, args.founding, recovery, show=show, carry_out=carry_out)
+        confirm_and_found(
+            ensemble, args.founding, recovery, show=show, carry_out=carry_out, kept_release=recovery.release
+        )
 
 
 def _plan_or_continue(

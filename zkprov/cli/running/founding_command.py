@@ -49,17 +49,19 @@ class FoundingArguments(NamedTuple):
     run: RunOptions
 
 
-def confirm_and_found(
+def confirm_and_found(  # noqa: PLR0913 - the command, and what differs between the three
     ensemble: Ensemble,
     args: FoundingArguments,
     founding: T,
     *,
     show: Callable[[T, Ensemble], None],
     carry_out: Callable[[Runner, T, Options, Callable[[str], None]], Result | None],
+    kept_release: str = "",
 ) -> NoReturn:
     """Show what will be done, ask for confirmation and do it. Ends the command.
 
     `founding`: what will be done. `carry_out` reports each action as one line, on stderr and for CI.
+    `kept_release`: the one that a rebuild starts instead of `zkprov_release`
     """
     from zkprov.checks.cluster.releases import with_counted_vulnerabilities
     from zkprov.ensemble.preflight import check_pythons
@@ -73,9 +75,10 @@ def confirm_and_found(
 
     show(founding, ensemble)
     releases = [host.release for host in hosts if host.release]
-    warnings = release_warnings(releases)
+    started = [kept_release] if kept_release else releases
+    warnings = release_warnings(started)
     shown = warnings if wants_details() else map(with_counted_vulnerabilities, warnings)
-    notes = [("note", note) for note in release_notes(releases)]
+    notes = [("note", note) for note in release_notes(started)]
     labelled(console(), [*(("warning", warning) for warning in shown), *notes])
     if args.run.dry_run:
         exit_with(ExitCode.DONE)

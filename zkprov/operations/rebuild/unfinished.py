@@ -59,6 +59,10 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
         return max(self.epoch, recovery.base.version >> 32, *planned)
 
     @property
+    def release(self) -> str:
+        return self.recovery.release
+
+    @property
     def needed_hosts(self) -> tuple[str, ...]:
         """The hosts without which it cannot continue."""
         return (self.recovery.host,) if self.moved else self.recovery.hosts

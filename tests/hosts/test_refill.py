@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.hosts.hooks import Waiting
-from tests.hosts.layouts import DEBIAN, OLDEST, TARBALL
+from tests.hosts.layouts import DEBIAN, LOG, OLDEST, TARBALL, write
 from tests.hosts.machine import Machine
 from tests.hosts.operator import QUICK
 from tests.hosts.test_way_out import LONG_S, SHORT_PERIOD, follow
@@ -93,6 +93,28 @@ def test_a_killed_refill_is_resumed(make_machines: MakeMachines, tmp_path: Path)
         old.zkprov("resume", "--yes", *hook.options, timeout_s=LONG_S).expect(0)
     await_safe(old)
     old.is_as_before(static=True)
+    assert load.acknowledged and not any(map(load.missing, old.hosts))
+
+
+def test_a_start_script_that_writes_zoo_cfg_gives_no_empty_vote(make_machines: MakeMachines, tmp_path: Path) -> None:
+    old = Years(make_machines, tmp_path, TARBALL)
+    host, machine = member_in(old, "follower")
+    drop_ins = "/etc/systemd/system/zookeeper.service.d"
+    machine.shell(f"cp {TARBALL.zoo_cfg} /etc/template; mkdir -p {drop_ins}")
+    script = f"[Service]\nExecStartPre=+cp /etc/template {TARBALL.zoo_cfg}\nRestart=always\nRestartSec=3\n"
+    write(machine, f"{drop_ins}/template.conf", script)
+    refill = f"replace-node {host.name} --same-host"
+    with Load(old.hosts, per_s=10) as load:
+        wipe(host, machine)
+        machine.shell(f"systemctl daemon-reload; rm {LOG}")
+        print(follow(old.zkprov, refill, *QUICK).expect(4, "its start removes db.autocreate=false"))
+        logged = machine.shell(f"cat {LOG}")
+        assert "snapshot.0 (Is a directory)" in logged and "New election" not in logged
+
+        machine.shell("echo db.autocreate=false >>/etc/template")
+        follow(old.zkprov, refill, *QUICK).expect(0)
+    await_safe(old)
+    assert "snapshot.0" not in machine.shell(f"ls {host.data_dir}/version-2")
     assert load.acknowledged and not any(map(load.missing, old.hosts))
 
 

@@ -131,6 +131,13 @@ def test_an_emptied_static_member_elects_no_leader(make_lab: Any, tmp_path: Path
     killed(host)
     zoo_cfg = Path(host.zoo_cfg)
     zoo_cfg.write_text(zoo_cfg.read_text().replace("db.autocreate=false", ""))
+    without_line = zoo_cfg.read_text()
+    for method in ("gz", "snappy", ""):
+        zoo_cfg.write_text(f"{without_line}\nsnapshot.compression.method={method}\n")
+        LocalHost(host).service.start()
+        wait_for(lambda: not LocalHost(host).service.is_active(), 120, "the exit at the vote barrier")
+        assert not mode(other)
+
     shutil.rmtree(Path(host.data_dir, "version-2"))
     LocalHost(host).service.start()
-    wait_for(lambda: mode(other) == "leader", 120, "the election that the line has prevented")
+    wait_for(lambda: mode(other) == "leader", 120, "the election that the line and the barrier have prevented")

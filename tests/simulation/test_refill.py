@@ -7,7 +7,7 @@ import pytest
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.every_point import points_of
 from tests.simulation.scene import Scene
-from zkprov.operations.replace_node import refill_steps
+from tests.simulation.world import world
 
 REFILL = "replace zk1 --same-host"
 DAMAGED = ("crash zk1", "damage log zk1", "wait 5s")
@@ -145,19 +145,35 @@ def test_the_advice_for_a_damaged_log_is_the_cure(first: str, layout: str) -> No
     assert is_safe(scene)
 
 
-def test_a_server_whose_start_script_removes_the_line_is_stopped(monkeypatch) -> None:
-    scene = Scene("static 3", *EMPTY, checked=False)
-    before = zoo_cfg(scene)
-    start_server = refill_steps.start_server
+def remove_line_at_each_start(patch: pytest.MonkeyPatch) -> None:
+    read_startup = world.read_startup
 
-    def start_with_script(*args):
-        scene["zk1"].files[scene["zk1"].host.zoo_cfg] = before
-        return start_server(*args)
+    def after_script(machine):
+        path = machine.host.zoo_cfg
+        machine.files[path] = machine.files[path].replace("db.autocreate=false\n", "")
+        return read_startup(machine)
 
+    patch.setattr(world, "read_startup", after_script)
+
+
+@pytest.mark.parametrize("layout", ["static", "adopted"])
+@pytest.mark.parametrize("fault", [EMPTY, DAMAGED], ids=["empty", "damaged"])
+def test_a_start_script_that_removes_the_line_gets_no_server(monkeypatch, layout: str, fault: tuple[str, ...]) -> None:
+    scene = Scene(f"{layout} 3", *fault)
+    starts = scene["zk1"].starts
     with monkeypatch.context() as patch:
-        patch.setattr(refill_steps, "start_server", start_with_script)
-        outcome = scene.play(REFILL, "at after start zk1: partition zk1")
-    assert outcome.exit_code and scene["zk1"].server is None, outcome.text
+        remove_line_at_each_start(patch)
+        outcome = scene.play(REFILL)
+    assert scene["zk1"].starts == starts
+    assert "its start removes" in repr(outcome) and "keeps db.autocreate" not in repr(outcome)
+    assert not scene.has_unfinished_run
 
-    scene.play("mend", "status", "follow")
-    assert is_safe(scene)
+    scene.play("follow")
+    assert is_safe(scene) and not scene["zk1"].has_vote_barrier
+
+
+def test_such_a_script_elects_no_leader_after_zkprov_is_lost(monkeypatch) -> None:
+    scene = Scene("static 3", *DAMAGED)
+    remove_line_at_each_start(monkeypatch)
+    scene.play(REFILL, "at after empty-data zk1: kill; crash zk3; start zk1", "wait 30s")
+    assert not any(server.serves for server in scene.world.servers)

@@ -25,7 +25,7 @@ def has_files_in(machine: Machine, folder: str) -> bool:
 
 def is_there(machine: Machine, path: str) -> bool:
     """Whether the machine has this file, or anything in this folder."""
-    data_folders = [*machine.data_aside, *([machine.host.data_dir] if machine.data else [])]
+    data_folders = [*machine.data_aside, *([machine.host.data_dir] if machine.data or machine.has_vote_barrier else [])]
     holds_data = any(f"{folder}/".startswith(f"{path}/") for folder in data_folders)
     return holds_data or path in machine.files or has_files_in(machine, path)
 
@@ -52,6 +52,7 @@ def set_aside(machine: Machine, label: str) -> None:
     for source in sources:
         for path in [path for path in machine.files if f"{path}/".startswith(f"{source}/")]:
             machine.files[f"{source}.{label}{path.removeprefix(source)}"] = machine.files.pop(path)
+    machine.has_vote_barrier = False
     place = place_aside(machine.host, label)
     if machine.data is not None:
         machine.data_aside[place] = machine.data
@@ -70,6 +71,7 @@ def mark_disk(machine: Machine, world: World) -> str:
         mark = files[disk] = f"{world.random.getrandbits(64):016x}\n"
     if machine.data is not None:
         files.update(dict.fromkeys((*copies, note), mark))
+        machine.has_vote_barrier &= not machine.data.may_vote
     return mark.strip()
 
 
@@ -106,10 +108,16 @@ def logged_transaction(machine: Machine, zxid: int | None) -> tuple[int, int] | 
     return (wanted, covering[-1].reign) if covering else None
 
 
-def empty_data(machine: Machine, holder: FenceHolder, label: str, server: int) -> list[str]:
+def add_vote_barrier(machine: Machine, holder: FenceHolder) -> None:
+    check_fence(machine, holder)
+    machine.has_vote_barrier = True
+
+
+def empty_data(machine: Machine, holder: FenceHolder, label: str, server: int, bars_vote: bool) -> list[str]:
     check_fence(machine, holder)
     check_stopped(machine)
     host = machine.host
+    machine.has_vote_barrier = bars_vote
     machine.files.setdefault(f"{host.data_dir}/myid", f"{server}\n")
     if machine.data is None:
         return []

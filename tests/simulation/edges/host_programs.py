@@ -74,7 +74,10 @@ class ProgramCall:
             "mark_disk": lambda: change("mark-disk", host_data.mark_disk, world),
             # a simulated server writes its data and its epoch in one step
             "drop_outdated_epoch": lambda: False,
-            "empty_data": lambda: change("empty-data", host_data.empty_data, holder, given["label"], given["server"]),
+            "empty_data": lambda: change(
+                "empty-data", host_data.empty_data, holder, given["label"], given["server"], given["bars_vote"]
+            ),
+            "add_vote_barrier": lambda: change("add-vote-barrier", host_data.add_vote_barrier, holder),
             "set_aside": lambda: change("set-aside", host_data.set_aside, given["label"]) or [],
         }
 

@@ -69,6 +69,7 @@ def wipe(world: World, machine: Machine) -> None:
     world.stop(machine)
     host = machine.host
     machine.data = None
+    machine.has_vote_barrier = False
     for folder in (host.data_dir, host.data_log_dir):
         for name in (disk_mark.DISK, disk_mark.NOTE, f"version-2/{disk_mark.COPY}"):
             machine.files.pop(f"{folder}/{name}", None)

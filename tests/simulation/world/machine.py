@@ -118,6 +118,7 @@ class Machine:
     is_read_only: bool = False
     config_writable: bool = True
     start_fails: bool = False
+    has_vote_barrier: bool = False
     ignored_acts: frozenset[str] = frozenset()
     is_written_off: bool = False
     shows_digests: bool = True

@@ -64,6 +64,8 @@ def read_startup(machine: Machine) -> Startup:
 
     creates_data = settings.get("db.autocreate", "true") == "true" or machine.release.startswith("3.5.")
     may_start_empty = creates_data or initialize_path(machine) in files
+    if may_start_empty and machine.has_vote_barrier and not (machine.data and machine.data.may_vote):
+        raise DoesNotStart("Unable to load database on disk: snapshot.0 (Is a directory)")
     return Startup(int(my_id or 0), settings, config, proposed, may_start_empty)
 
 

@@ -12,6 +12,11 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.observe.host.files import LocalFiles
+from zkprov.remote.backup.files import SNAPSHOT, with_zxids
+from zkprov.remote.files.history import history_at
+from zkprov.remote.read.answer_budget import AnswerBudget
+from zkprov.remote.read.host_facts import record
 from zkprov.remote.server import data_folders
 
 pytestmark = pytest.mark.programs
@@ -65,5 +70,39 @@ def test_a_crash_leaves_no_snapshot_without_its_logs(tmp_path: Path, monkeypatch
     put(str(tmp_path), {"data/version-2/snapshot.1": "tree", "logs/version-2/log.1": "writes"})
     monkeypatch.setattr(data_folders, "sync_folder", Mock(side_effect=SystemExit))
     with pytest.raises(SystemExit):
-        data_folders.empty_data([f"{tmp_path}/data", f"{tmp_path}/logs"], "one", 4)
+        data_folders.empty_data([f"{tmp_path}/data", f"{tmp_path}/logs"], "one", 4, bars_vote=False, user="")
     assert [path.name for path in tmp_path.glob("*/version-2/*")] == ["log.1"]
+
+
+def test_the_vote_barrier_stays_until_the_server_has_joined(either: Host, host: InventoryHost) -> None:
+    version = Path(host.data_dir, "version-2")
+    put(str(version), {"snapshot.0": "an empty tree"})
+    either.fence.take(HOLDER)
+    assert either.data.empty("one", 4, HOLDER, bars_vote=True)
+    assert not either.data.empty("one", 4, HOLDER, bars_vote=True)
+
+    put(str(version), {"currentEpoch": "-1", "snapshot.200000005": "a half"})
+    either.data.mark_disk()
+    assert len(list(version.glob("snapshot.0*/README"))) == 3
+
+    put(str(version), {"currentEpoch": "2"})
+    either.data.mark_disk()
+    assert [path.name for path in version.glob("snapshot.*")] == ["snapshot.200000005"]
+
+
+def test_the_vote_barrier_is_no_data(either: Host, host: InventoryHost) -> None:
+    version = f"{host.data_dir}/version-2"
+    either.fence.take(HOLDER)
+    either.data.add_vote_barrier(HOLDER)
+    assert Path(version, "snapshot.0").is_dir()
+    assert not either.data.has_content()
+    assert not LocalFiles().filled(Path(version), "")
+    assert not record(version, AnswerBudget(100, left=100))["filled"]
+    assert history_at(version, version, read_log=True) == {"snapshots": [], "logs": []}
+    assert not with_zxids(SNAPSHOT, version)
+
+
+def test_a_real_first_snapshot_is_no_barrier(either: Host, host: InventoryHost) -> None:
+    put(host.data_dir, {"version-2/snapshot.0": "an empty tree", "version-2/currentEpoch": "1"})
+    either.data.mark_disk()
+    assert Path(host.data_dir, "version-2/snapshot.0").is_file()

@@ -3,7 +3,8 @@
 The member has acknowledged writes that it no longer has, so it must not help to elect a leader (R5).
 With `db.autocreate=false`, a server without a snapshot has the zxid -1. It then ignores all candidates, the others ignore
 its vote (`FastLeaderElection`), and a new leader does not count it (`Leader.waitForEpochAck`). That holds at every start
-until it has a snapshot, so the leader may be lost at any moment.
+until it has a snapshot, so the leader may be lost at any moment. A start that loses the setting ends at the vote
+barrier (`remote/files/vote_barrier.py`), so no rule has to predict what a start script does.
 """
 
 from __future__ import annotations

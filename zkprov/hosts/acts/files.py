@@ -144,6 +144,11 @@ class EmptyData(FileChange[list[str]], tag="empty_data", frozen=True):
     change = "move its data aside"
     label: str
     server: int
+    bars_vote: bool
+
+
+class AddVoteBarrier(FileChange[None], tag="add_vote_barrier", frozen=True):
+    change = "keep its server from voting without data"
 
 
 class DropOutdatedEpoch(FileChange[bool], tag="drop_outdated_epoch", frozen=True):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from zkprov.hosts.acts.files import (
+    AddVoteBarrier,
     DropOutdatedEpoch,
     EmptyData,
     FindTransaction,
@@ -63,13 +64,17 @@ class ServerData:
         self._service.check_stopped(holder)
         return self._transport.perform(DropOutdatedEpoch(holder))
 
-    def empty(self, label: str, server_id: int, holder: FenceHolder) -> list[str]:
+    def empty(self, label: str, server_id: int, holder: FenceHolder, *, bars_vote: bool = False) -> list[str]:
         """Move only the folders `version-2` aside, and write a missing myid. Returns the folders that have them now.
 
-        Raises `NotHealthyError` if a server runs, or if they cannot be moved.
+        `bars_vote`: `add_vote_barrier` in the same call. Raises `NotHealthyError` if a server runs, or if they cannot be moved.
         """
         self._service.check_stopped(holder)
-        return self._transport.perform(EmptyData(holder, checked_label(label), server_id))
+        return self._transport.perform(EmptyData(holder, checked_label(label), server_id, bars_vote))
+
+    def add_vote_barrier(self, holder: FenceHolder) -> None:
+        """Let the server exit whenever it would start empty with a vote. Once it has data, `mark_disk` removes the barrier."""
+        self._transport.perform(AddVoteBarrier(holder))
 
     def set_aside(self, label: str) -> str:
         """Move config_file and the folders of config and data to `<path>.<label>`. Nothing is deleted. Returns the new path of the data.

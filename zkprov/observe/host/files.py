@@ -16,6 +16,7 @@ from zkprov.model.host.certificates import Lock
 from zkprov.remote.files.dynamic_files import paths_beside
 from zkprov.remote.files.history import history_at
 from zkprov.remote.files.safe_files import Refused, list_folder, may_read, open_file, status_of
+from zkprov.remote.files.vote_barrier import without_barrier
 from zkprov.remote.read.answer_budget import AnswerBudget
 from zkprov.remote.read.key_stores import read_stores
 from zkprov.remote.stores.settings import STORES, flags_of_server, working_folder
@@ -162,7 +163,7 @@ class LocalFiles:
 
     def filled(self, folder: Path, but: str) -> bool:
         try:
-            return any(name != but for name in list_folder(folder))
+            return any(name != but for name in without_barrier(str(folder), list_folder(folder)))
         except (FileNotFoundError, NotADirectoryError, ValueError):
             return False
 

@@ -1,7 +1,8 @@
 """The step that starts a member on its new disk, with the live configuration. After a crash, it can run again.
 
 The member is in the configuration already, so nothing is reconfigured. It cannot vote while it is empty
-(`db.autocreate=false`), and gets its data from the leader. Its newcomer period begins when it is in sync.
+(`db.autocreate=false` and the vote barrier), and gets its data from the leader.
+Its newcomer period begins when it is in sync.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, step_then
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.steps import install, preflight
+from zkprov.operations.replace_node.empty_start import explaining_barrier, needs_barrier
 from zkprov.operations.replace_node.plan import OthersAreNoQuorum, return_blocker
 from zkprov.operations.replace_node.undo import server_state, set_aside_label, undo_return
 from zkprov.plan.needs import excused_ids
@@ -61,7 +63,8 @@ def bring_back(run: ActiveRun, step: Step) -> str:
     is_started_by_earlier_attempt = facts is not None and facts.serving and host.fence.held_by() == run.plan.id
     if not is_started_by_earlier_attempt:
         _configure_and_start(run, host, step, server, health)
-        await_serving(run, host, step)
+        with explaining_barrier(run, host, step):
+            await_serving(run, host, step)
     return finish_return(run, step, began)
 
 
@@ -116,6 +119,8 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server,
     preflight(run, step, health, server, excused=excused_ids(run.plan, step.number) | run.needs.leaving)
     files = _render_files(run, step, health)
     install(run, host, step, files)
+    if needs_barrier(run, step):
+        host.data.add_vote_barrier(run.holder)
     host.new_server.configure_and_start(dict(files), run.holder)
 
 

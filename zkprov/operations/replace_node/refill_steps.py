@@ -1,7 +1,7 @@
 """The step that refills a member (`checks/cluster/refill.py`). After a crash, it can run again.
 
 zoo.cfg gets its line before the data is moved, and loses it only when the server is in sync. So the server cannot vote
-while it is empty, even if a reboot or an operator starts it.
+while it is empty, even if a reboot or an operator starts it. If its start removes the line, the vote barrier ends the server.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from zkprov.model.host.disk_facts import Disk, is_blank
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.ledger_entries import ASIDE
+from zkprov.operations.replace_node.empty_start import explaining_barrier, needs_barrier
 from zkprov.operations.replace_node.new_disk_steps import check_rules, finish_return
 from zkprov.operations.replace_node.refill_rules import refill_blocker
 from zkprov.operations.replace_node.undo import set_aside_label
@@ -43,7 +44,8 @@ def refill(run: ActiveRun, step: Step) -> str:
     if not (step.begun and _may_keep_running(health, step)):
         _empty_disk(run, host, step, health)
         _start(run, host, step)
-    _await_sync(run, host, step, began)
+    with explaining_barrier(run, host, step):
+        await_serving(run, host, step, began)
 
     summary = finish_return(run, step, began)
     host.files.put_back(run.holder, running=True)
@@ -83,7 +85,7 @@ def _empty_disk(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
     run.raise_if_interrupted()
     host.files.edit_zoo_cfg(_settings_for(disk), run.holder)
     _check_cannot_vote(step, run.ensemble.survey([step.host], clients=False).disk(step.host))
-    for folder in host.data.empty(set_aside_label(run), step.server, run.holder):
+    for folder in host.data.empty(set_aside_label(run), step.server, run.holder, bars_vote=needs_barrier(run, step)):
         run.events.emit(Acting(what=f"{step.host}: its former data was moved to {folder}"))
 
 
@@ -112,22 +114,8 @@ def _start(run: ActiveRun, host: Host, step: Step) -> None:
     if disk is None or is_blank(disk):
         _check_cannot_vote(step, disk)
     run.events.emit(Acting(what=f"{step.host}: start"))
-    start_server(run, step, host.service.start)
-
-
-def _await_sync(run: ActiveRun, host: Host, step: Step, began: float) -> None:
-    """Stops the server if it waits with a vote. A start script may have written zoo.cfg again."""
-
-    def may_vote_empty() -> bool:
-        disk = run.ensemble.survey([step.host], clients=False).disk(step.host)
-        return disk is not None and is_blank(disk) and disk.autocreate
-
-    if await_serving(run, host, step, began, cannot_join=may_vote_empty):
-        return
-    host.service.stop(STOP_S)
-    what = f"its zoo.cfg lost {NO_EMPTY_VOTE} at the start, so zkprov has stopped it again"
-    keep = manual_step(f"keep the start script of {step.host} from writing zoo.cfg")
-    _obey(step, StartBlocker(Rule.EMPTY_JOINER, what, (keep,)))
+    with explaining_barrier(run, host, step):
+        start_server(run, step, host.service.start)
 
 
 def _check_cannot_vote(step: Step, disk: Disk | None) -> None:
@@ -157,7 +145,11 @@ def undo_refill(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         if host.files.has_replaced(run.plan.id):
             host.fence.take(run.holder)
             host.files.drop_replaced(run.holder)
-            run.report_not_undone(f"zoo.cfg of {step.host} keeps {NO_EMPTY_VOTE}, so that it cannot vote without data")
+            disk = run.ensemble.survey([step.host], clients=False).disk(step.host)
+            if disk is None or not disk.autocreate:
+                run.report_not_undone(
+                    f"zoo.cfg of {step.host} keeps {NO_EMPTY_VOTE}, so that it cannot vote without data"
+                )
     except (InterruptedRun, BusyError):
         raise
     except ZkprovError as error:

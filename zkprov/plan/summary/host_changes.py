@@ -107,6 +107,7 @@ def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool)
 def _changes_by_refill(host: InventoryHost) -> Iterator[_Change]:
     yield _starter(host), "is started, and enabled" if host.has_unit else "is started"
     yield host.zoo_cfg, f"has {NO_EMPTY_VOTE} until the server is in sync"
+    yield f"{host.data_dir}/version-2/snapshot.0*", "keeps a voter from voting until then"
     yield f"{host.data_dir}/myid", "is written if it is missing"
     for folder in dict.fromkeys((host.data_dir, host.data_log_dir)):
         yield f"{folder}/{ASIDE}*", "gets version-2, unless that is empty"

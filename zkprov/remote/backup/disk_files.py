@@ -7,6 +7,7 @@ import stat
 from typing import Any, Dict, List
 
 from ..files.safe_files import entries, follow_no_links_in, is_there, status_of
+from ..files.vote_barrier import without_barrier
 from ..problem import Problem, access_problem, result_of
 from .files import LOG, SNAPSHOT, opened, saved_size, size_in_bytes
 
@@ -32,7 +33,7 @@ def list_files(request: Dict[str, Any]) -> List[Dict[str, Any]]:
     logs = version_folder_of(request["log"]) if request["log"] else data
     files = []
     for folder in dict.fromkeys((data, logs)):
-        for name in sorted(entries(folder)):
+        for name in sorted(without_barrier(folder, entries(folder))):
             if SNAPSHOT.fullmatch(name) or LOG.fullmatch(name):
                 path = os.path.join(folder, name)
                 size = saved_size(path) if LOG.fullmatch(name) else size_in_bytes(path)

@@ -21,6 +21,7 @@ from ..files.file_changes import create_file
 from ..files.jute import DELETES, PLAIN_CREATES, Transaction
 from ..files.safe_files import Refused, entries, is_same_place, is_there, may_read, open_file, status_of
 from ..files.snapshots import NO_OWNER, UNREADABLE, SnapshotReader
+from ..files.vote_barrier import without_barrier
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Problem, refusal
 
@@ -186,7 +187,7 @@ def data_files(request: Dict[str, Any]) -> DataFiles:
 
 def with_zxids(pattern: "re.Pattern[str]", folder: str) -> List[Tuple[int, str]]:
     """(zxid in the name, path) of the files that match, oldest first."""
-    names = [name for name in entries(folder) if pattern.fullmatch(name)]
+    names = [name for name in without_barrier(folder, entries(folder)) if pattern.fullmatch(name)]
     return sorted((zxid_of(pattern, name), os.path.join(folder, name)) for name in names)
 
 

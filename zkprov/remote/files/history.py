@@ -4,6 +4,7 @@ import os
 
 from .data_format import DAMAGE, LOG_HEADER_BYTES, TIME_MS, LogReader, has_snapshot_end, is_log_header
 from .safe_files import list_folder, open_file, status_of
+from .vote_barrier import without_barrier
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -135,7 +136,7 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
     """The files whose names are `prefix` and a zxid, the lowest zxid first."""
     files = []
     try:
-        for name in map(os.fsencode, list_folder(folder)):
+        for name in map(os.fsencode, without_barrier(folder, list_folder(folder))):
             # in the name of a compressed snapshot, the method follows the zxid
             zxid = name[len(prefix) :].split(b".")[0]
             is_zxid = 0 < len(zxid) <= 16 and not zxid.strip(b"0123456789abcdefABCDEF")

@@ -9,6 +9,7 @@ import pwd
 import stat
 
 from ..files.safe_files import MOST_LINKS, Refused, allows, entries, is_folder, status_of, user_groups
+from ..files.vote_barrier import without_barrier
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -246,7 +247,7 @@ def data_files(folder: str) -> "Iterator[os.stat_result]":
 
     Raises `Refused` for a link of the server's user, who could otherwise choose the user of its scripts.
     """
-    for name in entries(folder):
+    for name in without_barrier(folder, entries(folder)):
         if name.startswith(("log.", "snapshot.", "currentEpoch")):
             try:
                 yield status_of(os.path.join(folder, name), follow=False)

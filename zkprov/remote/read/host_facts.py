@@ -16,6 +16,7 @@ from ..files.disk_space import config_space_at, disk_space_at, last_failed_write
 from ..files.dynamic_files import newest_dynamic_file, paths_beside
 from ..files.history import history_at
 from ..files.safe_files import Refused, list_folder, may_read, open_file, status_of
+from ..files.vote_barrier import without_barrier
 from ..files.zoo_cfg import properties
 from ..process.command_user import ServerFiles, as_right_user
 from ..process.java_options import public_flags, started_options
@@ -224,7 +225,8 @@ def record_by_kind(path: str, mode: int, budget: AnswerBudget, hidden: str) -> "
     """The `record` of a path that exists. Raises `Refused`."""
     try:
         if stat.S_ISDIR(mode):
-            return {"kind": "folder", "filled": any(name != hidden for name in list_folder(path))}
+            names = without_barrier(path, list_folder(path))
+            return {"kind": "folder", "filled": any(name != hidden for name in names)}
         if not stat.S_ISREG(mode):
             return {"kind": "other"}
         return record_of_file(path, budget)

@@ -1,10 +1,14 @@
 """Whether a server's folders contain data, and how that data is moved aside."""
 
+import contextlib
 import errno
 import os
+import pwd
 
-from ..files.file_changes import check_not_system, make_folder, make_folders, move, sync_folder, write_file
+from ..files.file_changes import check_not_system, make_folder, make_folders, move, remove_tree, sync_folder, write_file
+from ..files.history import read_epochs
 from ..files.safe_files import entries, is_folder, is_there, status_of
+from ..files.vote_barrier import BARRIER, is_barrier, without_barrier
 from ..problem import Problem
 
 TYPE_CHECKING = False
@@ -16,11 +20,16 @@ COPY = "zkprov-disk"
 """The name of the copy of the disk's mark in `version-2`."""
 ASIDE = "zkprov-aside."
 """The prefix of a folder with data that was moved aside within a mount point."""
+BARRIER_NOTE = b"""\
+Written by zkprov. This folder keeps the server from voting without data.
+Start the server with db.autocreate=false. Once it serves, you may delete the folder.
+"""
 
 
 def holds_data(folder: str) -> bool:
-    """Whether `version-2` in the folder contains more than the copy of the disk's mark."""
-    return any(name != COPY for name in entries(os.path.join(folder, "version-2")))
+    """Whether `version-2` in the folder contains more than the copy of the disk's mark and the vote barrier."""
+    version = os.path.join(folder, "version-2")
+    return any(name != COPY for name in without_barrier(version, entries(version)))
 
 
 def content_of_folder(folder: str) -> "List[str]":
@@ -52,10 +61,11 @@ def set_aside(folders: "List[str]", label: str, is_mount: "Callable[[str], bool]
     return [source for source in folders if is_folder(folder_within(source, label))]
 
 
-def empty_data(folders: "List[str]", label: str, server: int) -> "List[str]":
+def empty_data(folders: "List[str]", label: str, server: int, bars_vote: bool, user: str) -> "List[str]":
     """Moves `version-2` of dataDir and dataLogDir to a folder beside it, and writes a missing myid. Returns those folders.
 
     dataDir comes first. After a crash in between, ZooKeeper refuses logs without a snapshot, but would vote with an old snapshot.
+    `bars_vote`, `user`: see `add_vote_barrier`
     """
     filled = [folder for folder in folders if holds_data(folder)]
     for source in (os.path.join(folder, "version-2") for folder in filled):
@@ -64,12 +74,45 @@ def empty_data(folders: "List[str]", label: str, server: int) -> "List[str]":
 
     # both may be one folder, also by a link
     moved = [move_version_folder(folder, label) for folder in filled if holds_data(folder)]
+    if bars_vote:
+        add_vote_barrier(folders[0], user)
     myid = os.path.join(folders[0], "myid")
     if not is_there(myid):
         owner = nearest_owner(folders[0])
         make_folders(folders[0], 0o755, owner)
         write_file(myid, f"{server}\n".encode(), 0o644, owner)
     return moved
+
+
+def add_vote_barrier(data_dir: str, user: str) -> None:
+    """For a dataDir without data. `user`: the server's; may be empty. It can be repeated after a crash."""
+    owner = nearest_owner(data_dir)
+    if owner[0] == 0:
+        # the server may write there by its group, or its unit may still change the owner
+        with contextlib.suppress(KeyError):
+            account = pwd.getpwnam(user)
+            owner = (account.pw_uid, account.pw_gid)
+
+    make_folders(data_dir, 0o700, owner)
+    mode = status_of(data_dir).st_mode & 0o775
+    version = os.path.join(data_dir, "version-2")
+    make_folders(version, mode, owner)
+    for name in BARRIER:
+        make_folders(os.path.join(version, name), mode, owner)
+        # ZooKeeper may delete an empty folder after it has failed to write there
+        write_file(os.path.join(version, name, "README"), BARRIER_NOTE, 0o644, owner)
+    sync_folder(version)
+    sync_folder(data_dir)
+
+
+def drop_needless_barrier(data_dir: str) -> None:
+    """Removes the vote barrier if the server has joined a leader. A sync writes `currentEpoch` after the snapshot."""
+    version = os.path.join(data_dir, "version-2")
+    if not read_epochs(version).get("current"):
+        return
+    for name in BARRIER:
+        if is_barrier(version, name):
+            remove_tree(os.path.join(version, name))
 
 
 def move_version_folder(folder: str, label: str) -> str:

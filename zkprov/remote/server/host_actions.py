@@ -18,7 +18,7 @@ from ..process.fence import borrow, check_fence, fence, holder, unfence
 from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server, is_active
 from ..process.systemd import systemctl, unit_state
-from .data_folders import content_of_folder, empty_data, holds_data, set_aside
+from .data_folders import add_vote_barrier, content_of_folder, empty_data, holds_data, set_aside
 from .disabled_marker import enable, enable_after_repair, is_disabled, marker_in, note_unit_was_enabled, write_marker
 from .operator_commands import OperatorCommands
 from .outdated_epoch import drop_outdated_epoch
@@ -78,6 +78,7 @@ def add_start_condition(unit: str, marker: str) -> None:
 
 FENCED = frozenset(
     [
+        "add_vote_barrier",
         "check_files",
         "drop_former",
         "drop_outdated_epoch",
@@ -160,7 +161,14 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "mark_disk": lambda: mark_disk(arguments["data_folders"]),
         "drop_outdated_epoch": lambda: drop_outdated_epoch(*arguments["data_folders"]),
         "set_aside": lambda: set_aside(folders, arguments["label"]),
-        "empty_data": lambda: empty_data(arguments["data_folders"], arguments["label"], arguments["server"]),
+        "empty_data": lambda: empty_data(
+            arguments["data_folders"],
+            arguments["label"],
+            arguments["server"],
+            arguments["bars_vote"],
+            arguments["user"],
+        ),
+        "add_vote_barrier": lambda: add_vote_barrier(arguments["data_folders"][0], arguments["user"]),
         # the files
         "check_files": lambda: check_files(arguments["files"]),
         "check_dynamic_file": lambda: check_same_dynamic_file(zoo_cfg, arguments["text"]),

@@ -25,7 +25,7 @@ from ..files.start_paths import (
 from ..files.zoo_cfg import properties, settings_in
 from ..problem import Problem
 from ..process.systemd import systemctl
-from .data_folders import COPY, holds_data
+from .data_folders import COPY, drop_needless_barrier, holds_data
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -255,7 +255,7 @@ def mark_disk(
     folders: "List[str]", write: "Callable[[str, bytes], None]" = write, spared: "Tuple[Type[OSError], ...]" = ()
 ) -> str:
     """The mark of the disk (see `zkprov.model.host.disk_mark`). Writes a new one if there is none, or if the data that
-    belonged to it is gone.
+    belonged to it is gone. A disk with data also loses its vote barrier.
 
     It can be repeated after a crash. `folders`: dataDir and dataLogDir. `write`: writes a whole file. `spared`: errors to ignore when
     `version-2` gets its copy of the mark.
@@ -280,6 +280,8 @@ def mark_disk(
             for folder in version_dirs:
                 write(os.path.join(folder, COPY), f"{mark}\n".encode())
             write(os.path.join(data_dir, NOTE), f"{mark}\n".encode())
+    with contextlib.suppress(*spared):
+        drop_needless_barrier(data_dir)
     return mark
 
 

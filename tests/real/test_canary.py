@@ -129,6 +129,19 @@ def test_a_frozen_member_makes_the_verdict_unknown(three: Zkprov) -> None:
     await_settled(lab.founders, patient(60))
 
 
+def test_it_begins_beside_a_frozen_member(three: Zkprov) -> None:
+    frozen, *others = sorted(three.lab.founders, key=mode)
+    before = set(numbers(*others))
+    freeze(three.lab, frozen.id or 0)
+    try:
+        running = three.start("canary", "--for", "10m", "--output", "json", "--timeout", "5")
+        wait_for(lambda: len(set(numbers(*others)) - before) > 3, 90, "writes through the others")
+    finally:
+        thaw(three.lab, frozen.id or 0)
+    await_settled(three.lab.founders, patient(60))
+    ended(running, 0)
+
+
 def test_after_a_crash_and_a_truncated_file_the_next_canary_replays(three: Zkprov) -> None:
     lab = three.lab
     running = start_canary(three, *lab.founders)

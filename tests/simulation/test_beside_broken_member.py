@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from tests.simulation.scene import Scene
@@ -30,20 +32,23 @@ COMMANDS = (
     "render zk2",
     "retired list",
     "backup create",
+    "backup verify",
+    "backup fetch {folder}",
+    "grant --to sasl:kafka --yes",
     "pause --reason test",
     "unpause",
 )
-"""The others judge or change all members, or read none. `grant`, `canary`, `backup verify` and `fetch` are not simulated."""
+"""The others judge or change all members, or read none. `canary` needs sockets: see tests/real/test_canary.py."""
 
 
 @pytest.mark.matrix(keep=4)
 @pytest.mark.parametrize("name", FOLLOWER_AND_LEADER)
 @pytest.mark.parametrize("fault", BROKEN)
-def test_commands_that_need_one_member(fault: str, name: str) -> None:
+def test_commands_that_need_one_member(fault: str, name: str, tmp_path: Path) -> None:
     scene = Scene("healthy 5", "restart zk2", "at after fence zk2: interrupt", checked=False)
     scene.play(fault.format(name), "wait 30s")
     (run,) = scene.recorded_runs
-    outcomes = [scene.play(f"zkprov {command.format(run=run.id)}") for command in COMMANDS]
+    outcomes = [scene.play(f"zkprov {command.format(run=run.id, folder=tmp_path)}") for command in COMMANDS]
     assert not [outcome for outcome in outcomes if outcome.exit_code]
     # only the leader's configuration is certain, so this command needs that member
     is_leader_hidden = fault.format(name) == "cut off zk5"
@@ -57,6 +62,36 @@ def test_commands_that_need_one_member(fault: str, name: str) -> None:
 def test_another_member_is_started_without_a_ledger(fault: str, layout: str) -> None:
     scene = Scene(f"{layout} 5", fault.format("zk1"), "crash zk2", "wait 30s")
     assert scene.play("restart zk2").exit_code == 0, scene.last
+
+
+def backup_of_zk2() -> tuple[Scene, str]:
+    scene = Scene("healthy 3", "zkprov backup create --data-of zk2", checked=False)
+    (name,) = scene["zk2"].backups
+    return scene, name
+
+
+def test_an_incomplete_list_of_backups_is_no_success() -> None:
+    scene, name = backup_of_zk2()
+    outcome = scene.play("no ssh zk1", "zkprov backup list")
+    assert outcome.exit_code == 4 and name in repr(outcome) and "not read  zk1" in repr(outcome)
+
+
+@pytest.mark.parametrize("command", ["verify", "fetch {}"])
+def test_a_backup_needs_only_the_host_with_its_data(command: str, tmp_path: Path) -> None:
+    scene, name = backup_of_zk2()
+    line = f"zkprov backup {command.format(tmp_path)} {name}"
+    scene["zk3"].backups[name].manifest = None
+    outcome = scene.play("no ssh zk1", line)
+    assert outcome.exit_code == 0 and "not read  zk1" in repr(outcome) and "not read  zk3" in repr(outcome)
+
+
+@pytest.mark.parametrize("command", ["verify", "fetch {}"])
+def test_a_backup_does_not_pass_without_the_host_with_its_data(command: str, tmp_path: Path) -> None:
+    scene, name = backup_of_zk2()
+    line = f"zkprov backup {command.format(tmp_path)} {name}"
+    assert scene.play("no ssh zk2", line).exit_code == 4
+    assert scene.play(f"{line} --host zk2").exit_code == 4
+    assert scene.play(f"{line} --host zk1").exit_code == 0
 
 
 def test_a_minority_does_not_prove_that_there_is_no_ledger() -> None:

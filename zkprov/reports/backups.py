@@ -77,9 +77,10 @@ def verified(ensemble: str, results: Sequence[VerifiedBackup], unread: Sequence[
     )
 
 
-def fetched(ensemble: str, copies: Sequence[tuple[Backup, Path]]) -> BackupDocument:
+def fetched(ensemble: str, copies: Sequence[tuple[Backup, Path]], unread: Sequence[tuple[str, str]]) -> BackupDocument:
     rows = [msgspec.structs.replace(row(backup), path=str(path)) for backup, path in copies]
-    return BackupDocument(ensemble=ensemble, act="fetch", ok=True, backups=rows, unread=[])
+    missing = [Unread(host, why) for host, why in unread]
+    return BackupDocument(ensemble=ensemble, act="fetch", ok=True, backups=rows, unread=missing)
 
 
 def row(backup: Backup) -> BackupRow:

@@ -1,12 +1,13 @@
 """The backups on a simulated machine, as `remote/backup/actions.py` treats them. Each function takes the arguments of its act.
 
-Snapshots and logs have no bytes here, so acts that fetch or load them do not exist. A backup that is sent to another host
+Snapshots and logs have no bytes here, so only configuration files are fetched. A backup that is sent to another host
 is copied when its manifest arrives. The name `RECEIVED` stands for that copy.
 """
 
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 from dataclasses import replace
 from itertools import pairwise, takewhile
@@ -88,8 +89,17 @@ def list_backups(machine: Machine) -> list[dict[str, Any]]:
 def whole(machine: Machine, name: str) -> dict[str, Any]:
     """Only configuration files are listed."""
     backup = _whole(machine, name)
-    files = [{"path": f"config/{path}", "size": len(text), "sha256": ""} for path, text in backup.config.items()]
+    files = [
+        {"path": f"config/{path}", "size": len(text.encode()), "sha256": hashlib.sha256(text.encode()).hexdigest()}
+        for path, text in backup.config.items()
+    ]
     return {**(backup.manifest or {}), "files": files}
+
+
+def load(machine: Machine, name: str) -> dict[str, Any]:
+    """A simulated backup always has what its server has reported."""
+    manifest = whole(machine, name)
+    return {"zxid": manifest["zxid"], "nodes": manifest["looks"][-1]["nodes"], "release": machine.release}
 
 
 def damaged(machine: Machine, name: str) -> list[str]:
@@ -100,7 +110,7 @@ def damaged(machine: Machine, name: str) -> list[str]:
 def read(machine: Machine, name: str, path: str, offset: int, most: int) -> str:
     """Only the manifest and configuration files can be read."""
     backup = _stored(machine, name)
-    files = {**backup.config, MANIFEST: json.dumps(backup.manifest)} if backup else {}
+    files = {**backup.config, MANIFEST: json.dumps(backup.manifest and whole(machine, name))} if backup else {}
     text = files.get(path.removeprefix("config/"))
     if text is None:
         raise Problem("unhealthy", f"cannot back up: {_folder(machine, name)}/{path}: No such file or directory")

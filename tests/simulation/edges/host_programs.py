@@ -155,5 +155,8 @@ class ProgramCall:
             "history": lambda: read(host_backups.history, given["data_dir"]),
         }
 
+    def backup_load(self) -> Acts:
+        return {"load": lambda: self._read(host_backups.load, self._given["name"])}
+
     def disk_files(self) -> Acts:
         return {"disk_files": lambda: self._read(host_backups.disk_files, self._given["data"], self._given["log"])}

@@ -129,7 +129,7 @@ class BackupVerifyArguments(NamedTuple):
 def verify(args: BackupVerifyArguments) -> None:
     """Test whether a backup can be loaded.
 
-    Without NAME, zkprov tests the newest backup that has data. Exit code 4: the backup is damaged.
+    Without NAME, zkprov tests the newest backup that has data. Exit code 4: the backup is damaged, or its data was not found.
 
     The host starts a temporary ZooKeeper with a copy of the backup, on loopback only. zkprov compares its last transaction,
     number of znodes and digest with the recorded ones. The test needs disk space and memory for a second server.
@@ -142,7 +142,7 @@ def verify(args: BackupVerifyArguments) -> None:
         backups = manage.find(ensemble)
         parts = manage.choose_parts(backups, ensemble, args.name, args.hosts)
         results = manage.verify(ensemble, parts, args.load_timeout_s, _say, meters)
-    _print_and_exit(verified(ensemble.inventory.ensemble, results, backups.unread), args.output)
+    _print_and_exit(verified(ensemble.inventory.ensemble, results, manage.left_out(backups, parts)), args.output)
 
 
 class BackupFetchArguments(NamedTuple):
@@ -174,7 +174,7 @@ def fetch(args: BackupFetchArguments) -> None:
         backups = manage.find(ensemble)
         parts = manage.choose_parts(backups, ensemble, args.name, args.hosts)
         copies = manage.fetch(ensemble, parts, args.folder, _say, meters)
-    _print_and_exit(fetched(ensemble.inventory.ensemble, copies), args.output)
+    _print_and_exit(fetched(ensemble.inventory.ensemble, copies, manage.left_out(backups, parts)), args.output)
 
 
 backup.add_command(restore)

@@ -134,17 +134,30 @@ def choose_parts(found: FoundBackups, ensemble: Ensemble, name: str | None, host
         raise BadInput(f"no host {unknown!r}", place="--host", remedy="name hosts of the inventory")
 
     candidates = [part for part in found.backups if not hosts or part.host in hosts]
+    unread = "; ".join(f"{host} could not be read: {why}" for host, why in found.unread)
     if name is None:
         name = next((part.name for part in candidates if part.data), None)
     if name is None:
-        unread = "; ".join(f"{host} could not be read: {why}" for host, why in found.unread)
         problem = f"no backup with data ({unread})" if unread else "no backup with data"
         raise NotHealthyError(problem, place=place, remedy=Suggestion("zkprov backup create"))
 
     parts = tuple(part for part in candidates if part.name == name)
+    if any(part.data for part in parts):
+        # `create` has left out a member whose host failed, and could not remove its files
+        return tuple(part for part in parts if part.state != "partial" or part.host in hosts)
+    needed = set(hosts) or {host for host, _ in found.unread} - found.absent
+    if any(host in needed for host, _ in found.unread):
+        remedy = Suggestion("zkprov backup list", "shows the other backups; --host chooses a part without data")
+        raise NotHealthyError(f"the data of {name} was not found ({unread})", place=place, remedy=remedy)
     if not parts:
         raise BadInput(f"no backup {name!r}", place=place, remedy=Suggestion("zkprov backup list"))
     return parts
+
+
+def left_out(found: FoundBackups, parts: Sequence[Backup]) -> tuple[tuple[str, str], ...]:
+    """(host, why) for each host that may have another part than those of `choose_parts`, but cannot give it."""
+    others = [part for part in found.backups if part.name == parts[0].name and part not in parts]
+    return *found.unread, *((part.host, "its part is incomplete") for part in others if part.state == "partial")
 
 
 def verify(

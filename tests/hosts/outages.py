@@ -46,6 +46,11 @@ class Outage(NamedTuple):
 
 OUTAGES = {
     "stopped": Outage("systemctl stop zookeeper", "stopped: its unit was stopped", while_running=True),
+    "killed": Outage(
+        f"printf '%(%F %T)T,000 ERROR unrelated\\n' >>{LOG}; chown zookeeper {LOG}; systemctl kill -s KILL zookeeper",
+        "(crashed|unknown): (?!.*its log)",
+        while_running=True,
+    ),
     "frozen": Outage("systemctl kill -s STOP zookeeper", "frozen: .*SIGSTOP", while_running=True),
     "damaged log": Outage(
         "printf XXXXXXXX | dd of=$NEWEST bs=1 seek=40 conv=notrunc", "damaged-data: .*/log.* damaged transaction"

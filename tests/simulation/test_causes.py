@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -19,6 +20,8 @@ from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener
+from zkprov.remote.read.server_error import first_cause
+from zkprov.remote.read.service_state import state_in
 from zkprov.reports.status.changes import Notification
 from zkprov.reports.status.monitoring import nagios
 from zkprov.reports.status.notifications import watch_message
@@ -218,3 +221,38 @@ def test_a_server_that_refuses_the_leaders_epoch_does_not_hang():
     scene = Scene("healthy 3", "crash zk2")
     topology = topology_with(scene, active=True, history=History(accepted=99))
     assert cause_of(topology, topology.member(2), Answers(scene["zk2"].host)).kind == "later-epoch"
+
+
+ENDINGS = {
+    "killed": {"ActiveState": "failed", "Result": "signal", "ExecMainStatus": "9"},
+    "killed in a script": {"ActiveState": "failed", "Result": "exit-code", "ExecMainStatus": "137"},
+    "unnoticed": {"ActiveState": "active"},
+    "stopped": {"ActiveState": "inactive"},
+    "failed": {"ActiveState": "failed", "Result": "exit-code", "ExecMainStatus": "1"},
+}
+SERVED = "INFO Peer state changed: following - broadcast"
+STARTED = "INFO Reading configuration from: zoo.cfg"
+
+
+@pytest.mark.parametrize(
+    ("entries", "quoted_after"),
+    [
+        ((SERVED, "WARN Unexpected exception\njava.io.IOException: QUOTE"), ()),
+        ((STARTED, "WARN Cannot open channel to 3\njava.net.ConnectException: QUOTE"), ()),
+        ((SERVED, "ERROR QUOTE"), ("failed",)),
+        (("INFO Purge task started", "ERROR Purge\njava.io.IOException: QUOTE (Permission denied)"), ("failed",)),
+        ((SERVED, "WARN Accept\njava.io.IOException: QUOTE Too many open files"), ("failed",)),
+        ((SERVED, "ERROR QUOTE", "ERROR Exiting JVM with code 1"), ("failed", "unnoticed")),
+        ((SERVED, "ERROR Thread died\njava.lang.OutOfMemoryError: QUOTE"), ENDINGS),
+        ((SERVED, "INFO LOOKING", "WARN Sync\njava.io.IOException: Unreasonable length QUOTE"), ENDINGS),
+        ((STARTED, "ERROR QUOTE, exiting abnormally"), ENDINGS),
+    ],
+)
+def test_quotes_no_error_that_the_server_has_survived(monkeypatch, tmp_path, entries, quoted_after):
+    log = "".join(f"2026-01-01 10:00:00,000 {entry}\n" for entry in entries)
+    logged = first_cause(str(tmp_path), "", 60, output=log, starts=1)
+    scene = Scene("healthy 3", "crash zk2")
+    for ending, shown in ENDINGS.items():
+        state = msgspec.convert({"service": state_in(shown), "logged": logged}, ServerState)
+        monkeypatch.setattr(machines, "_state_of", lambda _, state=state: state)
+        assert ("QUOTE" in repr(scene.play("status"))) == (ending in quoted_after), ending

@@ -20,7 +20,8 @@ from zkprov.checks.gates.start_data import DELETES_EMPTY_LOG, correction_of_file
 from zkprov.checks.gates.start_obstacles import judge_start, taken_ports
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.server import Server
-from zkprov.model.host.server_state import ProcessState
+from zkprov.model.host.server_failure import FailureKind, ServerFailure
+from zkprov.model.host.server_state import ProcessState, ServiceState
 from zkprov.model.host.start_facts import DataFaultKind, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, manual_step
@@ -47,6 +48,21 @@ def _has_other_port(facts: ServerFacts, line: Server) -> bool:
     return len(ports) > 1 and not is_at_client_port(facts, line)
 
 
+def _explains_end(logged: ServerFailure, service: ServiceState) -> bool:
+    """A server that was killed or stopped has survived most errors in its log."""
+    if service.is_out_of_memory:
+        return False
+    # zkServer.sh lets Java kill itself after an OutOfMemoryError
+    if logged.has_exited or logged.kind in (FailureKind.MEMORY, FailureKind.THREADS):
+        return True
+    has_ended_itself = bool(service.failure) and not service.is_killed
+    if logged.while_serving and not has_ended_itself:
+        return False
+    if logged.kind is FailureKind.OTHER:
+        return not service.is_killed and not logged.is_warning
+    return True
+
+
 class _Member:
     def __init__(self, topology: Topology, facts: ServerFacts, answers: Answers) -> None:
         self._topology = topology
@@ -59,6 +75,10 @@ class _Member:
         self._release = Release.read(release_of(topology))
         # without sudo, /proc may hide the process of a server that answers
         self._is_unseen = facts.up and self._state.process is None and not self._state.service.is_restarting
+        self._has_ended = not facts.up and (self._state.process is None or self._state.service.is_restarting)
+        self._logged = self._state.logged
+        if self._has_ended and self._logged and not _explains_end(self._logged, self._state.service):
+            self._logged = None
 
     def cause(self) -> Cause | None:
         if certain := self._frozen() or self._disk() or self._taken_port() or self._later_epoch():
@@ -69,7 +89,7 @@ class _Member:
         process = self._state.process
         if self._is_unseen:
             return self._broken_link() or (self._logged_error() if self._answers.is_complete else self._pending())
-        if process is None or (self._state.service.is_restarting and not self._facts.up):
+        if process is None or self._has_ended:
             return self._why_down()
         return self._why_not_serving(process)
 
@@ -93,7 +113,7 @@ class _Member:
 
     def _pending(self) -> Cause:
         text = "the cause is not known yet"
-        if (logged := self._state.logged) and logged.is_fatal:
+        if (logged := self._logged) and logged.is_fatal:
             text = f"its log says: {logged.said}"
         elif self._state.service.is_stopped:
             text = f"{self._ending().text}; its start has not been tried yet"
@@ -220,7 +240,7 @@ class _Member:
     # -- the log
 
     def _logged_error(self) -> Cause | None:
-        logged = self._state.logged
+        logged = self._logged
         if logged is None or not logged.is_decisive:
             return None
         quoted, *meaning = evidence_of(logged, self._host)
@@ -232,7 +252,7 @@ class _Member:
         return Cause(CauseKind.LOGGED_ERROR, quoted, Cure.START, (manual_step(f"correct that on {self._name}"),))
 
     def _with_log(self, text: str) -> str:
-        logged = self._state.logged
+        logged = self._logged
         return f"{text}; its log has: {logged.said}" if logged else text
 
     # -- the trial start, the check of the data, and the test of the links

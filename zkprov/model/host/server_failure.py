@@ -45,6 +45,8 @@ class ServerFailure(msgspec.Struct, frozen=True):
     `has_exited`: whether the server has announced its end with this error
     `is_fatal`: whether no server survives such an error
     `is_logged`: false if Kubernetes reports it instead, as for a pod that has no log yet
+    `is_warning`: whether it has only that level
+    `while_serving`: whether the log shows that the server has kept serving after it
     """
 
     said: str
@@ -56,6 +58,8 @@ class ServerFailure(msgspec.Struct, frozen=True):
     has_exited: bool = False
     is_fatal: bool = False
     is_logged: bool = True
+    is_warning: bool = False
+    while_serving: bool = False
 
     @property
     def is_decisive(self) -> bool:

@@ -43,6 +43,11 @@ STOPPED = re.compile(r"status=(?:9/KILL|15/TERM|137|143)\b")
 ENDS = re.compile(r".*(?:exiting abnormally|Severe unrecoverable error|Unable to (?:load|run|start))")
 BEGINS = re.compile(r"Reading configuration from")
 SERVES = re.compile(r"Peer state changed: \w+ - broadcast|Learner received UPTODATE|Have quorum of supporters")
+OUT_OF_SERVICE = re.compile(
+    r"Reading configuration from|(?:- |INFO )LOOKING\b|Notification time out|Exception when (?:following|observing)"
+    r"|Exiting JVM|exiting abnormally|Severe unrecoverable error|Unable to (?:load|run|start) (?:database|quorum)"
+)
+"""At the level INFO, a server that starts, lacks a leader or ends logs one of these."""
 FOLLOWS = re.compile(r"Exception when (?:following|observing) the leader")
 GENERAL = re.compile(
     r"Unexpected exception|Exception when|Unexpected error|Severe unrecoverable error|Unable to load database"
@@ -95,6 +100,9 @@ class LoggedError:
         self.kind = failure_kind(entry)
         self.while_loading = bool(LOADS.search(entry))
         self.has_exited = "exiting abnormally" in entry
+        header = ENTRY.match(entry)
+        self.level = header[1] if header else ""
+        self.while_serving = False
         self.files = []  # type: List[str]
         self.times = 1
 
@@ -133,6 +141,8 @@ def first_cause(  # noqa: PLR0913 - three places of a log, and two limits
         "while_loading": cause.while_loading,
         "has_exited": cause.has_exited,
         "is_fatal": cause.rank >= Rank.ENDS_SERVER,
+        "is_warning": cause.level == "WARN",
+        "while_serving": cause.while_serving,
     }
 
 
@@ -227,6 +237,8 @@ def cause_in(text: str, within_s: float = ANY_AGE_S) -> Optional[LoggedError]:
         best.message = first.message
         best.kind = first.kind or best.kind
         best.files = [path]
+    if best is not None and best.level:
+        best.while_serving = " INFO " in text and not OUT_OF_SERVICE.search(text)
     return best
 
 

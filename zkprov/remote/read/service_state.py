@@ -49,26 +49,36 @@ def state_in(shown: Dict[str, str]) -> Dict[str, Any]:
     started_s = age_of("InactiveExitTimestampMonotonic")
     is_stopped = shown.get("ActiveState") in ("inactive", "failed")
     has_restarted = not is_stopped and is_repeated_start(int(shown.get("NRestarts") or 0), started_s)
+    result = shown.get("Result", "success")
+    code = exit_code_of(result, int(shown.get("ExecMainStatus") or 0))
     return {
         "is_stopped": is_stopped,
         "is_paused": shown.get("FreezerState") == "frozen",
         "is_restarting": has_restarted or shown.get("SubState", "").startswith("auto-restart"),
         "is_disabled": shown.get("UnitFileState") == "disabled",
-        "is_out_of_memory": shown.get("Result") == "oom-kill",
-        "failure": failure_of_unit(shown.get("Result", "success"), int(shown.get("ExecMainStatus") or 0)),
+        "is_out_of_memory": result == "oom-kill",
+        "failure": failure_of_unit(result, code),
+        "is_killed": is_kill(code),
         "started_s": started_s,
         "ended_s": age_of("InactiveEnterTimestampMonotonic") if is_stopped else None,
     }
 
 
-def failure_of_unit(result: str, status: int) -> str:
+def exit_code_of(result: str, status: int) -> int:
+    """Of a failed unit, as a shell reports it; 0 if its result has none."""
+    if status and result in ("signal", "core-dump"):
+        return BY_SIGNAL + status
+    return status if result == "exit-code" else 0
+
+
+def failure_of_unit(result: str, code: int) -> str:
     if result == "success":
         return ""
-    if status and result in ("signal", "core-dump"):
-        return failure_by_code(BY_SIGNAL + status)
-    if status and result == "exit-code":
-        return failure_by_code(status)
-    return "failed with the result " + result
+    return failure_by_code(code) if code else "failed with the result " + result
+
+
+def is_kill(code: int) -> bool:
+    return code in SIGNALS and code not in ORDERLY
 
 
 def failure_by_code(code: int) -> str:
@@ -97,6 +107,7 @@ def state_of_container(inspected: Dict[str, Any]) -> Dict[str, Any]:
         "is_restarting": has_restarted or bool(state.get("Restarting")),
         "is_out_of_memory": bool(state.get("OOMKilled")),
         "failure": "failed (%s)" % public_line(state["Error"]) if state.get("Error") else failure,
+        "is_killed": is_kill(state.get("ExitCode") or 0),
         "started_s": age_of("StartedAt"),
         "ended_s": None if runs else age_of("FinishedAt"),
     }

@@ -10,6 +10,7 @@ from tests.simulation.edges import host_software, machines
 from tests.simulation.edges.tasks import SequentialTasks
 from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
+from tests.support.surveys import healthy
 from zkprov.checks.causes.cause import Answers
 from zkprov.checks.causes.explain import cause_of
 from zkprov.checks.cluster.topology import topology_of
@@ -20,9 +21,11 @@ from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.remote.read.server_error import first_cause
 from zkprov.remote.read.service_state import state_in
 from zkprov.reports.status.changes import Notification
+from zkprov.reports.status.document import status_document
 from zkprov.reports.status.monitoring import nagios
 from zkprov.reports.status.notifications import watch_message
 from zkprov.system.notify.origin import Origin
@@ -256,3 +259,14 @@ def test_quotes_no_error_that_the_server_has_survived(monkeypatch, tmp_path, ent
         state = msgspec.convert({"service": state_in(shown), "logged": logged}, ServerState)
         monkeypatch.setattr(machines, "_state_of", lambda _, state=state: state)
         assert ("QUOTE" in repr(scene.play("status"))) == (ending in quoted_after), ending
+
+
+@pytest.mark.parametrize("names", ["zk2", "zk2, zk3"])
+@pytest.mark.parametrize(("ssh", "tunnel"), [("refused", "truncated"), ("denied", "denied"), ("junk", "junk")])
+def test_a_member_behind_a_failed_tunnel_is_not_called_stopped(names, ssh, tunnel):
+    made = healthy(3)
+    for number in (int(name[-1]) for name in names.split(", ")):
+        unanswered = Fact("srvr", FactOutcome(tunnel))
+        made = made.down(number).having(number, srvr=unanswered, disk=Fact("disk", FactOutcome(ssh)))
+    advice = str(status_document(made.health()).next)
+    assert f"make {names} reachable" in advice and "start ZooKeeper" not in advice

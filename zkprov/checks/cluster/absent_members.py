@@ -21,6 +21,10 @@ ALLOW_LONGER_SYNC = manual_step(
 )
 """For servers that run, but do not serve. ZooKeeper repeats such a sync for ever."""
 
+_TUNNEL_FAILURES = frozenset({FactOutcome.TRUNCATED, FactOutcome.DENIED, FactOutcome.JUNK})
+"""A tunnel is refused only if nothing listens at its end."""
+_SSH_FAILURES = _TUNNEL_FAILURES | {FactOutcome.REFUSED}
+
 _FactsById = Mapping[int, ServerFacts | None]
 """None for a member that the survey does not have."""
 
@@ -73,6 +77,8 @@ def _advice_for_running(topology: Topology, not_serving: _FactsById) -> str:
 
 
 def _advice_with_quorum(topology: Topology, down: _FactsById) -> Suggestions:
+    if _unseen(down) == down.keys():
+        return (manual_step(_advice_for_unseen(topology, down.keys())),)
     advice = f"bring {topology.names_of(down)} back"
     moved = [facts.name for facts in down.values() if facts is not None and expected_elsewhere(facts)]
     if moved:
@@ -85,14 +91,26 @@ def _advice_with_quorum(topology: Topology, down: _FactsById) -> Suggestions:
 
 def _advice_without_quorum(topology: Topology, down: _FactsById) -> str:
     hung = _timed_out(down)
-    stopped = down.keys() - hung
-    steps = []
+    unseen = _unseen(down)
+    stopped = down.keys() - hung - unseen
+    steps = [_advice_for_unseen(topology, unseen)] if unseen else []
     if stopped:
         steps.append(f"start ZooKeeper on the hosts of {topology.names_of(stopped)}, with the disks that they had")
     if hung:
         processes = "its process" if len(hung) == 1 else "their processes"
         steps.append(f"{topology.names_of(hung)} may hang or be cut off: look at {processes}")
     return "; ".join(steps)
+
+
+def _advice_for_unseen(topology: Topology, unseen: Set[int]) -> str:
+    subject = "it" if len(unseen) == 1 else "they"
+    return f"make {topology.names_of(unseen)} reachable for zkprov: {subject} may still serve"
+
+
+def _unseen(members: _FactsById) -> set[int]:
+    """Those of which neither the port nor the host has told anything, as when SSH fails for a tunnel."""
+    unread = {server_id: facts for server_id, facts in members.items() if facts and facts.disk.outcome in _SSH_FAILURES}
+    return {server_id for server_id, facts in unread.items() if facts.srvr.outcome in _TUNNEL_FAILURES}
 
 
 def _timed_out(members: _FactsById) -> set[int]:

@@ -135,3 +135,11 @@ def test_a_running_voter_with_a_gap_must_not_win_a_tie(monkeypatch):
     )
     assert "first stop the server on zk3" in scene.play("restart zk1 zk2").text
     assert scene.play("crash zk3", "restart zk1 zk2").exit_code == 0
+
+
+@pytest.mark.parametrize("others", [(), ("power off zk1",)], ids=["with a quorum", "without one"])
+@pytest.mark.parametrize(("fault", "why"), [("lose myid", "myid is missing"), ("damage log", "damaged")])
+def test_resume_says_once_why_the_server_stays_down(fault, why, others):
+    scene = Scene(*ZK2_IS_STOPPED, f"{fault} zk2", *others, "wait 30s")
+    said = " ".join(repr(scene.play("resume")).split())
+    assert said.count(why) == 1, said

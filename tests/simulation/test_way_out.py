@@ -101,8 +101,8 @@ def test_a_new_release_that_exits_after_it_has_served_is_rolled_back_at_once(tri
 def test_a_rollback_that_fails_says_why() -> None:
     scene = Scene("healthy 3", "new setting")
     outcome = scene.play("restart --config", "at after stop zk1: break start zk1")
-    (line,) = (line for line in outcome.result.evidence if line.startswith("the rollback failed"))
-    assert "its log says: Could not find or load main class" in line
+    assert "zk1: its log says: Could not find or load main class" in outcome.result.evidence
+    assert "the rollback failed: the reason is the same" in outcome.result.evidence
     assert "abort" in scene.last.commands
 
 

@@ -153,10 +153,14 @@ class Undoing(EventBody, frozen=True, kw_only=True, tag="undo"):
 
 
 class Fixing(EventBody, frozen=True, kw_only=True, tag="mend"):
-    """The run fixes or notes something that its plan did not foresee. `hosts`: those whose servers it stops or starts to get a leader."""
+    """The run fixes or notes something that its plan did not foresee. `hosts`: those whose servers it stops or starts to get a leader.
+
+    `is_in_error`: whether the command ends with an error that says the same
+    """
 
     what: str
     hosts: list[str] | UnsetType = UNSET
+    is_in_error: bool | UnsetType = UNSET
 
 
 class HookDone(EventBody, frozen=True, kw_only=True, tag="hook"):

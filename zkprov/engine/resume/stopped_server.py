@@ -6,8 +6,6 @@ show which one that is, because every host has had one since a release was insta
 
 from __future__ import annotations
 
-import contextlib
-
 from zkprov.checks.changes.missing_leader import suggest_for_quorum
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
@@ -78,8 +76,7 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
         starter.notes += map(str, logged_causes(run, starter.running))
 
     done = "; ".join(starter.notes) or f"run {run.plan.id} has stopped no server that is still down"
-    with contextlib.suppress(ZkprovError):
-        run.events.emit(Fixing(what=done))
+    run.events.try_emit(Fixing(what=done, is_in_error=True))
     if starter.corrections:
         remedy = (*starter.corrections, RESUME)
     else:

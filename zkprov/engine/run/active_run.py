@@ -262,7 +262,9 @@ class PlanRun(BaseRun):
         with contextlib.suppress(ZkprovError):  # a run has a result even if its journal has failed
             pause_s = longest_write_pause_s(self.journal.events(self.events.run))
             result = msgspec.structs.replace(result, longest_pause_s=pause_s)
-        return msgspec.structs.replace(result, evidence=(*result.evidence, *dict.fromkeys(self.not_undone)))
+        said = "; ".join((result.headline.removesuffix("."), *result.evidence))
+        not_undone = dict.fromkeys(_without_repeated_reason(line, said) for line in self.not_undone)
+        return msgspec.structs.replace(result, evidence=(*result.evidence, *not_undone))
 
     def take_steps(self, first: int, last: int) -> None:
         """Runs the steps with these numbers. If one raises an exception, it is `current_step`."""
@@ -438,3 +440,9 @@ class ActiveRun(PlanRun):
         """The run at step `head`, as the ledger has it."""
         plan = self.whole_plan
         return RunDocument(run=plan.id, state=state, head=head, attempt=self.attempt, who=self.who, plan=plan)
+
+
+def _without_repeated_reason(line: str, said: str) -> str:
+    """An undo often meets the obstacle that has stopped its step."""
+    what, _, reason = line.partition(": ")
+    return f"{what}: the reason is the same" if reason and reason in said else line

@@ -71,7 +71,7 @@ class Progress(LiveLine):
                 self._print(f"a reader of the events was lost: {why}")
             case ClientWarning(what=what):
                 self._print_wrapped(what, "warning  ")
-            case Fixing(what=what):
+            case Fixing(what=what, is_in_error=is_in_error) if is_in_error is not True:
                 self._print_wrapped(what, "    ")
 
     def _print_done(self, number: int, done: StepDone) -> None:

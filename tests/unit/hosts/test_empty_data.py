@@ -17,6 +17,7 @@ from zkprov.remote.backup.files import SNAPSHOT, with_zxids
 from zkprov.remote.files.history import history_at
 from zkprov.remote.read.answer_budget import AnswerBudget
 from zkprov.remote.read.host_facts import record
+from zkprov.remote.read.server_error import cause_in
 from zkprov.remote.server import data_folders
 
 pytestmark = pytest.mark.programs
@@ -106,3 +107,8 @@ def test_a_real_first_snapshot_is_no_barrier(either: Host, host: InventoryHost) 
     put(host.data_dir, {"version-2/snapshot.0": "an empty tree", "version-2/currentEpoch": "1"})
     either.data.mark_disk()
     assert Path(host.data_dir, "version-2/snapshot.0").is_file()
+
+
+@pytest.mark.parametrize("entry", ["WARN invalid snapshot /d/snapshot.0", "ERROR Unable to open file snapshot.0.gz"])
+def test_a_skipped_barrier_is_no_cause_of_a_failure(entry: str) -> None:
+    assert cause_in(f"10:00:00 {entry}\njava.io.FileNotFoundException: /d/snapshot.0 (Is a directory)") is None

@@ -45,4 +45,6 @@ def _has_lost_line(run: ActiveRun, name: str) -> bool:
     """False for a server that answers, because it has read the line before another program removed it."""
     facts = run.ensemble.survey([name], clients=False).by_name(name)
     disk = facts.disk.value if facts and not facts.up else None
-    return disk is not None and bool(disk.settings) and disk.autocreate and is_blank(disk)
+    if disk is None or disk.my_id is None or not disk.settings:
+        return False  # the step has not got as far as the start
+    return disk.autocreate and is_blank(disk)

@@ -121,7 +121,8 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server,
     install(run, host, step, files)
     if needs_barrier(run, step):
         host.data.add_vote_barrier(run.holder)
-    host.new_server.configure_and_start(dict(files), run.holder)
+    with explaining_barrier(run, host, step):
+        host.new_server.configure_and_start(dict(files), run.holder)
 
 
 def _render_files(run: ActiveRun, step: Step, health: Health) -> dict[str, str]:

@@ -58,7 +58,7 @@ HARMLESS = re.compile(
     r"Exiting JVM|Error: (?:Could not create the Java|A fatal exception)|.*changes proposed in reconfig"
     r"|(?:Connection broken|Interrupted while|Send worker|Interrupting SendWorker)"
     r"|Missing AuthenticationProvider for super|Problem starting AdminServer|.*ZooKeeperServer not running"
-    r"|invalid snapshot .*/snapshot\.0\b"
+    r"|(?:invalid snapshot .*/|Unable to open file )snapshot\.0\b"  # the vote barrier
 )
 BAD_SNAPSHOT = re.compile(r"problem reading snap file (\S+)")
 """ZooKeeper then tries an older snapshot, so this is a cause only if it finds no valid one."""

@@ -107,7 +107,7 @@ def test_a_start_script_that_writes_zoo_cfg_gives_no_empty_vote(make_machines: M
     with Load(old.hosts, per_s=10) as load:
         wipe(host, machine)
         machine.shell(f"systemctl daemon-reload; rm {LOG}")
-        print(follow(old.zkprov, refill, *QUICK).expect(4, "its start removes db.autocreate=false"))
+        follow(old.zkprov, refill, *QUICK).expect(4, "its start removes db.autocreate=false")
         logged = machine.shell(f"cat {LOG}")
         assert "snapshot.0 (Is a directory)" in logged and "New election" not in logged
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 
+from tests.simulation.edges import host_software
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.every_point import points_of
 from tests.simulation.scene import Scene
@@ -38,6 +41,15 @@ def test_only_the_damaged_data_is_moved_aside(layout: str) -> None:
 def test_status_leads_a_static_member_back() -> None:
     scene = Scene("static 3", *EMPTY, "status", "follow")
     assert is_safe(scene)
+
+
+def test_each_trial_gets_the_myid_that_the_step_writes(monkeypatch) -> None:
+    scene = Scene("static 3", *EMPTY, checked=False)
+    next_start = Mock(wraps=host_software.next_start)
+    monkeypatch.setattr(host_software, "next_start", next_start)
+    scene.play(REFILL)
+    changes = [change for (machine, change), _ in next_start.call_args_list if machine.name == "zk1"]
+    assert {change.files for change in changes if change.is_tried} == {(("myid", "1\n"),)}
 
 
 def test_a_new_static_host_needs_the_files_of_the_others() -> None:

@@ -55,7 +55,7 @@ def read_planned_start(ensemble: Ensemble, health: Health, start: PlannedStart) 
         files = render_files(ensemble, health, host, start.change.release).files
         if UNIT in start.rendered:
             files[UNIT] = unit_of(ensemble, host)
-    written = tuple((name, text) for name, text in files.items() if name in start.rendered)
+    written = start.change.files + tuple((name, text) for name, text in files.items() if name in start.rendered)
     return ensemble.hosts.read_next_start(start.host, msgspec.structs.replace(start.change, files=written))
 
 

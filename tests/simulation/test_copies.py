@@ -330,6 +330,6 @@ def test_a_newer_backup_is_preferred_to_the_substitute_of_a_dead_first_server(po
 
 @pytest.mark.parametrize("rebuild", REBUILDS)
 def test_a_rebuild_warns_only_of_the_release_that_it_starts(rebuild: str) -> None:
-    scene = scene_of(f"healthy 3|zkprov backup create|edit zk1, zk2, zk3 zkprov_release=3.8.4|{LOSE_TWO}")
+    scene = scene_of(f"healthy 3|zkprov backup create|edit zk1, zk2, zk3 release=3.8.4|{LOSE_TWO}")
     expect(scene, f"{rebuild} {WIPED} --dry-run", 0, "warning 3.9.5 has")
     assert "3.8.4 has" not in said(scene)

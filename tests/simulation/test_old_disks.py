@@ -82,3 +82,8 @@ def test_a_host_that_returns_after_a_recovery_does_not_block_the_start_for_good(
     scene.play("wipe zk2")
     del scene["zk2"].files[scene["zk2"].host.zoo_cfg]
     assert scene.play("restart --only zk1").exit_code == 0
+
+
+def test_an_unread_leader_does_not_hide_disks_that_were_restored_at_once():
+    scene = scene_of("healthy 3|back up zk2, zk3|wait 1h|crash zk1, zk2, zk3|restore zk2, zk3|no ssh zk3|wait 30s")
+    assert scene.play("restart zk1").refusal

@@ -75,7 +75,7 @@ def _has_led_since(topology: Topology, stopped: History) -> bool:
 def was_started_after(facts: ServerFacts, other: History) -> bool:
     """Whether a running server was started after the last write in `other`. Only then can it have got an older disk since."""
     started_s = files_of(facts).loaded_s
-    return started_s is not None and other.newest_s is not None and started_s > other.newest_s
+    return started_s is not None and other.newest_s is not None and started_s >= other.newest_s
 
 
 def cannot_compare(topology: Topology, stopped: ServerFacts) -> bool:

@@ -245,3 +245,18 @@ def test_the_advice_restores_the_quorum_after_a_repair_was_aborted_halfway() -> 
     aborted = "zkprov heal --keep zk1,zk3|after step 2: kill|crash zk3|wipe zk3|wait 1m|zkprov abort"
     scene = Scene(*f"{split}|{aborted}|rescue".split("|"))
     assert scene["zk1"].server.serves and scene["zk2"].server.serves
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "add zk4|after step 2: kill",
+        "add zk4|after step 3: kill",
+        "replace zk1 zk4|after step 4: kill",
+        "remove zk2 --override R4 --reason test|after step 2: kill",
+        "restart zk1|after step 1: kill",
+    ],
+)
+def test_an_unfinished_change_does_not_block_the_repair_of_a_split(change: str) -> None:
+    scene = Scene(*f"adopted 3|spare zk4, zk5, zk6|{change}|outage zk5, zk6|wait 30s|rescue".split("|"))
+    assert len(scene.world.leaders) == 1 and scene["zk5"].data_aside

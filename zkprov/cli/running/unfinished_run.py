@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BusyError, ZkprovError
 from zkprov.model.suggestion import RESUME, Suggestion, only_if
+from zkprov.model.text.shell import shell_command
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -109,7 +110,11 @@ def check_no_unfinished_run(
     if plan is not None and begins_without_quorum(plan.kind, HANDLERS):
         # that run may be unable to end before this repair, so only its fences count
         if _has_fenced(ensemble, run, plan):
-            raise open_run_error(run)
+            busy = open_run_error(run)
+            if plan.split is not None and not run.running:
+                without_undo = shell_command("zkprov abort {} --ledger-only", run.run)
+                busy.next += (Suggestion(without_undo, "if the split stops both: ends it, and undoes nothing"),)
+            raise busy
         note = f"{run}; resume or abort it afterwards"
     elif ledger is None and endpoints_of(survey):
         # only the journal has it, perhaps from another ensemble of the same name

@@ -87,3 +87,10 @@ def test_a_host_that_returns_after_a_recovery_does_not_block_the_start_for_good(
 def test_an_unread_leader_does_not_hide_disks_that_were_restored_at_once():
     scene = scene_of("healthy 3|back up zk2, zk3|wait 1h|crash zk1, zk2, zk3|restore zk2, zk3|no ssh zk3|wait 30s")
     assert scene.play("restart zk1").refusal
+
+
+def test_an_unfinished_run_does_not_hide_what_the_start_needs():
+    unfinished = "healthy 3|spare zk4, zk5, zk6|add zk4|after step 1: kill"
+    scene = scene_of(f"{unfinished}|outage zk5, zk6|wait 30s|power off zk6|crash zk1, zk2, zk3, zk5|wait 30s")
+    for command in ("status", "restart --only zk1,zk2,zk3"):
+        assert "stop ZooKeeper on zk5, and move" in scene.play(command).text

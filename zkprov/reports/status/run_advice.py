@@ -10,6 +10,7 @@ from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.rivals import suggest_clearing_former
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step, only_if
@@ -92,7 +93,8 @@ def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[Suggest
     unneeded = here.unneeded or frozenset()
     if leader.stops and (health.unstartable or not here.repairs):
         repairs = ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else (), here.members)
-        return list(repairs or leader.next), []
+        for_proof = suggest_clearing_former(topology) if health.gate(Gate.ONE_QUORUM).stops else ()
+        return [*for_proof, *(repairs or leader.next)], []
 
     if not not_serving(topology) - unneeded:
         return [], []

@@ -77,7 +77,7 @@ class Rescuer:
     def _follow_advice(self, outcome: CommandOutcome) -> bool:
         """Returns True as soon as the ensemble has changed, because the rest of the advice may be outdated then."""
         before = self._state()
-        for suggestion in (*_advice(outcome), *self._with_name_of_backup(outcome)):
+        for suggestion in (*_advice(outcome), *self._with_name_of_backup(outcome), *_with_part_of_backup(outcome)):
             self._do_manual_step(suggestion)
             words = self._pasted(suggestion)
             if words is not None and self._is_new(words):
@@ -184,6 +184,13 @@ def _advice(outcome: CommandOutcome) -> Sequence[Suggestion]:
     if outcome.plan is not None and outcome.plan.split is not None:
         return [Suggestion(HEAL.command(outcome.plan))]
     return [Suggestion(shlex.join(("zkprov", *(word for word in outcome.words if word not in PREVIEWS))))]
+
+
+def _with_part_of_backup(outcome: CommandOutcome) -> list[Suggestion]:
+    """If a restore asks whose data it should take, the operator tries the hosts that it lists."""
+    asking = [step.purpose for step in outcome.suggestions if step.purpose.startswith("add --data-of HOST")]
+    hosts = re.findall(r"zk\d+", " ".join(asking))
+    return [Suggestion(shlex.join(("zkprov", *outcome.words, "--data-of", host))) for host in hosts]
 
 
 def _confirmed_as_off(words: Words) -> list[str]:

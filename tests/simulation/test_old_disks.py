@@ -94,3 +94,10 @@ def test_an_unfinished_run_does_not_hide_what_the_start_needs():
     scene = scene_of(f"{unfinished}|outage zk5, zk6|wait 30s|power off zk6|crash zk1, zk2, zk3, zk5|wait 30s")
     for command in ("status", "restart --only zk1,zk2,zk3"):
         assert "stop ZooKeeper on zk5, and move" in scene.play(command).text
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_disks_from_before_the_first_run_of_zkprov_are_not_proposed(layout):
+    scene = scene_of(f"{layout} 3|back up zk2, zk3|wait 1h|restart zk1|{RESTORE}")
+    shown = scene.play("zkprov heal --plan")
+    assert "heal --keep zk1" in shown.text and "keep side B" not in shown.text

@@ -45,8 +45,15 @@ def with_idle_sides(sides: Sequence[SplitSide], copies: Copies, looking: Set[str
 
 def _compared_with(idle: Sequence[SplitSide], side: SplitSide, copies: Copies) -> SplitSide:
     others = [copy for other in idle for copy in copies_on(other, copies)]
-    related = [copy for copy in others if copy.writes and copy.writes.identity == side.identity]
+    related = [copy for copy in others if copy.writes and _may_descend(copy.writes.identity, side.identity)]
     return msgspec.structs.replace(side, lacks_writes=any(_was_left_behind(copy, side, copies) for copy in related))
+
+
+def _may_descend(own: HistoryIdentity | None, other: HistoryIdentity | None) -> bool:
+    """Whether data may have had the `other` identity too. Only the preferred znode is read, and it may be among the lost writes."""
+    if own is None or other is None:
+        return own == other
+    return own == other or (own.preference < other.preference and own.ctime_ms > other.ctime_ms)
 
 
 def _matters_stopped(side: SplitSide, led: Sequence[SplitSide], copies: Copies) -> bool:

@@ -243,3 +243,10 @@ def test_no_bootstrap_is_advised_if_the_first_server_dies_before_the_additions()
     scene = Scene(*setup, command, "at after unfence zk3: power off zk1")
     assert scene.last.exit_code == 7 and "bootstrap" not in scene.last.text
     assert "--dead zk1=WHY" in scene.play(command).text
+
+
+def test_a_server_that_an_ended_recovery_has_only_disabled_can_be_started() -> None:
+    scene = Scene("adopted 3", "crash zk2", "wait 1h", "power off zk1", "crash zk3", "wipe zk3", "wait 30s")
+    scene.play("zkprov recover --dead zk1=x --wiped zk3=x", "at before set-aside zk2: kill; start zk1", "wait 20s")
+    assert isinstance(scene.play("zkprov recover").error, StaleError), scene.last
+    assert scene.play("restart --only zk2").exit_code == 0, scene.last

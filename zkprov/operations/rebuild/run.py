@@ -199,10 +199,13 @@ class RebuildRun(FirstServerRun):
     def _clear(self, host: Host, label: str) -> str:
         """Disable and stop the server, and move its data aside. Returns where that is; empty if it had no folders."""
         host.fence.take(self.holder)
+        # if the run ends before the move, `restart` must be able to start the server with its data
+        host.service.disable(for_repair=True)
+        self.stop_server(host)
+        where = host.data.set_aside(label) if host.data.has_folders() else ""
         # also without folders: a disk that is mounted later must not start a server
         host.service.disable()
-        self.stop_server(host)
-        return host.data.set_aside(label) if host.data.has_folders() else ""
+        return where
 
     def _load(self, copy: BackupCopy, files: dict[str, str]) -> None:
         first = self.first

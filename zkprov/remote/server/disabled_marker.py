@@ -77,7 +77,7 @@ def check_enabled(control: str) -> None:
 def disabled_by_repair() -> Problem:
     return Problem(
         "unhealthy",
-        "this server was disabled by a repair of zoo.cfg",
+        "this server was disabled by a repair",
         "complete the repair; then let zkprov start the server",
     )
 

@@ -1,7 +1,8 @@
 """The promise that the printed advice leads out of a disaster, with `heal`, `recover` or `backup restore` if necessary.
 
 The operator pastes the suggested commands in their order, and runs `zkprov status` when none is left. After a plan or a
-dry run, the operator types the command itself. Of the manual steps, the operator can switch a host off and move folders.
+dry run, the operator types the command itself. Of the manual steps, the operator can switch a host off, move folders
+and correct server lines.
 The operator repairs no host, and switches a broken one off before confirming it as dead.
 If no advice is left, the operator also accepts the risks that zkprov names, and then switches all broken hosts off.
 """
@@ -119,6 +120,10 @@ class Rescuer:
             self._switch_off(named[1].split(", "))
         if named := _MOVE_ASIDE.search(suggestion.purpose):
             self._do(f"move aside {named[1]}")
+        if suggestion.purpose.startswith("write the correct server lines into every zoo.cfg") and self._takes_risks:
+            serving = [name for name, one in self._world.machines.items() if one.server and one.server.serves]
+            if serving and len(self._world.leaders) == 1:
+                self._do(f"overwrite {', '.join(serving)}")
         if _MOVE_BACK.search(suggestion.purpose) and self._takes_risks:
             self._move_back(re.findall(r"zk\d+", suggestion.purpose))
 

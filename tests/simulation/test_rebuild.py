@@ -250,3 +250,12 @@ def test_a_server_that_an_ended_recovery_has_only_disabled_can_be_started() -> N
     scene.play("zkprov recover --dead zk1=x --wiped zk3=x", "at before set-aside zk2: kill; start zk1", "wait 20s")
     assert isinstance(scene.play("zkprov recover").error, StaleError), scene.last
     assert scene.play("restart --only zk2").exit_code == 0, scene.last
+
+
+@pytest.mark.parametrize("layout", ["healthy", "adopted"])
+def test_the_advice_leads_out_if_the_second_voter_dies_as_it_gets_its_vote(layout: str) -> None:
+    scene = Scene(f"{layout} 3", "power off zk1", "crash zk3", "wipe zk3", "wait 30s")
+    scene.play("zkprov recover --dead zk1=x --wiped zk3=x", "at before reconfig: power off zk3")
+    assert not scene.world.leaders
+    scene.play("rescue")
+    assert leaders(scene) == ["zk2"]

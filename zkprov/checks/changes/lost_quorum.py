@@ -25,6 +25,7 @@ from zkprov.model.text.shell import shell_command
 
 OLDER_DATA = "older-data"
 """The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
+IF_DESTROYED = Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost")
 
 
 class MemberState(StrEnum):
@@ -199,7 +200,7 @@ def ways_to_quorum(
         return manual_step(silent.summary), *despite_silence, *ways_without_start(topology)
 
     if _can_elect(topology, live, ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
-        return _start_a_quorum(topology, live, parts)
+        return _start_a_quorum(topology, live, parts) or _regain_proposed_voters(topology, live, parts)
     return _regain_voters(topology, live, parts)
 
 
@@ -224,10 +225,25 @@ def _regain_voters(topology: Topology, live: Members, parts: dict[int, MemberSta
 
 def _can_elect(topology: Topology, live: Members, ids: frozenset[int]) -> bool:
     """A server with a proposed configuration (`.next`) needs a quorum of that one too."""
+    shrinking = [config for config in _proposed_on(topology, live, ids) if config.voters < live.voters]
+    return all(config.quorums.contains_quorum(ids) for config in (live, *shrinking))
+
+
+def _proposed_on(topology: Topology, live: Members, ids: frozenset[int]) -> list[Members]:
     disks = (facts.disk.value for facts in topology.members if topology.member_id(facts) in ids)
     proposed = [disk.next.members for disk in disks if disk and disk.next and disk.reconfig_enabled]
-    shrinking = [config for config in proposed if config.version > live.version and config.voters < live.voters]
-    return all(config.quorums.contains_quorum(ids) for config in (live, *shrinking))
+    return [config for config in proposed if config.version > live.version]
+
+
+def _regain_proposed_voters(topology: Topology, live: Members, parts: dict[int, MemberState]) -> Suggestions:
+    """For running members that cannot elect a leader, because a host fell silent just as its server got a vote."""
+    answering = (facts.id for facts in topology.survey.servers if facts.up or facts.disk.value)
+    present = frozenset(server_id for server_id in answering if server_id is not None)
+    for config in _proposed_on(topology, live, ids_with(parts, MemberState.WAITS)):
+        if not config.quorums.contains_quorum(present):
+            missing = topology.names_of(config.voters - present)
+            return manual_step(f"bring {missing} back: the proposed members {config} need a quorum too"), IF_DESTROYED
+    return ()
 
 
 def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberState]) -> Suggestions:
@@ -262,7 +278,7 @@ def _bring_back_unread(topology: Topology, parts: dict[int, MemberState]) -> Sug
     return (
         *suggestions,
         manual_step(f"bring {topology.names_of(unread)} back, with the disks that they had"),
-        Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost"),
+        IF_DESTROYED,
     )
 
 

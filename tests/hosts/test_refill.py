@@ -88,6 +88,7 @@ def test_a_killed_refill_is_resumed(make_machines: MakeMachines, tmp_path: Path)
         wipe(host, machine)
         running = old.zkprov.start("replace-node", host.name, "--same-host", *QUICK, *hook.options)
         with hook.held(running):
+            assert running.process.poll() is None, running.wait()
             running.signal(signal.SIGKILL)
             running.wait()
         old.zkprov("resume", "--yes", *hook.options, timeout_s=LONG_S).expect(0)

@@ -259,3 +259,9 @@ def test_the_advice_leads_out_if_the_second_voter_dies_as_it_gets_its_vote(layou
     assert not scene.world.leaders
     scene.play("rescue")
     assert leaders(scene) == ["zk2"]
+
+
+@both
+def test_a_first_server_is_not_started_without_the_restored_data(command: str) -> None:
+    scene = Scene(*ONE_LEFT, command, "at after backup-restore zk1: wipe zk1", checked=False)
+    assert scene["zk1"].server is None and "lost the restored data" in scene.last.text

@@ -341,7 +341,7 @@ class CheckedStage(SimulatedStage):
     def _note_first_server(self, name: str, purpose: str) -> None:
         """If this start begins a rebuilt ensemble, all other data is given up. Only a restore always says so."""
         server = self.world.machines[name].server
-        if server is None or server.config.voters != {server.id}:
+        if server is None or server.config.voters != {server.id} or not server.data.may_vote:
             return
         if purpose == "recover":
             self._note_lost(self._owed_writes.ahead_of(server.data.last, self._hosts_to_respect()))

@@ -226,7 +226,7 @@ class RebuildRun(FirstServerRun):
 
     def _start(self) -> None:
         first = self.first
-        self._check()
+        self._check_first_has_data(self._check().topology.survey)
         first.fence.take(self.holder)
         self._has_started_first = not first.service.is_active()
         self.start_first(first)
@@ -330,12 +330,17 @@ class RebuildRun(FirstServerRun):
             where = self._clear(host, f"{RECOVERED}{int(self.clock.now())}")
             self.say(f"{name} was confirmed as lost, but is back: its data was moved to {where}")
 
+    def _check_first_has_data(self, survey: Survey) -> None:
+        name = self.recovery.host
+        # the backup of an ensemble without any write looks empty too
+        if self.begun.kept_zxid and has_empty_disk(survey.by_name(name)):
+            raise NotHealthyError("it has lost the restored data", place=name, remedy=self.again)
+
     def _check_restored_data(self, survey: Survey) -> None:
         """Make sure that the first server still has its data, and a configuration that protects it."""
         name = self.recovery.host
         facts = survey.by_name(name)
-        if has_empty_disk(facts):
-            raise NotHealthyError("it has lost the restored data", place=name, remedy=self.again)
+        self._check_first_has_data(survey)
         config = first_config(self.recovery, survey)
         if config is not None and (config.version or self._has_later_writes()):
             return

@@ -47,7 +47,8 @@ class Outage(NamedTuple):
 OUTAGES = {
     "stopped": Outage("systemctl stop zookeeper", "stopped: its unit was stopped", while_running=True),
     "killed": Outage(
-        f"printf '%(%F %T)T,000 ERROR unrelated\\n' >>{LOG}; chown zookeeper {LOG}; systemctl kill -s KILL zookeeper",
+        f"date '+%F %T,000 INFO serves%n%F %T,000 ERROR unrelated' >>{LOG}; chown zookeeper {LOG}; "
+        "systemctl kill -s KILL zookeeper",
         "(crashed|unknown): (?!.*its log)",
         while_running=True,
     ),

@@ -118,7 +118,7 @@ def test_each_alert_about_an_ensemble_takes_that_selection() -> None:
     commands = [command for texts in about_one for command in re.findall("`(zkprov .*?)`", texts["description"])]
     assert commands
     for command in commands:
-        assert command.startswith("zkprov status ") and "zkprov_selection_info" in command
+        assert command.startswith(("zkprov status ", "zkprov check ")) and "zkprov_selection_info" in command
 
 
 def test_no_other_module_writes_a_selection_into_a_command() -> None:

@@ -42,7 +42,7 @@ class Restoring(Scene):
         has_copy = unfinished_recovery(self.journal, "main").restored
         error = self.play(self.command).error
         assert isinstance(error, StaleError) and why in str(error), self.last
-        assert self.acts == (["disable zk1", "stop zk1", "set-aside zk1"] if has_copy else [])
+        assert self.acts == (["disable zk1", "stop zk1", "set-aside zk1", "disable zk1"] if has_copy else [])
 
 
 def test_a_restore_ends_if_the_members_have_changed() -> None:

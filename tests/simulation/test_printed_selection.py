@@ -85,6 +85,7 @@ def test_each_command_in_json_repeats_the_selection(state: str, command: str) ->
     assert [line for line in printed if " -E main" not in line] == []
 
 
+@pytest.mark.programs
 def test_each_row_of_a_fleet_selects_its_own_ensemble(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     answer = SimpleNamespace(name="beta", health=healthy(3).down(1).health())
     monkeypatch.setattr("zkprov.operations.fleet.status.survey_fleet", lambda *_, **__: [answer])

@@ -221,5 +221,5 @@ def test_the_backup_playbook_gets_its_variables(
 def test_two_different_digests_count_as_no_digest(monkeypatch: pytest.MonkeyPatch) -> None:
     told = [(128, 7), (256, 8), (256, 9), (384, 5), (384, 5)]
     body = json.dumps({"digests": [{"zxid": zxid, "digest": digest} for zxid, digest in told]}).encode()
-    monkeypatch.setattr(backup_load.urllib.request, "urlopen", lambda *_, **__: io.BytesIO(body))
+    monkeypatch.setattr(backup_load.urllib.request.OpenerDirector, "open", lambda *_, **__: io.BytesIO(body))
     assert backup_load.digests(1) == {"128": 7, "384": 5}

@@ -260,3 +260,15 @@ def test_the_advice_restores_the_quorum_after_a_repair_was_aborted_halfway() -> 
 def test_an_unfinished_change_does_not_block_the_repair_of_a_split(change: str) -> None:
     scene = Scene(*f"adopted 3|spare zk4, zk5, zk6|{change}|outage zk5, zk6|wait 30s|rescue".split("|"))
     assert len(scene.world.leaders) == 1 and scene["zk5"].data_aside
+
+
+@pytest.mark.parametrize("layout", ["healthy 3", "adopted 3", "static 3", "healthy 5"])
+def test_a_member_with_too_high_an_epoch_is_not_credited_with_writes(layout: str) -> None:
+    scene = Scene(layout, "leader zk3", "crash zk1", "wait 1m", checked=False)
+    scene.world.machines["zk1"].data.accepted_epoch = 99
+    shown = words(scene.play("start zk1", "wait 1m", "zkprov heal --plan"))
+    assert "only here: A: no write was found that side B lacks; B: its writes after zxid" in shown
+
+    repaired = scene.play("zkprov heal --keep zk3")
+    assert (repaired.exit_code, fenced(repaired)) == (0, {"zk1"})
+    assert scene.play("status").exit_code == 0

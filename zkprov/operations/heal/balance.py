@@ -40,7 +40,22 @@ def _own_writes(side: SplitSide, other: SplitSide, copies: Copies, told_by: str)
             return "all its writes, which are another history"
         if side.identity == other.identity and (fork := _fork(own, theirs) or _fork(theirs, own)):
             return f"its writes after zxid {fork:#x}, up to {own.zxid:#x}"
+        if _is_only_behind(side, other, copies):
+            return f"no write was found that side {other.name} lacks"
+        if _is_only_behind(other, side, copies):
+            return f"its writes after zxid {theirs.zxid:#x}, up to {own.zxid:#x}"
     return "its writes since the split"
+
+
+def _is_only_behind(side: SplitSide, led: SplitSide, copies: Copies) -> bool:
+    """Whether the side is a minority of the leader's members, and nothing shows a write that the leader lacks."""
+    leader = copies.named(led.leader)
+    if leader is None or leader.writes is None or side.leader or side.is_quorum:
+        return False
+    if side.identity is None or side.identity != led.identity or side.members != led.members:
+        return False
+    own = copies_on(side, copies)
+    return all(copy.writes and copy.writes.is_exact and not copy.surplus_over(leader) for copy in own)
 
 
 def _fork(one: Copy, other: Copy) -> int | None:

@@ -265,3 +265,16 @@ def test_the_advice_leads_out_if_the_second_voter_dies_as_it_gets_its_vote(layou
 def test_a_first_server_is_not_started_without_the_restored_data(command: str) -> None:
     scene = Scene(*ONE_LEFT, command, "at after backup-restore zk1: wipe zk1", checked=False)
     assert scene["zk1"].server is None and "lost the restored data" in scene.last.text
+
+
+@pytest.mark.parametrize("has_digests", [True, False])
+@pytest.mark.parametrize("command", ["recover", "backup restore BACKUP"])
+def test_a_short_newcomer_period_never_leaves_the_first_server_alone(command, has_digests):
+    scene = Scene("healthy 3", "zkprov backup create", "wipe zk2, zk3", "wait 1m")
+    if not has_digests:
+        scene.play("no digests zk1, zk2, zk3")
+    began = scene.world.now
+    done = scene.play(f"zkprov {command} --wiped zk2=new --wiped zk3=new --wait --season 45s --reason hurry")
+    assert done.exit_code == 0 and "has the members {1,2,3}" in done.text, done
+    assert ("the newcomer period is 15 min" in done.text) is not has_digests
+    assert (scene.world.now - began < 15 * 60) is has_digests

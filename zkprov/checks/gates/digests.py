@@ -101,14 +101,15 @@ def _compare_pairs(serving: Sequence[ServerFacts], earlier: Survey | None) -> _P
 
 def _why_never_compared(serving: Sequence[ServerFacts]) -> str:
     """Why more writes will bring no digests to compare; empty if they may."""
-    reasons = [reason for reason in map(_why_no_digests, serving) if reason]
+    reasons = [reason for reason in map(why_no_digests, serving) if reason]
     comparable = len(serving) - len(reasons)
     if len(serving) < 2 or comparable >= 2:
         return ""
     return f"not compared: {reasons[0]}; zkprov check --trees compares the znodes"
 
 
-def _why_no_digests(facts: ServerFacts) -> str:
+def why_no_digests(facts: ServerFacts) -> str:
+    """Why the server will never give a digest; empty if it may."""
     release = reported_release(facts)
     if release is not None and not release.has_digests:
         return f"{release} has no digests"

@@ -27,7 +27,7 @@ def continue_additions(ensemble: Ensemble, args: FoundingArguments, is_same: Cal
             args,
             rebuilt,
             show=_show,
-            carry_out=lambda runner, rebuilt, options, _: add_members(runner, rebuilt.begun, options),
+            carry_out=lambda runner, rebuilt, options, say: add_members(runner, rebuilt.begun, options, say),
             kept_release=rebuilt.begun.release,
         )
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.copies.copy import was_read
+from zkprov.checks.gates.digests import why_no_digests
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, Run
@@ -20,6 +22,7 @@ from zkprov.model.errors import InterruptedRun, Unsafe
 from zkprov.model.repair.recovery import ADDITIONS, UNFINISHED
 from zkprov.model.suggestion import STATUS, Suggestion, suggestion_lines
 from zkprov.model.survey.facts import Survey
+from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
@@ -89,7 +92,9 @@ def _unfinished_runs(journal: Journal, begun: UnfinishedRecovery) -> list[Run]:
     return list(filter(is_ours, journal.runs(recovery.ensemble, tuple(OPEN_STATES))))
 
 
-def add_members(runner: Runner, begun: UnfinishedRecovery, options: Options) -> Result | None:
+def add_members(
+    runner: Runner, begun: UnfinishedRecovery, options: Options, say: Callable[[str], None]
+) -> Result | None:
     """Add the former members that can be reached, with the ids and roles that they had. None if none was added.
 
     Raises Unsafe if there is a second leader at the end.
@@ -103,6 +108,9 @@ def add_members(runner: Runner, begun: UnfinishedRecovery, options: Options) -> 
     joins = joins_of(msgspec.structs.replace(recovery, others=reachable), ensemble.inventory, wait=options.wait)
     voters = joins_of(recovery, ensemble.inventory, wait=True).voters
     joins = joins._replace(later=tuple(name for name in voters if name not in joins.voters))
+
+    if joins.voters and not ensemble.inventory.lab:
+        options = _with_allowed_period(options, survey, say)
 
     result = _resume(runner, begun)
     if result is None or not result.exit_code:
@@ -121,6 +129,16 @@ def add_members(runner: Runner, begun: UnfinishedRecovery, options: Options) -> 
     if result is not None and recovery.restore:
         result = msgspec.structs.replace(result, next=(*result.next, RESTART_CLIENTS))
     return result
+
+
+def _with_allowed_period(options: Options, survey: Survey, say: Callable[[str], None]) -> Options:
+    """A short newcomer period needs digests, and only the running first server shows whether there are any."""
+    reasons = (why_no_digests(facts) for facts in topology_of(survey).members if facts.serving)
+    why = next(filter(None, reasons), "")
+    if options.season_s >= SEASON_S or not why:
+        return options
+    say(f"the newcomer period is {short_duration(SEASON_S)}: a shorter one needs digests, but {why}")
+    return msgspec.structs.replace(options, season_s=SEASON_S)
 
 
 def _resume(runner: Runner, begun: UnfinishedRecovery) -> Result | None:

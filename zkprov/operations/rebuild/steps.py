@@ -49,7 +49,7 @@ def rebuild(
         if error.place in recovery.hosts:
             error.next += suggest_giving_up(recovery, error.place)
         raise
-    return add_members(runner, run.begun, options)
+    return add_members(runner, run.begun, options, say)
 
 
 def _begin(runner: Runner, recovery: Recovery, options: Options) -> UnfinishedRecovery:

@@ -136,6 +136,10 @@ class KubernetesApi:
             return Eviction(EvictionOutcome.GONE, message)
         if answer.status == HTTPStatus.CONFLICT:
             return Eviction(self._outcome_of_conflict(pod, uid), message)
+        if answer.status == HTTPStatus.INTERNAL_SERVER_ERROR:
+            # Kubernetes documents this answer for a misconfiguration
+            remedy = f"make sure that only one PodDisruptionBudget covers {pod}"
+            raise ApiError(Failure.OTHER, f"Kubernetes cannot evict {pod}: {message}", remedy=remedy)
         raise rejected(answer.status, answer.body, Permission("create", Resource.POD, "eviction"), self.namespace)
 
     def _outcome_of_conflict(self, pod: str, uid: str) -> EvictionOutcome:

@@ -115,6 +115,13 @@ def test_evicts_only_the_pod_with_the_uid(api: KubernetesApi, fake: FakeKubernet
     assert api.evict("zk-0", "old").outcome is EvictionOutcome.BLOCKED
 
 
+def test_advises_against_a_second_disruption_budget(api: KubernetesApi, fake: FakeKubernetes) -> None:
+    fake.answers["pods/zk-0/eviction"] = (500, {"message": "This pod has more than one PodDisruptionBudget"})
+    with pytest.raises(ApiError, match="cannot evict zk-0: This pod has more than one") as raised:
+        api.evict("zk-0", "old", dry_run=True)
+    assert "only one PodDisruptionBudget" in raised.value.next[0].purpose
+
+
 def test_a_disruption_budget_is_a_value_and_is_not_waited_for(api: KubernetesApi, fake: FakeKubernetes) -> None:
     cause = "The disruption budget zk needs 3 healthy pods and has 3 currently"
     fake.answers["pods/zk-0/eviction"] = (429, {"message": "Cannot evict", "details": {"causes": [{"message": cause}]}})

@@ -9,6 +9,7 @@ from random import Random
 
 import pytest
 
+from tests.simulation.explore.checked_play import play_checked
 from tests.simulation.scene import Scene
 from zkprov.model.errors import BusyError, StaleError, Unsafe
 from zkprov.model.repair.recovery import UNFINISHED
@@ -278,3 +279,25 @@ def test_a_short_newcomer_period_never_leaves_the_first_server_alone(command, ha
     assert done.exit_code == 0 and "has the members {1,2,3}" in done.text, done
     assert ("the newcomer period is 15 min" in done.text) is not has_digests
     assert (scene.world.now - began < 15 * 60) is has_digests
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("lost", ["zk1", "zk2", "zk3"])
+def test_the_advice_leads_out_whenever_a_restore_loses_a_host(lost, pytestconfig):
+    """Only zk1 has the backup."""
+    restore = (*BACKED_UP, "zkprov backup restore BACKUP")
+    points = [point for point in points_after_acts(Scene(*restore)) if "fence" not in point]
+    points = points[: points.index("after start zk1 #1") + 1]
+    if not pytestconfig.option.whole:
+        points = Random(pytestconfig.option.seed).sample(points, 1)
+    played = {point: play_checked((*restore, f"at {point}: kill; power off {lost}", "rescue")) for point in points}
+    assert {point: one.text for point, one in played.items() if one.violation} == {}
+
+
+def test_a_restore_that_loses_its_backup_during_the_moves_gives_the_former_data_back():
+    scene = Scene(*BACKED_UP, "zkprov backup restore BACKUP", "at after set-aside zk2: kill", "wait 15s")
+    assert scene.play("abort").exit_code == 5
+    assert "abort" in scene.play("power off zk1", "zkprov backup restore BACKUP --dead zk1=fire").commands
+    assert "move the folders *.recovered-" in scene.play("abort").text
+    scene.play("move back zk2", "status", "follow")
+    assert len(leaders(scene)) == 1 and scene.stage.members() == "{1,2,3}"

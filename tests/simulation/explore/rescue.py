@@ -84,7 +84,7 @@ class Rescuer:
             if words is not None and self._is_new(words):
                 self._switch_off(_confirmed_as_off(words))
                 result = self._type(words)
-                if result.exit_code or PREVIEWS.intersection(words):
+                if result.exit_code or PREVIEWS.intersection(words) or result.name == "abort":
                     self._follow_advice(result)
             if suggestion.command and self._state() != before:
                 return True
@@ -124,7 +124,11 @@ class Rescuer:
             serving = [name for name, one in self._world.machines.items() if one.server and one.server.serves]
             if serving and len(self._world.leaders) == 1:
                 self._do(f"overwrite {', '.join(serving)}")
-        if _MOVE_BACK.search(suggestion.purpose) and self._takes_risks:
+        if suggestion.purpose.endswith("back on each host that has them"):
+            for machine in self._world.machines.values():
+                if machine.data_aside and not (machine.data or _is_broken(machine)):
+                    self._do(f"move back {machine.name}")
+        elif _MOVE_BACK.search(suggestion.purpose) and self._takes_risks:
             self._move_back(re.findall(r"zk\d+", suggestion.purpose))
 
     def _move_back(self, named: Sequence[str]) -> None:

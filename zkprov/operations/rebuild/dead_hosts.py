@@ -181,11 +181,11 @@ def _refuse_lost_copy(recovery: Recovery) -> Refusal:
 
 
 def suggest_former_data(begun: UnfinishedRecovery) -> Suggestions:
-    """How to return to the data that a restore has moved aside on the other hosts; empty if there is none."""
+    """How to return to the data that the other hosts had before a restore; empty if there is none."""
     recovery = begun.recovery
     labels = {name: label for name, label in begun.emptied.items() if name in recovery.others}
     if not labels:
-        return ()
+        return () if begun.moved else only_if("no backup is left, return to the former data", "zkprov abort")
     folders = ", ".join(f"*.{label}" for label in sorted(set(labels.values())))
     return (
         manual_step(f"if no backup is left, move the folders {folders} back on one host: {' or '.join(labels)}"),

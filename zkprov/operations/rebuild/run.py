@@ -118,6 +118,7 @@ class RebuildRun(FirstServerRun):
             if not self.begun.moved:
                 self._stop_all()
                 self._move_aside(copy)
+            self._disable_for_good()
             self._load(copy, files)
         self._start()
         self._write_ledger()
@@ -192,18 +193,28 @@ class RebuildRun(FirstServerRun):
             self.raise_if_interrupted()
             self._check()
             copy.about()  # raises if the copy is gone
-            if where := self._clear(self.ensemble.host(name), self.begun.label):
+            if where := self._set_aside(self.ensemble.host(name), self.begun.label):
                 self.say(f"{name}: data moved to {where}")
         self._advance(moved=True)
 
-    def _clear(self, host: Host, label: str) -> str:
+    def _disable_for_good(self) -> None:
+        """This also applies to hosts without folders: a disk that is mounted later must not start a server."""
+        for name in reachable_hosts(self.recovery, self._check().topology.survey):
+            host = self.ensemble.host(name)
+            host.fence.take(self.holder)
+            host.service.disable()
+
+    def _set_aside(self, host: Host, label: str) -> str:
         """Disable and stop the server, and move its data aside. Returns where that is; empty if it had no folders."""
         host.fence.take(self.holder)
-        # if the run ends before the move, `restart` must be able to start the server with its data
+        # if the run ends before the last move, `restart` must be able to start the server with its data
         host.service.disable(for_repair=True)
         self.stop_server(host)
-        where = host.data.set_aside(label) if host.data.has_folders() else ""
-        # also without folders: a disk that is mounted later must not start a server
+        return host.data.set_aside(label) if host.data.has_folders() else ""
+
+    def _clear(self, host: Host, label: str) -> str:
+        """Like `_set_aside`, but the server can only return as a new one."""
+        where = self._set_aside(host, label)
         host.service.disable()
         return where
 

@@ -37,7 +37,9 @@ def runs_here(health: Health) -> RunsHere:
         fence_holders(survey) or rebuild_fences(survey)
     )
     may_hide_fence = any(facts.disk.outcome is FactOutcome.TIMEOUT for facts in survey.servers)
-    if shows_run or may_hide_fence or health.condition is not Condition.SAFE:
+    # a rebuild releases its fences before it ends
+    may_be_first_server = len(health.topology.live_servers) == 1
+    if shows_run or may_hide_fence or may_be_first_server or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal() as journal:
             members = journal.last_members(survey.ensemble) if lacks_quorum(health.topology) else None
             # `_read` imports the engine and all operations

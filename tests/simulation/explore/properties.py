@@ -214,6 +214,10 @@ class CheckedStage(SimulatedStage):
             self._may_lose_writes |= is_being_founded
             self._kept_writes.forget(fault.servers)
             self._kept_writes.give_up_destroyed(self.world)
+        written_off = {name for name, machine in self.world.machines.items() if machine.is_written_off}
+        if fault.verb == "power off" and written_off.intersection(fault.servers):
+            # servers that were confirmed as dead may have returned, and accepted writes of their own
+            self._kept_writes.give_up_destroyed(self.world)
         self._before = self._now()
         revives_dead = fault.verb == "start" and any(self.world.machines[x].is_written_off for x in fault.servers)
         if fault.verb in FOREIGN_CHANGES or revives_dead:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from zkprov.checks.cluster.newcomers import newcomers_in, wait_for_newcomers
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology
@@ -49,18 +48,6 @@ def why_may_vote_empty(topology: Topology, server: Server, starting: Collection[
     if not running or (starting is not None and not starting):
         return f"cannot determine whether it and the others start ZooKeeper {OLDEST} or newer"
     return ""
-
-
-def suggest_refill(topology: Topology, name: str) -> Suggestions:
-    """How a member that is down, with damaged data or none, gets the data of the others. These must have a leader."""
-    facts = topology.survey.by_name(name)
-    server = topology.live_server(topology.member_id(facts)) if facts else None
-    if server is None:
-        return ()
-    if why_may_vote_empty(topology, server):
-        return suggest_copying(name, server)
-    refill = Suggestion(f"zkprov replace-node {name} --same-host", "starts it with the data of the others")
-    return *wait_for_newcomers(topology, newcomers_in(topology), server.id), refill
 
 
 def suggest_copying(name: str, server: Server) -> Suggestions:

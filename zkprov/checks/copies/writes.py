@@ -176,3 +176,19 @@ def writes_in_backup(backup: Backup) -> Writes:
     """A server reports only a zxid that is committed."""
     reported = [min(look.zxid, backup.zxid) for look in backup.looks]
     return Writes(backup.zxid, committed=max([backup.snapshot, *reported]))
+
+
+def began_empty_after(facts: ServerFacts, other: History) -> bool:
+    """Whether the server began with an empty disk after the last write in `other`."""
+    history = files_of(facts)
+    if history.oldest_s is None or other.newest_s is None:
+        return False
+    return history.oldest_s > other.newest_s and not _was_purged(history)
+
+
+def _was_purged(history: History) -> bool:
+    """Whether older files were purged. On a busy server, the files that are left may be only minutes old.
+
+    A purge keeps the log that began before the oldest snapshot. On a disk that was empty, a snapshot comes first.
+    """
+    return bool(history.logs and history.snapshots) and history.logs[0] <= history.snapshots[0]

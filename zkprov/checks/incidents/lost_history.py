@@ -12,7 +12,7 @@ import msgspec
 from zkprov.checks.cluster.server_reports import leads, two_histories, uptime_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.copies.dropped import dropped_under_leader, was_started_after
-from zkprov.checks.copies.writes import files_of
+from zkprov.checks.copies.writes import began_empty_after, files_of
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Evidence, Signs
 from zkprov.model.host.disk_facts import History
@@ -235,22 +235,6 @@ def _ages_of_data(emptied: Sequence[ServerFacts], last_write_s: float, stopped: 
         if oldest_s is not None:
             after = f"{oldest_s - last_write_s:.0f} s after the last write on {stopped}"
             yield Evidence(facts.name, f"was empty: its oldest data file was written {after}")
-
-
-def began_empty_after(facts: ServerFacts, other: History) -> bool:
-    """Whether the server began with an empty disk after the last write in `other`."""
-    history = files_of(facts)
-    if history.oldest_s is None or other.newest_s is None:
-        return False
-    return history.oldest_s > other.newest_s and not _was_purged(history)
-
-
-def _was_purged(history: History) -> bool:
-    """Whether older files were purged. On a busy server, the files that are left may be only minutes old.
-
-    A purge keeps the log that began before the oldest snapshot. On a disk that was empty, a snapshot comes first.
-    """
-    return bool(history.logs and history.snapshots) and history.logs[0] <= history.snapshots[0]
 
 
 def _continued_from(history: History, end: int) -> int | None:

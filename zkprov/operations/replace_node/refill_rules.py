@@ -12,12 +12,10 @@ from zkprov.checks.cluster.refill import (
     suggest_setting_up,
     why_may_vote_empty,
 )
-from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.copies.dropped import dropped_under_leader
+from zkprov.checks.copies.refill import suggest_giving_up_writes, why_leader_may_lack_writes
 from zkprov.checks.gates.start_obstacles import judge_start
 from zkprov.checks.health import Health
-from zkprov.checks.incidents.lost_history import began_empty_after
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Disk
@@ -46,10 +44,8 @@ def refill_blocker(health: Health, live: Members, server: Server, start: Fact[St
     if not live.version and not _has_lines_of(live, disk.start_config.members, server):
         what = f"{disk.start_config.source} has other server lines than the ensemble"
         return StartBlocker(Rule.LIVE_CONFIG, what, (manual_step(f"give {name} the server lines of the others"), again))
-    if why := _why_leader_may_lack_writes(topology, live, server, disk):
-        compare = Suggestion("zkprov salvage --help", "explains how to find the writes that only one disk has")
-        give_up = manual_step(f"to do without them, move the folders version-2 on {name} aside")
-        return StartBlocker(Rule.EMPTY_JOINER, why, (compare, give_up, again))
+    if why := why_leader_may_lack_writes(topology, live, server, disk):
+        return StartBlocker(Rule.EMPTY_JOINER, why, suggest_giving_up_writes(name))
     return _vote_blocker(topology, server, start)
 
 
@@ -74,27 +70,6 @@ def _again(name: str) -> Suggestion:
 def _has_lines_of(live: Members, in_file: Members, server: Server) -> bool:
     """The server's own line may have 0.0.0.0."""
     return in_file.voters == live.voters and in_file.with_server(server, in_file.seat(server.id)).same_list(live)
-
-
-def _why_leader_may_lack_writes(topology: Topology, live: Members, server: Server, disk: Disk) -> str:
-    """Empty if the disks show nothing. Writes that a crashed leader has never acknowledged do not count."""
-    end = disk.history.end
-    if not end:
-        return ""
-    for leader in filter(leads, topology.members):
-        if leader.srvr.value is not None and leader.srvr.value.zxid < end:
-            return f"its data reaches zxid {end:#x}, but the leader is at {leader.srvr.value.zxid:#x}"
-
-    stopped = topology.member(server.id)
-    dropped = dropped_under_leader(topology, stopped) if stopped else None
-    if dropped is not None and dropped.were_committed:
-        return f"it has committed writes that the leader lacks: {dropped.why}"
-
-    # damage may hide its later transactions, so the zxids do not prove that the leader has them
-    emptied = {topology.member_id(facts) for facts in topology.members if began_empty_after(facts, disk.history)}
-    if server.votes and live.quorums.contains_quorum(emptied | {server.id}):
-        return f"it may have the only copy of acknowledged writes: {topology.names_of(emptied)} began empty after its last one"
-    return ""
 
 
 def _with_disk(survey: Survey, name: str, disk: Disk) -> Survey:

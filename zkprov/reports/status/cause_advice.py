@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from zkprov.checks.causes.cause import Cause, CauseKind, Cure
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
-from zkprov.checks.cluster.refill import suggest_refill
+from zkprov.checks.copies.refill import suggest_refill
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult

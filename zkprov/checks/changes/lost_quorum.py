@@ -273,8 +273,12 @@ def _bring_back_unread(topology: Topology, parts: dict[int, MemberState]) -> Sug
     unread = ids_with(parts, MemberState.UNREAD) & topology.live_voters
     suggestions = []
     if startable and not empty:
-        start = start_command(topology, startable)
-        suggestions.append(Suggestion(start, "starts what zkprov can reach; that is no quorum yet"))
+        purpose = "starts what zkprov can reach; that is no quorum yet"
+        silent = [facts for facts in map(topology.member, sorted(unread)) if facts and not facts.is_port_closed]
+        if silent:
+            # only the start itself asks their election ports, and it refuses a quorum with unread data
+            purpose = f"if no server runs on {', '.join(facts.name for facts in silent)}: {purpose}"
+        suggestions.append(Suggestion(start_command(topology, startable), purpose))
     return (
         *suggestions,
         manual_step(f"bring {topology.names_of(unread)} back, with the disks that they had"),

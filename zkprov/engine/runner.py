@@ -478,6 +478,6 @@ class Runner:
 def _check_not_split(survey: Survey) -> None:
     """Raises `Unsafe` if there are two leaders. The ledger may then lack a heal that is unfinished."""
     health = check_health(survey)
-    if len(health.leaders) > 1 and health.condition is Condition.UNSAFE:
+    if health.has_second_leader and health.condition is Condition.UNSAFE:
         elsewhere = manual_step("if a heal was interrupted, resume it on the machine where it began")
         raise Unsafe("no run was found, but there are two leaders", place=survey.ensemble, remedy=(STATUS, elsewhere))

@@ -122,7 +122,7 @@ def add_members(
 
     forget_additions(runner.journal, recovery.ensemble)
     health = health_without_unrelated(recovery, ensemble.survey(clients=False))
-    if len(health.leaders) > 1:
+    if health.has_second_leader:
         raise Unsafe(f"rebuilt, but not safe: {health.headline}", place=recovery.ensemble, remedy=HEAL)
     if result is not None and joins.later:
         result = _with_later_voters(runner, result, joins.later, health.topology.survey)

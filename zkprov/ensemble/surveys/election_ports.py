@@ -60,6 +60,8 @@ def _try_election_ports(ensemble: Ensemble, copies: Copies) -> list[tuple[str, s
     if not asked:
         return []
     outcomes = {reach.host: reach.ports for reach in ensemble.machines.reachability(asked, ())}
+    if missed := [(host, wanted) for host, wanted in asked if not outcomes.get(host.name)]:
+        outcomes |= {reach.host: reach.ports for reach in ensemble.machines.reachability(missed, ())}
     return [
         (names[port], host.name, outcomes.get(host.name, {}).get(port))
         for host, wanted in reversed(asked)

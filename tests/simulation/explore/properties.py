@@ -257,6 +257,9 @@ class CheckedStage(SimulatedStage):
         outcome = super().run(words, operator, watcher)
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends, divergences)
+            if outcome.name == "recover":
+                # a continuation need not repeat `--dead`
+                self._kept_writes.forget([name for name in kept if self._is_dead_to_zkprov(name)])
             if wiped := [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]:
                 self._kept_writes.forget(wiped)
                 self._kept_writes.give_up_destroyed(world)
@@ -277,6 +280,11 @@ class CheckedStage(SimulatedStage):
             if was_well and not watcher.was_interrupted:
                 _check_no_false_alarm(outcome)
         return outcome
+
+    def _is_dead_to_zkprov(self, name: str) -> bool:
+        """Whether the operator has confirmed the host as dead, and it does not answer zkprov."""
+        machine = self.world.machines[name]
+        return machine.is_written_off and not machine.answers
 
     def _write_off(self, words: Sequence[str]) -> None:
         for option, value in pairwise(words):
@@ -309,7 +317,7 @@ class CheckedStage(SimulatedStage):
         part = chosen_part(self.world, words)
         if earlier is not None and any(map(truth.has_unfinished_recovery, self.journals.values())):
             names_backup = any(name in words for name in earlier.source.backups)
-            if part is None or part[1] is earlier.saved or not names_backup:
+            if part is None or part[1] is earlier.saved or not names_backup or "continues the restore" in shown:
                 return earlier
         self._restored = RestoredData(self.world, *part) if part else None
         return self._restored

@@ -88,3 +88,13 @@ def test_another_safe_release_is_reported(meanwhile: str) -> None:
     outcome = scene.play("resume")
     assert scene.releases[3] == "3.8.6"
     assert sum(event.kind == "mend" for event in outcome.events) == 1
+
+
+@pytest.mark.parametrize("stopped", ["zk1, zk2, zk3", "zk1, zk2, zk3, zk4, zk5"])
+def test_never_advises_to_move_the_data_of_a_quorum_aside(stopped):
+    second_ensemble = ("old list zk4, zk5", "crash zk4, zk5", "start zk4, zk5", "wait 5m")
+    scene = Scene("healthy 5", "leader zk1", *second_ensemble, f"crash {stopped}", "wait 30s")
+    refused = scene.play("zkprov adopt")
+    assert refused.exit_code == 3 and "mv " not in refused.text
+    assert refused.commands[0].startswith(("heal --plan", "recover --data-of"))
+    scene.play("rescue")

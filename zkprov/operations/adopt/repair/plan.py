@@ -53,6 +53,7 @@ from zkprov.operations.adopt.repair.findings import (
     to_stop_first,
     with_outdated,
 )
+from zkprov.operations.adopt.repair.stranded import refuse_stranded, refuse_two_histories
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import REPAIRING_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
@@ -61,8 +62,6 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 STARTS = (StepKind.RESTART, StepKind.REUNITE)
-STRANDED = "stranded"
-"""The folder, in a data folder, to which the operator moves a history that the ensemble does not have."""
 
 
 class RepairRequest(Request, frozen=True):
@@ -121,7 +120,11 @@ def _plan_return_to(
         members = with_outdated(topology, config, members)
     missing = group_by_text({member.host: _missing_on(member, config) for member in members})
 
-    refusal = _refuse_wrong_ids(topology, config) or _refuse_stranded(inventory, request.stranded)
+    refusal = (
+        _refuse_wrong_ids(topology, config)
+        or refuse_two_histories(topology, config, members, request.stranded)
+        or refuse_stranded(inventory, request.stranded)
+    )
     if all_must_stop:
         refusal = refusal or _refuse_outsiders(topology, config) or _refuse_absent(topology, config, inventory, members)
     elif Rule.SPARE_VOTER not in request.options.overrides:
@@ -229,30 +232,6 @@ def _refuse_unconfirmed(topology: Topology, config: Members, left_on_disks: Mapp
         evidence=tuple(evidence),
         next=suggestions,
         exit_code=ExitCode.NOT_HEALTHY,
-    )
-
-
-def _refuse_stranded(inventory: Inventory, stranded: Mapping[str, int]) -> Refusal | None:
-    """A server that joins would delete these writes, or keep them and differ from the others."""
-    if not stranded:
-        return None
-    evidence = tuple(
-        f"{name}: its last transaction, {zxid:#x}, is not on the others" for name, zxid in stranded.items()
-    )
-    suggestions = [manual_step(f"stop ZooKeeper on {', '.join(stranded)}, and move the data aside:")]
-    sources = []
-    for host in (host for host in inventory.hosts if host.name in stranded):
-        folders = dict.fromkeys((host.data_dir, host.data_log_dir or host.data_dir))
-        for folder in folders:
-            aside = f"{folder}/{STRANDED}"
-            move = shell_command("mkdir {} && mv {}/version-2 {}", aside, folder, aside)
-            suggestions.append(Suggestion(move, f"on {host.name}"))
-        sources.append(":".join([host.name, *(f"{folder}/{STRANDED}" for folder in folders)]))
-    suggestions.append(Suggestion(COMMAND, "then gives them the data of the others"))
-    salvage = shell_command("zkprov salvage from {} --out {}", sources, STRANDED)
-    suggestions.append(Suggestion(salvage, "afterwards finds these writes"))
-    return Refusal(
-        Rule.ONE_QUORUM, "a member has writes that the others lack.", evidence=evidence, next=tuple(suggestions)
     )
 
 

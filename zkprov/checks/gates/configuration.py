@@ -302,9 +302,11 @@ def _how_to_repair(topology: Topology, members: Sequence[CheckedMember]) -> Reme
     for server, facts in members:
         if facts is not None and (correct_id := suggest_correcting_id(facts.name, facts.disk.value, server)):
             return correct_id
-    if overwritten(topology) and not second_side(topology):
-        return REPAIR_ZOO_CFG
     live = topology.live
+    disks = [facts.disk.value for _, facts in members if facts and facts.disk.value]
+    has_reverted_file = live is not None and any(reverted(disk, live) for disk in disks)
+    if (has_reverted_file or overwritten(topology)) and not second_side(topology):
+        return REPAIR_ZOO_CFG
     if live is not None and not live.version and any(_has_other_servers_on_disk(facts, live) for _, facts in members):
         return manual_step("write the correct server lines into every zoo.cfg before any server is restarted")
 

@@ -301,3 +301,12 @@ def test_a_restore_that_loses_its_backup_during_the_moves_gives_the_former_data_
     assert "move the folders *.recovered-" in scene.play("abort").text
     scene.play("move back zk2", "status", "follow")
     assert len(leaders(scene)) == 1 and scene.stage.members() == "{1,2,3}"
+
+
+@both
+def test_the_first_server_waits_for_returned_servers_that_only_its_host_reaches(command):
+    scene = Scene(*ONE_LEFT, "cut off zk2, zk3", command, "at after set-aside zk1: start zk2, zk3; wait 10s")
+    assert "zk2, zk3: was confirmed as lost, but is back" in scene.last.text
+    assert scene["zk1"].server is None
+    assert scene.play("power off zk2, zk3", "wait 20s", command).exit_code == 0
+    assert leaders(scene) == ["zk1"]

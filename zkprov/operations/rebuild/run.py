@@ -13,6 +13,7 @@ import msgspec
 
 from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.cluster.server_reports import client_of, leads
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.copy import has_empty_disk, may_serve_unseen, was_read
 from zkprov.checks.health import Health
@@ -22,6 +23,7 @@ from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
+from zkprov.ensemble.surveys.election_ports import try_silent_servers
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
 from zkprov.hosts.data_copy import salvage_source
@@ -237,9 +239,12 @@ class RebuildRun(FirstServerRun):
 
     def _start(self) -> None:
         first = self.first
-        self._check_first_has_data(self._check().topology.survey)
-        first.fence.take(self.holder)
+        topology = self._check().topology
+        self._check_first_has_data(topology.survey)
         self._has_started_first = not first.service.is_active()
+        if self._has_started_first:
+            self._check_dead_are_off(topology)
+        first.fence.take(self.holder)
         self.start_first(first)
         self.await_first_leader(first.name)
 
@@ -330,8 +335,7 @@ class RebuildRun(FirstServerRun):
         readable = [name for name in names if was_read(survey.by_name(name))]
         if not self._may_have_served():
             if unread := ", ".join(name for name in names if name not in readable):
-                remedy = f"let zkprov reach {unread} by SSH, or switch {unread} off"
-                raise NotHealthyError("was confirmed as lost, but is back", place=unread, remedy=remedy)
+                raise _back_but_unread(unread)
             self._check_source(survey, readable)
         for name in readable:
             host = self.ensemble.host(name)
@@ -340,6 +344,16 @@ class RebuildRun(FirstServerRun):
                 host.fence.release(FenceHolder(run, MOST_ATTEMPTS))
             where = self._clear(host, f"{RECOVERED}{int(self.clock.now())}")
             self.say(f"{name} was confirmed as lost, but is back: its data was moved to {where}")
+
+    def _check_dead_are_off(self, topology: Topology) -> None:
+        """A server may have returned behind a network that only zkprov cannot cross."""
+        recovery = self.recovery
+        confirmed = {gone.host for gone in recovery.gone} | recovery.dead_others.keys()
+        if not confirmed:
+            return
+        beyond = try_silent_servers(self.ensemble, topology, [gone.server for gone in recovery.gone])
+        if running := confirmed.intersection(beyond.open_ports):
+            raise _back_but_unread(", ".join(sorted(running)))
 
     def _check_first_has_data(self, survey: Survey) -> None:
         name = self.recovery.host
@@ -418,3 +432,8 @@ class RebuildRun(FirstServerRun):
         source = salvage_source(first, where, label)
         salvage = shell_command("zkprov salvage from {} --out {}", source, f"stranded-{first.name}")
         return note, Suggestion(salvage, f"finds the writes that only {first.name} has")
+
+
+def _back_but_unread(names: str) -> NotHealthyError:
+    remedy = f"let zkprov reach {names} by SSH, or switch {names} off"
+    return NotHealthyError("was confirmed as lost, but is back", place=names, remedy=remedy)

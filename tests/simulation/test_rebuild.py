@@ -296,9 +296,11 @@ def test_the_advice_leads_out_whenever_a_restore_loses_a_host(lost, pytestconfig
 
 def test_a_restore_that_loses_its_backup_during_the_moves_gives_the_former_data_back():
     scene = Scene(*BACKED_UP, "zkprov backup restore BACKUP", "at after set-aside zk2: kill", "wait 15s")
+    give_up = "zkprov backup restore BACKUP --dead zk1=fire"
+    assert scene.play(give_up).exit_code == 2
+    assert "only ends the restore" in scene.play("power off zk1", f"{give_up} --dry-run").text
     assert scene.play("abort").exit_code == 5
-    assert "abort" in scene.play("power off zk1", "zkprov backup restore BACKUP --dead zk1=fire").commands
-    assert "move the folders *.recovered-" in scene.play("abort").text
+    assert "move the folders *.recovered-" in scene.play(give_up).text
     scene.play("move back zk2", "status", "follow")
     assert len(leaders(scene)) == 1 and scene.stage.members() == "{1,2,3}"
 

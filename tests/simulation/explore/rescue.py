@@ -84,7 +84,7 @@ class Rescuer:
             if words is not None and self._is_new(words):
                 self._switch_off(_confirmed_as_off(words))
                 result = self._type(words)
-                if result.exit_code or PREVIEWS.intersection(words) or result.name == "abort":
+                if result.exit_code or PREVIEWS.intersection(words):
                     self._follow_advice(result)
             if suggestion.command and self._state() != before:
                 return True

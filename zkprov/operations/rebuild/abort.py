@@ -1,9 +1,8 @@
-"""Ends an unfinished recovery or restore that has moved no data, or that has lost its first server during the moves."""
+"""Ends an unfinished recovery or restore that has moved no data."""
 
 from __future__ import annotations
 
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
-from zkprov.checks.copies.copy import was_read
 from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.run.ending import end_without_steps
@@ -12,7 +11,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import UNFINISHED
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.rebuild.fences import release_hosts
 from zkprov.operations.rebuild.progress import with_stages
@@ -39,7 +38,7 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
         runner.take_process_lock(record.id, record.attempt)
     survey = runner.ensemble.survey(clients=False)
     begun = with_stages(begun, survey)
-    if begun.moving and not _is_stranded(begun, survey):
+    if begun.moving:
         raise _too_late_error(begun, survey)
 
     holder = FenceHolder(recovery.run, int(runner.clock.now()))
@@ -50,22 +49,12 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
         headline=f"Aborted {recovery.noun} {begun.id}.",
         evidence=tuple(remaining_fences),
         stands="its backups remain, and servers that it has stopped are still down",
-        next=(_move_back(begun), STATUS) if begun.moving else (STATUS,),
+        next=(STATUS,),
     )
     if record is None:
         return outcome.result_of(begun.id, State.ABORTED)
     events = Events(record.id, runner.clock.now, [runner.journal.record])
     return end_without_steps(runner.journal, events, State.ABORTED, outcome)
-
-
-def _is_stranded(begun: UnfinishedRecovery, survey: Survey) -> bool:
-    """Whether a restore has lost the host with its backup before it has loaded that. No server can start with the backup then."""
-    recovery = begun.recovery
-    return recovery.restore is not None and not begun.moved and not was_read(survey.by_name(recovery.host))
-
-
-def _move_back(begun: UnfinishedRecovery) -> Suggestion:
-    return manual_step(f"move the folders *.{begun.label} back on each host that has them")
 
 
 def _too_late_error(begun: UnfinishedRecovery, survey: Survey) -> BusyError:

@@ -59,6 +59,16 @@ def is_first_dead(recovery: Recovery, attested: Attested) -> bool:
     return recovery.host in attested.dead or str(recovery.founder.id) in attested.dead
 
 
+def is_stranded(begun: UnfinishedRecovery, attested: Attested) -> bool:
+    """Whether a restore has lost its first server and its backup during the moves. It can then only end."""
+    recovery = begun.recovery
+    restore = recovery.restored_from
+    if not begun.moving or begun.moved or restore.folder or not is_first_dead(recovery, attested):
+        return False
+    destroyed = {gone.host for gone in recovery.gone if gone.fate == "destroyed"}
+    return restore.backup.host in {recovery.host, *attested.dead, *recovery.dead_others, *destroyed}
+
+
 def _without_dead_hosts(
     begun: UnfinishedRecovery, inventory: Inventory, survey: Survey, attested: Attested
 ) -> UnfinishedRecovery:
@@ -185,7 +195,7 @@ def suggest_former_data(begun: UnfinishedRecovery) -> Suggestions:
     recovery = begun.recovery
     labels = {name: label for name, label in begun.emptied.items() if name in recovery.others}
     if not labels:
-        return () if begun.moved else only_if("no backup is left, return to the former data", "zkprov abort")
+        return () if begun.moving else only_if("no backup is left, return to the former data", "zkprov abort")
     folders = ", ".join(f"*.{label}" for label in sorted(set(labels.values())))
     return (
         manual_step(f"if no backup is left, move the folders {folders} back on one host: {' or '.join(labels)}"),

@@ -47,18 +47,19 @@ def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these value
         if topology.member_id(facts) in excused & live.ids and facts.disk.is_unanswered:
             live = live.without(topology.member_id(facts))
     if host.quorum_sasl:
-        gates.append(_compare_passwords(ensemble, name, live))
+        gates.append(_compare_passwords(ensemble, topology.survey, name, live))
     if reachability := check_reachability(ensemble, topology.survey, name, live, server):
         gates.append(preflight(reachability))
     return tuple(gates)
 
 
-def _compare_passwords(ensemble: Ensemble, name: str, live: Members) -> GateResult:
+def _compare_passwords(ensemble: Ensemble, survey: Survey, name: str, live: Members) -> GateResult:
     """Compare SASL passwords. They are sealed when they are read, so no password is compared as plain text."""
     seal = Seal(secrets.token_bytes(32))
     members = [host for host, _ in members_on_hosts(ensemble, live, except_host=name)]
     joiner_jaas = jaas_of(ensemble.inventory, ensemble.inventory_host(name))
-    return sasl_passwords(name, seal.text(NAME, joiner_jaas), read_installed(ensemble, members, seal))
+    installed = ask_hosts(survey, members, lambda hosts: read_installed(ensemble, hosts, seal))
+    return sasl_passwords(name, seal.text(NAME, joiner_jaas), installed)
 
 
 def hosts_of(plan: Plan) -> tuple[str, ...]:

@@ -13,6 +13,7 @@ from zkprov.checks.verdict import Unanswered, Verdict
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
+from zkprov.ensemble.surveys.host_answers import ask_hosts
 from zkprov.ensemble.surveys.host_files import read_installed
 from zkprov.model.config.secrets import Seal
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
@@ -27,7 +28,9 @@ def with_password_gate(ensemble: Ensemble, health: Health) -> Health:
     readable = {facts.name for facts in topology.members if facts.disk.value is not None}
     with_jaas = [host for host in ensemble.inventory.hosts if host.has_sasl and host.name in readable]
     seal = Seal(secrets.token_bytes(32))
-    installed = read_installed(ensemble, with_jaas, seal) if with_jaas else {}
+    installed = {}
+    if with_jaas:
+        installed = ask_hosts(topology.survey, with_jaas, lambda hosts: read_installed(ensemble, hosts, seal))
     # a new session needs one working quorum, and other gates report its lack
     has_quorum = health.condition is not Condition.UNSAFE and not health.overall.quorum.stops_writes
     ledger_acl = _ledger_acl(ensemble, topology) if has_quorum else ()

@@ -242,7 +242,10 @@ def unit_for(ensemble: Ensemble, host: InventoryHost, there: Installed) -> str:
 
 def unit_of(ensemble: Ensemble, host: InventoryHost) -> str:
     """The unit's text. Raises `NotHealthyError` if the host cannot be read, and as `unit_for`."""
-    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name]
+    seal = Seal(secrets.token_bytes(32))
+    installed = read_installed(ensemble, [host], seal)[host.name]
+    if installed.is_worth_repeating:
+        installed = read_installed(ensemble, [host], seal)[host.name]
     if installed.value is None:
         raise NotHealthyError(
             installed.detail or str(installed.outcome), place=host.name, remedy=Suggestion("zkprov plan configure")

@@ -112,8 +112,8 @@ class Runner:
         self._current_run_id: str | None = None
         self._executor: Executor | None = None
         self._process_lock = journal.process_lock()
-        self._inherited_attempt: _Attempt | None = None
-        """The attempt of a killed process, whose process lock this runner has taken over."""
+        self._own_attempts: set[_Attempt] = set()
+        """Those that this runner has begun, or has taken over from a killed process."""
 
     @property
     def _waits_for_lock(self) -> bool:
@@ -129,16 +129,16 @@ class Runner:
 
     def close(self) -> None:
         """Lets other processes continue the runs of this one."""
-        if self._inherited_attempt is not None:
-            # A killed process leaves its run as RUNNING in the journal, and only its abandoned process lock shows the truth.
+        while self._own_attempts:
+            # A kill or an error before the first step leaves a run as RUNNING, and only its process lock shows the truth.
             # That lock is removed below, so the journal must be corrected first.
             with contextlib.suppress(ZkprovError):
-                self._record_as_stopped(self._inherited_attempt)
+                self._record_as_stopped(self._own_attempts.pop())
         self._process_lock.close()
 
-    def _record_as_stopped(self, killed: _Attempt) -> None:
-        record = self.journal.get_run(killed.run_id)
-        if record is not None and record.state is State.RUNNING and record.attempt == killed.number:
+    def _record_as_stopped(self, ended: _Attempt) -> None:
+        record = self.journal.get_run(ended.run_id)
+        if record is not None and record.state is State.RUNNING and record.attempt == ended.number:
             self.journal.finish(record.id, State.STOPPED, self.clock.now())
 
     def record_forced_exit(self) -> str:
@@ -446,6 +446,7 @@ class Runner:
     def begin(self, plan: Plan, head: int, attempt: int) -> None:
         """Records an attempt in the journal, before anything is done. Raises `BusyError` like `take_process_lock`."""
         self.take_process_lock(plan.id, attempt)
+        self._own_attempts.add(_Attempt(plan.id, attempt))
         self._executor = None
         self.journal.begin(plan, self.ensemble.inventory.path, self.who, self.clock.now(), head=head, attempt=attempt)
 
@@ -454,7 +455,7 @@ class Runner:
         was_killed = self._process_lock.is_abandoned(run_id, attempt)
         self._process_lock.take(run_id, attempt, self.who)
         if was_killed:
-            self._inherited_attempt = _Attempt(run_id, attempt)
+            self._own_attempts.add(_Attempt(run_id, attempt))
         self._current_run_id = run_id
 
     def _take_over(self, ledger_run: RunDocument, ledger: Ledger, attempt: int) -> Plan:

@@ -39,8 +39,16 @@ def suggest_switching_off(name: str) -> Suggestion:
     return manual_step(f"switch {name} off: it was removed, but still serves clients")
 
 
+def suggest_finishing_removal(topology: Topology, retired: Retired, purpose: str) -> Suggestion:
+    """That command is refused while a member is out."""
+    command = shell_command("zkprov remove-node {}", retired.host)
+    if all(facts.serving for facts in topology.members):
+        return Suggestion(command, purpose)
+    return manual_step(f"stop ZooKeeper on {retired.host}; when all members serve, run {command}")
+
+
 def suggest_ending(topology: Topology, returned: Retired) -> Suggestion:
     """What to do about a removed server that still has its disk."""
     if can_finish_removal(topology, returned):
-        return Suggestion(shell_command("zkprov remove-node {}", returned.host), "stops it, and moves its data aside")
+        return suggest_finishing_removal(topology, returned, "stops it, and moves its data aside")
     return manual_step(f"switch {returned.host} off for good, or stop ZooKeeper there and move its data aside")

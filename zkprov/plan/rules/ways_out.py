@@ -12,7 +12,7 @@ from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.refill import is_static, suggest_setting_up
 from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.cluster.server_reports import leads
-from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.copies.refill import suggest_refill
 from zkprov.checks.gates.start_obstacles import NEXT_START
@@ -54,12 +54,24 @@ def _do_without_broken(health: Health) -> Suggestions:
     if not broken or may_return or not are_listed or quorum_allows_stop(health, names).spare_after < 0:
         return ()
 
+    if outsiders := _silent_outsiders(health):
+        return step_then(
+            f"switch {', '.join(outsiders)} off, or stop the server there, which is no member", "zkprov status"
+        )
+
     # a removal does without a whole host, but not without single answers
     silent = [facts.name for facts in broken if facts.lost_answers or (facts.serving and not is_out_of_reach(facts))]
     silent += [reason.server for reason in unheard_servers(topology)]
     if silent:
         return suggest_giving_up(silent)
     return _replace(health, names)
+
+
+def _silent_outsiders(health: Health) -> list[str]:
+    """The servers that follow the leader without being members, and for which a check got no result."""
+    unanswered = {reason.server for gate in health.gates for reason in gate.unanswered}
+    outsiders = health.topology.with_standing(ServerStanding.JOINER)
+    return [facts.name for facts in outsiders if facts.serving and facts.name in unanswered]
 
 
 def rebuild_static_members(topology: Topology, name: str = "") -> Suggestions:

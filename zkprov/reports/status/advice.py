@@ -6,6 +6,7 @@ from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum, ways
 from zkprov.checks.changes.removed_servers import (
     can_finish_removal,
     suggest_ending,
+    suggest_finishing_removal,
     suggest_switching_off,
 )
 from zkprov.checks.cluster.broken_members import is_out_of_reach
@@ -248,7 +249,7 @@ def _open_work(left: Retired, topology: Topology) -> list[Suggestion]:
         return [suggest_switching_off(left.host)]
     steps = [manual_step(f"{left.host} was removed, but its disk can still vote")]
     if can_finish_removal(topology, left):
-        steps.append(Suggestion(shell_command("zkprov remove-node {}", left.host), "finishes its removal"))
+        steps.append(suggest_finishing_removal(topology, left, "finishes its removal"))
     return [
         *steps,
         *only_if("that disk was destroyed", f"zkprov retired attest {left.id} --destroyed --reason …"),

@@ -14,6 +14,8 @@ from zkprov.checks.cluster.server_reports import (
     own_config,
 )
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.cluster.unheard import unheard_servers
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import GateResult, first_danger
 from zkprov.model.cluster.members import Members
@@ -150,10 +152,13 @@ def with_repair_advice(gates: Sequence[GateResult], topology: Topology) -> tuple
         return tuple(gates)
     if other_danger(gates) or second_side(topology):
         return tuple(gates)
-    return tuple(map(_with_repair, gates))
+    unheard = [reason.server for reason in unheard_servers(topology)]
+    return tuple(_with_repair(result, unheard) for result in gates)
 
 
-def _with_repair(result: GateResult) -> GateResult:
+def _with_repair(result: GateResult, unheard: Sequence[str]) -> GateResult:
+    if result.stops and result.gate == Gate.ONE_LEADER and unheard:
+        return result.with_next(suggest_reaching(unheard))  # the repair needs the leader too
     if result.stops and result.gate in CONSEQUENCES:
         return result.with_next(REPAIR_ZOO_CFG)
     return result

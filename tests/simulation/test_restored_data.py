@@ -53,13 +53,13 @@ def test_a_restore_of_another_backup_breaks_the_promise(named, wrong, monkeypatc
 def test_a_restore_that_leaves_a_member_its_data_breaks_the_promise(ending, monkeypatch):
     scenario = (*BACKED_UP, *ending)
     assert_keeps_promises(scenario)
-    clear = RebuildRun._clear
+    set_aside = RebuildRun._set_aside
 
     def spare_zk3(run, host, label):
         host.service.disable()
-        return "" if host.name == "zk3" else clear(run, host, label)
+        return "" if host.name == "zk3" else set_aside(run, host, label)
 
-    monkeypatch.setattr(RebuildRun, "_clear", spare_zk3)
+    monkeypatch.setattr(RebuildRun, "_set_aside", spare_zk3)
     monkeypatch.setattr(rebuild_run, "why_outdated", lambda *_: "")
     assert play_checked(scenario).text.endswith("zk3 keeps writes that were to be discarded")
 

@@ -272,3 +272,15 @@ def test_a_member_with_too_high_an_epoch_is_not_credited_with_writes(layout: str
     repaired = scene.play("zkprov heal --keep zk3")
     assert (repaired.exit_code, fenced(repaired)) == (0, {"zk1"})
     assert scene.play("status").exit_code == 0
+
+
+@pytest.mark.parametrize("layout", ["healthy 3", "adopted 3"])
+@pytest.mark.parametrize("silent", ["zk3", "zk7", "zk2, zk3"])
+@pytest.mark.parametrize("later", ["0s", "1m"])
+def test_a_silent_leader_of_a_split_shows_through_its_followers(layout: str, silent: str, later: str) -> None:
+    new = "zk4, zk5, zk6, zk7"
+    scene = Scene(layout, f"spare {new}", f"outage {new}", f"cut off {silent}", f"wait {later}", "status")
+    assert scene.last.exit_code == 3
+    assert "UNSAFE second-leader:" in words(scene.last)
+    assert re.search(r"make \S+ reachable for zkprov zkprov heal --plan", words(scene.last))
+    assert "zkprov adopt" not in words(scene.last)

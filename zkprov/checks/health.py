@@ -38,7 +38,7 @@ from zkprov.checks.gates.membership import (
 from zkprov.checks.gates.new_container import has_containers, new_container
 from zkprov.checks.gates.next_start import next_start
 from zkprov.checks.gates.one_quorum import one_quorum
-from zkprov.checks.incidents.incident import TWO_LEADERS, Incident, Observations
+from zkprov.checks.incidents.incident import SPLITS, Incident, Observations
 from zkprov.checks.incidents.lost_history import LastHealthy
 from zkprov.checks.incidents.recognize import find_incidents, incidents_gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
@@ -128,9 +128,9 @@ class Health(msgspec.Struct, frozen=True):
         return first_danger(stopping) or _first_to_explain(stopping)
 
     @property
-    def has_second_leader(self) -> bool:
-        """A leader that does not answer may show only through its followers."""
-        return len(self.leaders) > 1 or any(incident.shape in TWO_LEADERS for incident in self.incidents)
+    def is_split(self) -> bool:
+        """Whether there are two leaders or histories. A leader that does not answer may show only through its followers."""
+        return len(self.leaders) > 1 or any(incident.shape in SPLITS for incident in self.incidents)
 
     def _is_due_to_incident(self) -> bool:
         """Whether the first incident explains the condition."""

@@ -17,7 +17,6 @@ import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import Condition, check_health
-from zkprov.checks.incidents.incident import Shape
 from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error
 from zkprov.engine.admission.staleness import (
@@ -480,7 +479,6 @@ class Runner:
 def _check_not_split(survey: Survey) -> None:
     """Raises `Unsafe` if there are two leaders or histories. The ledger may then lack a heal that is unfinished."""
     health = check_health(survey)
-    has_sides = health.has_second_leader or any(incident.shape is Shape.MERGED for incident in health.incidents)
-    if has_sides and health.condition is Condition.UNSAFE:
+    if health.is_split and health.condition is Condition.UNSAFE:
         elsewhere = manual_step("if a heal was interrupted, resume it on the machine where it began")
         raise Unsafe("no run was found, but the ensemble is split", place=survey.ensemble, remedy=(STATUS, elsewhere))

@@ -28,6 +28,7 @@ from zkprov.checks.cluster.server_reports import (
     two_histories,
 )
 from zkprov.checks.cluster.shared_addresses import doubts_behind
+from zkprov.checks.cluster.silent_leaders import followers_of_silent_leaders
 from zkprov.checks.cluster.time_limits import SYNC_LIMIT, TICK_S, number_of, tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
@@ -345,6 +346,11 @@ def _danger(summary: str, evidence: Iterable[Evidence]) -> GateResult:
 def _judge_only_leader(topology: Topology, leader: Leader) -> GateResult:
     following_others = _following_others(topology, leader)
     evidence = [_evidence_of(leader), *following_others]
+    for name, followers in followers_of_silent_leaders(topology.members, topology.survey).items():
+        if _are_another_ensemble(followers, leader, topology):
+            rival = f"{name} (no answer, {followed_by(name, (facts.name for facts in followers))})"
+            return _danger(f"two leaders: {rival} and {leader}", [_evidence_of(leader)])
+
     if leader.has_quorum is False:
         summary = f"{leader.name} leads without a quorum of its configuration"
     elif leader.has_quorum is None:
@@ -354,6 +360,20 @@ def _judge_only_leader(topology: Topology, leader: Leader) -> GateResult:
     else:
         return _result(Verdict.PASS, f"one leader: {leader.name}", evidence, remedy=())
     return _result(Verdict.UNKNOWN, summary, evidence, REPEAT)
+
+
+def _are_another_ensemble(followers: Sequence[ServerFacts], leader: Leader, topology: Topology) -> bool:
+    """Whether the followers of a silent leader are more than servers that have not yet noticed the election of `leader`."""
+    claimant = topology.survey.by_name(leader.name)
+    if claimant is not None and any(two_histories(facts, claimant) for facts in followers):
+        return True
+
+    theirs = own_config(followers[0])
+    their_leader = leader_followed(followers[0], topology.survey)
+    if theirs is None or their_leader is None or leader.members is None:
+        return False
+    their_ids = {their_leader, *(_id(facts, topology) for facts in followers)}
+    return theirs.quorums.contains_quorum(their_ids) and leader.members.quorums.contains_quorum(leader.followers)
 
 
 def _judge_several_leaders(topology: Topology, leaders: Sequence[Leader], doubted_s: float) -> GateResult:

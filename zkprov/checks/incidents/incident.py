@@ -43,7 +43,7 @@ class Shape(StrEnum):
     FULL_DISK = "full-disk"  # a member cannot write to its disk
 
 
-TWO_LEADERS = frozenset({Shape.SECOND_LEADER, Shape.PROMOTED_ROGUE, Shape.PAIR, Shape.RESTORED_FOUNDERS})
+SPLITS = frozenset({Shape.SECOND_LEADER, Shape.PROMOTED_ROGUE, Shape.PAIR, Shape.RESTORED_FOUNDERS, Shape.MERGED})
 HEAL = Suggestion("zkprov heal --plan", "show the sides and the repair; changes nothing")
 
 

@@ -7,7 +7,9 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from zkprov.checks.cluster.server_reports import leads, member_at
+from zkprov.checks.cluster.silent_leaders import followers_of_silent_leaders
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.incidents.incident import (
     Dangers,
@@ -39,7 +41,10 @@ def second_ensembles(topology: Topology, sides: Sequence[SplitSide], dangers: Da
     our_side = _home_side(topology, sides_with_leader)
     other_sides = [side for side in sides_with_leader if side is not our_side]
     if not other_sides:
-        yield _incident_without_second_side(danger, dangers, sides)
+        incident = _incident_without_second_side(danger, dangers, sides)
+        # `heal` judges no side without its leader
+        silent = followers_of_silent_leaders(topology.survey.servers, topology.survey)
+        yield msgspec.structs.replace(incident, steps=(*suggest_reaching(silent), *incident.steps))
         return
 
     for other in other_sides:

@@ -7,8 +7,7 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.cluster.observer_masters import leader_followed
-from zkprov.checks.cluster.server_reports import member_at, own_config
+from zkprov.checks.cluster.silent_leaders import silent_leader_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
@@ -35,7 +34,7 @@ from zkprov.model.host.backup import DataExtent
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import BY_DATA
 from zkprov.model.suggestion import STATUS, Suggestion, only_if
-from zkprov.model.survey.facts import HistoryIdentity, ServerFacts, Survey
+from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.operations.heal.balance import weigh_own_writes
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.idle_sides import with_idle_sides
@@ -93,6 +92,7 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         earlier = survey
 
     if not is_one_side:
+        _check_leaders_answer({facts.name for facts in survey.servers}, survey)
         problem = f"there is an incident, but only one side is visible: {health.gate(Gate.NO_INCIDENT).summary}"
         raise NotHealthyError(problem, place="sides", remedy=(STATUS, HEAL_AGAIN))
     if unread:
@@ -242,28 +242,10 @@ def _check_leaders_answer(without_leader: Set[str], survey: Survey) -> None:
     for facts in survey.servers:
         if not facts.serving or facts.name not in without_leader:
             continue
-        if leader := _silent_leader_of(facts, survey):
+        if leader := silent_leader_of(facts, survey):
             problem = f"{facts.name} follows {leader}, which does not answer, so their side cannot be judged"
             remedy = (*suggest_reaching([leader]), Suggestion("zkprov heal --plan"))
             raise NotHealthyError(problem, place="sides", remedy=remedy)
-
-
-def _silent_leader_of(facts: ServerFacts, survey: Survey) -> str:
-    """The name of the server's leader if that does not answer; otherwise empty. Two sides may use the same ids."""
-    own = own_config(facts)
-    leader_id = leader_followed(facts, survey)
-    if own is None or leader_id is None:
-        return ""
-    leader = own.get(leader_id)
-    if leader is None:
-        return ""
-
-    for other in survey.servers:
-        if not other.up and member_at(own, other) == leader:
-            return other.name
-    # a static configuration has no client addresses, by which a silent server could be recognized
-    answers = any(other.up and other.id == leader_id for other in survey.servers)
-    return "" if answers else leader.address.host
 
 
 def servers_without_leader(survey: Survey) -> frozenset[str]:

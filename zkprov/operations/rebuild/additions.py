@@ -97,7 +97,7 @@ def add_members(
 ) -> Result | None:
     """Add the former members that can be reached, with the ids and roles that they had. None if none was added.
 
-    Raises Unsafe if there is a second leader at the end.
+    Raises Unsafe if there is a second leader or history at the end.
     """
     ensemble = runner.ensemble
     recovery = begun.recovery
@@ -122,7 +122,7 @@ def add_members(
 
     forget_additions(runner.journal, recovery.ensemble)
     health = health_without_unrelated(recovery, ensemble.survey(clients=False))
-    if health.has_second_leader:
+    if health.is_split:
         raise Unsafe(f"rebuilt, but not safe: {health.headline}", place=recovery.ensemble, remedy=HEAL)
     if result is not None and joins.later:
         result = _with_later_voters(runner, result, joins.later, health.topology.survey)

@@ -267,7 +267,10 @@ def test_a_member_with_too_high_an_epoch_is_not_credited_with_writes(layout: str
     scene = Scene(layout, "leader zk3", "crash zk1", "wait 1m", checked=False)
     scene.world.machines["zk1"].data.accepted_epoch = 99
     shown = words(scene.play("start zk1", "wait 1m", "zkprov heal --plan"))
-    assert "only here: A: no write was found that side B lacks; B: its writes after zxid" in shown
+    assert (
+        "only here: A: its zxids show no write that side B lacks, but cannot rule one out; B: its writes after zxid"
+        in shown
+    )
 
     repaired = scene.play("zkprov heal --keep zk3")
     assert (repaired.exit_code, fenced(repaired)) == (0, {"zk1"})

@@ -41,7 +41,7 @@ def _own_writes(side: SplitSide, other: SplitSide, copies: Copies, told_by: str)
         if side.identity == other.identity and (fork := _fork(own, theirs) or _fork(theirs, own)):
             return f"its writes after zxid {fork:#x}, up to {own.zxid:#x}"
         if _is_only_behind(side, other, copies):
-            return f"no write was found that side {other.name} lacks"
+            return f"its zxids show no write that side {other.name} lacks, but cannot rule one out"
         if _is_only_behind(other, side, copies):
             return f"its writes after zxid {theirs.zxid:#x}, up to {own.zxid:#x}"
     return "its writes since the split"

@@ -73,6 +73,10 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
             suspected_since = ensemble.clock.monotonic()
         health = check_health(survey, earlier=earlier, shut_s=ensemble.clock.monotonic() - suspected_since)
         suspected = health.suspected
+        if surveys_left and _is_second_leader_unproved(health):
+            earlier = survey
+            continue
+
         split = _survey_split(ensemble, earlier, health, remembered)
         if split is not None:
             if not surveys_left or not _has_member_without_digest(split):
@@ -103,6 +107,11 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         problem = f"cannot determine whether all servers have the same data: {digests.summary}"
         raise NotHealthyError(problem, place="sides", remedy=digests.next)
     return None
+
+
+def _is_second_leader_unproved(health: Health) -> bool:
+    """One lost answer can hide the quorum of a leader."""
+    return len(health.leaders) > 1 and health.gate(Gate.ONE_LEADER).verdict is Verdict.UNKNOWN
 
 
 def _has_member_without_digest(split: HealSurvey) -> bool:

@@ -15,6 +15,7 @@ from zkprov.checks.changes.start_again import hidden_loss, start_blocker
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
@@ -291,6 +292,8 @@ class _Restart:
         run = self._run
         if run.plan.other_members is not None and reordered_plan(run, self._step, health):
             raise OrderOutdated
+        if unread := _unread_before_start(health, self._step.host):
+            return unread
         if run.plan.only_starts:
             return None
         return (
@@ -500,6 +503,15 @@ def _may_hand_over(run: ActiveRun, health: Health, step: Step) -> bool:
         summary = f"{step.host} is stopped without handing over leadership: {why_not}"
         run.events.emit(GateBlocking(gate=Gate.HAND_OVER, verdict=Verdict.FAIL, summary=summary))
     return not why_not
+
+
+def _unread_before_start(health: Health, name: str) -> GateResult | None:
+    """A server that is down starts only with its own data (R5). The next survey may read its disk."""
+    facts = health.topology.survey.by_name(name)
+    if facts is None or facts.serving or not facts.is_disk_unanswered:
+        return None
+    summary = f"{name}: its disk was not read: {facts.disk}"
+    return failed_gate(Gate.DISK, summary, rule=Rule.EMPTY_JOINER, remedy=suggest_reaching([name]))
 
 
 def _check_will_start(health: Health, step: Step, meant: Server) -> None:

@@ -312,3 +312,11 @@ def test_the_first_server_waits_for_returned_servers_that_only_its_host_reaches(
     assert scene["zk1"].server is None
     assert scene.play("power off zk2, zk3", "wait 20s", command).exit_code == 0
     assert leaders(scene) == ["zk1"]
+
+
+@both
+def test_no_data_is_moved_beside_returned_servers_that_only_a_host_reaches(command):
+    scene = Scene(*ONE_LEFT, "cut off zk2, zk3", command, "at after stop zk1: start zk2, zk3; wait 10s")
+    assert "zk2, zk3: was confirmed as lost, but is back" in scene.last.text
+    assert not scene["zk1"].data_aside
+    assert scene.play("abort").exit_code == 0

@@ -176,10 +176,11 @@ class RebuildRun(FirstServerRun):
             self.raise_if_interrupted()
             self.stop_server(self.ensemble.host(name))
 
-        survey = self._check().topology.survey
+        topology = self._check().topology
         for name in self.recovery.hosts:
-            prove_on(self, name, why_not_stopped, survey)
-        self._check_source(survey, self.recovery.hosts)
+            prove_on(self, name, why_not_stopped, topology.survey)
+        self._check_source(topology.survey, self.recovery.hosts)
+        self._check_dead_are_off(topology)
         self.raise_if_interrupted()
         self._advance(moving=True)
 

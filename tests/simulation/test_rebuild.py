@@ -320,3 +320,28 @@ def test_no_data_is_moved_beside_returned_servers_that_only_a_host_reaches(comma
     assert "zk2, zk3: was confirmed as lost, but is back" in scene.last.text
     assert not scene["zk1"].data_aside
     assert scene.play("abort").exit_code == 0
+
+
+def restore_without_backup(point):
+    """The scene after a kill and the deletion of all backups, and the command of the restore."""
+    scene = Scene(*BACKED_UP, "zkprov backup restore BACKUP", f"at {point}: kill", "wait 15s", checked=False)
+    (name,) = scene["zk1"].backups
+    scene["zk1"].backups.clear()
+    return scene, f"zkprov backup restore {name}"
+
+
+@pytest.mark.parametrize("last", ["zk2", "zk3", "zk1"])
+def test_a_restore_whose_backup_is_deleted_during_the_moves_ends(last):
+    scene, command = restore_without_backup(f"after set-aside {last}")
+    assert "its backup is lost" in scene.play(command).text
+    moved = [name for name in ("zk1", "zk2", "zk3") if scene[name].data_aside]
+    scene.play(f"move back {', '.join(moved)}", "status", "follow")
+    assert len(leaders(scene)) == 1 and scene.stage.members() == "{1,2,3}"
+
+
+def test_a_restore_whose_backup_is_deleted_after_the_moves_names_the_former_data():
+    scene, command = restore_without_backup("after install zk1")
+    assert "if no backup is left, move the folders" in scene.play(command).text
+    assert "the restore has ended" in scene.play("move back zk2", command).text
+    assert scene.play("zkprov recover --wiped zk1=restore --wiped zk3=restore").exit_code == 0, scene.last
+    assert len(leaders(scene)) == 1

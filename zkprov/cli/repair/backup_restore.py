@@ -106,8 +106,8 @@ def _continue_or_replace(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, begun: UnfinishedRecovery
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
-    from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead, is_stranded, suggest_former_data
-    from zkprov.operations.rebuild.later_losses import reconsider
+    from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead, suggest_former_data
+    from zkprov.operations.rebuild.later_losses import is_stranded, reconsider
     from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.source import is_other_source
     from zkprov.terminal.line import working
@@ -119,7 +119,7 @@ def _continue_or_replace(
     if is_other_source(recovery, typed.name, typed.fetched, typed.data_of):
         other_source = typed._replace(name=typed.name or restore.backup.name)
         return _plan(ensemble, args._replace(source=other_source), attested, replaces=begun)
-    if is_first_dead(recovery, attested) and not is_stranded(begun, attested):
+    if is_first_dead(recovery, attested) and not is_stranded(ensemble, begun, attested):
         folder = Path(restore.folder) if restore.folder else None
         same_source = BackupChoice(name=restore.backup.name, fetched=folder, data_of=restore.backup.host)
         try:
@@ -185,7 +185,7 @@ def _show(plan: Recovery | UnfinishedRecovery, ensemble: Ensemble, *, wait: bool
     say(f"  backup    {restore.backup.name}, from {source}")
     say(f"  members   {recovery.base}, config {recovery.base.version_hex}")
     if first not in recovery.hosts:
-        say(f"  note      the backup was lost with {first}, so this only ends the restore")
+        say(f"  note      {first} and the backup are lost, so this only ends the restore")
         say("  note      to go on instead, name another backup, or a fetched one with --from")
         return
     if restore.served and not is_moving:

@@ -59,14 +59,13 @@ def is_first_dead(recovery: Recovery, attested: Attested) -> bool:
     return recovery.host in attested.dead or str(recovery.founder.id) in attested.dead
 
 
-def is_stranded(begun: UnfinishedRecovery, attested: Attested) -> bool:
-    """Whether a restore has lost its first server and its backup during the moves. It can then only end."""
-    recovery = begun.recovery
-    restore = recovery.restored_from
-    if not begun.moving or begun.moved or restore.folder or not is_first_dead(recovery, attested):
-        return False
+def is_confirmed_dead(name: str, recovery: Recovery, attested: Attested) -> bool:
+    """Whether `--dead` names this host of a restore, by its name or its id, now or earlier."""
+    ids = {str(server.id) for host, server in recovery.restored_from.cleared if host == name}
+    if name == recovery.host:
+        ids.add(str(recovery.founder.id))
     destroyed = {gone.host for gone in recovery.gone if gone.fate == "destroyed"}
-    return restore.backup.host in {recovery.host, *attested.dead, *recovery.dead_others, *destroyed}
+    return name in {*attested.dead, *recovery.dead_others, *destroyed} or not ids.isdisjoint(attested.dead)
 
 
 def _without_dead_hosts(

@@ -9,13 +9,16 @@ from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.data_copy import where_moved
 from zkprov.hosts.host import Host
-from zkprov.model.errors import NoAnswerError, UnreachableError, ZkprovError
+from zkprov.model.errors import NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.repair.recovery import Restore, needs_sending
 from zkprov.model.suggestion import Remedy, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.rebuild.additions import RESTART_CLIENTS
+from zkprov.operations.rebuild.confirmations import Attested
+from zkprov.operations.rebuild.dead_hosts import suggest_former_data
 from zkprov.operations.rebuild.first_server import FirstSession
+from zkprov.operations.rebuild.later_losses import is_stranded
 from zkprov.operations.rebuild.run import RebuildRun
 
 
@@ -27,12 +30,21 @@ class FromBackup(RebuildRun):
     def provide_copy(self) -> BackupCopy:
         first = self.first
         name = self.restore.backup.name
-        if not needs_sending(self.restore, first.name):
-            return BackupCopy.made_on(first, name)
-        copy = BackupCopy.received_by(first, name)
+        is_sent = needs_sending(self.restore, first.name)
+        copy = BackupCopy.received_by(first, name) if is_sent else BackupCopy.made_on(first, name)
         # once data is moved, the restore depends on the source only if the copy is lost
-        if not (self.begun.moving and _exists(copy)):
-            self._send(first)
+        if self.begun.moving and _exists(copy):
+            return copy
+        if is_stranded(self.ensemble, self.begun, Attested()):
+            raise self.end_without_backup()
+        try:
+            if is_sent:
+                self._send(first)
+            copy.about()
+        except NotHealthyError as error:
+            if self.begun.moved:
+                error.next += suggest_former_data(self.begun)
+            raise
         return copy
 
     def _send(self, first: Host) -> None:

@@ -1,14 +1,17 @@
-"""Checks a `--dead` that is added to an unfinished recovery or restore, as the plan has checked the first ones."""
+"""Checks what an unfinished recovery or restore has lost since it began: hosts that `--dead` names now, or its backup."""
 
 from __future__ import annotations
+
+from pathlib import Path
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.election_ports import try_silent_servers
+from zkprov.hosts.backups import list_backups
 from zkprov.operations.rebuild.clearing import refuse_alive
 from zkprov.operations.rebuild.confirmations import Attested
-from zkprov.operations.rebuild.dead_hosts import with_new_losses
+from zkprov.operations.rebuild.dead_hosts import is_confirmed_dead, with_new_losses
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
@@ -26,3 +29,19 @@ def reconsider(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
     copies = copies_of(topology, try_silent_servers(ensemble, topology, begun.recovery.base.servers))
     newly_dead = [copy for copy in copies.not_read if copy.name in names]
     return refuse_alive(copies, newly_dead, begun.recovery.command) or continued
+
+
+def is_stranded(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> bool:
+    """Whether a restore has lost its backup during the moves. Unless its first server has a copy, it can only end.
+
+    A host that is merely silent raises an error.
+    """
+    if not begun.moving or begun.moved:
+        return False
+    restore = begun.recovery.restored_from
+    if restore.folder:
+        return not Path(restore.folder).is_dir()
+    if is_confirmed_dead(restore.backup.host, begun.recovery, attested):
+        return True
+    listed = list_backups(ensemble.host(restore.backup.host))
+    return not any(backup.name == restore.backup.name and backup.state == "whole" for backup in listed)

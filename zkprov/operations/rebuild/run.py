@@ -105,7 +105,7 @@ class RebuildRun(FirstServerRun):
         if not (self.recovery.restore or self.recovery.survivors):
             raise self.end_as_outdated("all hosts with data have died")
         if self.recovery.host not in self.recovery.hosts:
-            raise self._end_without_backup()
+            raise self.end_without_backup()
         health = self._check()
         for note in apply_kept_setup(self.ensemble, self.begun, self.recovery.host):
             self.say(note)
@@ -412,7 +412,7 @@ class RebuildRun(FirstServerRun):
             remedy.append(Suggestion(recovery.command, "plans again") if has_source else BACKUPS)
         return StaleError(problem, place=recovery.ensemble, remedy=remedy)
 
-    def _end_without_backup(self) -> ZkprovError:
+    def end_without_backup(self) -> ZkprovError:
         """No server has loaded the backup, so the former data can start again."""
         notes = self._release(self._survey().topology.survey)
         notes.append(f"for the former data, move the folders *.{self.begun.label} back on each host that has them")

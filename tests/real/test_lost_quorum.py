@@ -47,12 +47,15 @@ def test_members_are_started_with_the_newest_data_first(make_lab: MakeLab, tmp_p
 
     zkprov("restart", "--only", "zk1,zk2", *QUICK).expect(3, "newer data is on zk3", "--accept older-data")
     zkprov("restart", *QUICK).expect(4, "has no quorum", "zkprov restart --only zk1,zk2,zk3")
-    start = advised(zkprov, "restart")
+    assert "older-data" in advised(zkprov, "restart")
+    zkprov("status").expect(4, "the newest data is on zk3", torn.name)
+    start = ("restart", "--only", "zk1,zk2,zk3")
     failed = zkprov(*start, *QUICK).expect(4, "zk3: the server exited", "transaction log without content", str(torn))
     assert not any(LocalHost(host).service.is_active() for host in hosts)
     (move,) = re.findall(r"mv \S+ \S+", failed.said)
     subprocess.run(shlex.split(move), check=True)
 
+    assert tuple(advised(zkprov, "restart")[:3]) == start
     zkprov("restart", "--only", "zk3", *QUICK).expect(4, "start zk3 with its data", "still has no quorum")
     zkprov(*start, *QUICK).expect(0, "3 of 3 members serve; zk3 leads")
     with client(hosts[0]) as session:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
 from functools import partial
 
@@ -19,7 +19,7 @@ from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import is_blank
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 
@@ -101,6 +101,23 @@ def reach_of(topology: Topology, ids: Iterable[int]) -> tuple[int, int]:
     """The epoch and the zxid of the newest data among these members, as an election compares them."""
     disks = filter(None, (topology.survey.disk(topology.name_of(server_id)) for server_id in ids))
     return max(((disk.history.current or 0, disk.history.end or 0) for disk in disks), default=(0, 0))
+
+
+def wins_only_by_epoch(reach: tuple[int, int], other: tuple[int, int]) -> bool:
+    """Whether it has a later epoch than `other`, but fewer transactions."""
+    epoch, zxid = reach
+    other_epoch, other_zxid = other
+    return epoch > other_epoch and zxid < other_zxid
+
+
+def newer_than(
+    best: tuple[int, int], reaches: Mapping[int, tuple[int, int]], doubtful: Collection[int]
+) -> frozenset[int]:
+    """The ids whose data is newer than `best`. On a `doubtful` disk, a later epoch alone proves nothing."""
+    ahead = frozenset(server_id for server_id, reach in reaches.items() if reach > best)
+    return ahead - {
+        server_id for server_id in ahead.intersection(doubtful) if wins_only_by_epoch(reaches[server_id], best)
+    }
 
 
 def damaged_winners(topology: Topology, intact: Collection[int]) -> frozenset[int]:
@@ -259,11 +276,24 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
         return ()
     if lost := lost_by_election(copies_of(topology), ready | ids_with(parts, MemberState.UNFIT)):
         return ways_to_keep_newer(topology, lost, intact)
+    best = reach_of(topology, (ready - doubtful) & live.voters)
+    stay_down = live.voters - intact - ids_with(parts, MemberState.WAITS, MemberState.EMPTY)
+    if newer := newer_than(best, {number: reach_of(topology, [number]) for number in stay_down}, doubtful):
+        return _bring_back_newer(topology, newer, intact)
     if silent := [facts.name for facts in topology.members if facts.is_disk_unanswered]:
         accepting = f"{start_command(topology, intact)} --accept {NEXT_START}"
         return *suggest_reaching(silent), Suggestion(accepting, "instead, if the configuration there is unchanged")
     purpose = "starts it with its data" if len(intact) == 1 else "starts them with their data"
     return (Suggestion(start_command(topology, intact), purpose),)
+
+
+def _bring_back_newer(topology: Topology, newer: Collection[int], others: Collection[int]) -> Suggestions:
+    """For voters that have the newest data, but hang or cannot start."""
+    names = topology.names_of(newer)
+    return (
+        *step_then(f"the newest data is on {names}: correct its fault; if it hangs, stop it", "zkprov status"),
+        Suggestion(accepting_start(topology, others, [OLDER_DATA]), f"instead; what only {names} has is then lost"),
+    )
 
 
 def _bring_back_unread(topology: Topology, parts: dict[int, MemberState]) -> Suggestions:

@@ -16,10 +16,12 @@ from zkprov.checks.changes.lost_quorum import (
     doubts_about_data,
     ids_with,
     member_states,
+    newer_than,
     start_command,
     ways_despite_doubts,
     ways_to_keep_newer,
     ways_to_quorum,
+    wins_only_by_epoch,
 )
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.all_copies import copies_of
@@ -86,8 +88,8 @@ class MembersStart:
     def newer(self) -> frozenset[int]:
         """The voters that stay down, and have newer data than all intact ones that run after the start."""
         best = self.newest_of(self.intact or self.together & self.live.voters)
-        ahead = (server_id for server_id in self.live.voters - self.together if self.newest_of({server_id}) > best)
-        return frozenset(server_id for server_id in ahead if not self._wins_by_epoch(server_id, best))
+        stay_down = {server_id: self.newest_of({server_id}) for server_id in self.live.voters - self.together}
+        return newer_than(best, stay_down, self.doubts)
 
     @property
     def lost(self) -> LostByElection | None:
@@ -100,15 +102,9 @@ class MembersStart:
         doubtful = self.together & frozenset(self.doubts)
         if not self.is_quorum(self.intact):
             return doubtful
-        return damaged_winners(self.topology, self.intact) | frozenset(
-            server_id for server_id in doubtful if self._wins_by_epoch(server_id, self.newest_of(self.intact))
-        )
-
-    def _wins_by_epoch(self, server_id: int, other: Extent) -> bool:
-        """Whether a doubtful disk has a later epoch than `other`, but fewer transactions."""
-        epoch, zxid = self.newest_of({server_id})
-        other_epoch, other_zxid = other
-        return server_id in self.doubts and epoch > other_epoch and zxid < other_zxid
+        best = self.newest_of(self.intact)
+        by_epoch = {server_id for server_id in doubtful if wins_only_by_epoch(self.newest_of({server_id}), best)}
+        return damaged_winners(self.topology, self.intact) | by_epoch
 
     def extent_lines(self, ids: Set[int]) -> tuple[str, ...]:
         return tuple(

@@ -173,7 +173,8 @@ class StartRun(QuorumlessRun):
         is_about_others = isinstance(error, GateFailed) and error.gate.gate in (Gate.DATA, Gate.ONE_QUORUM)
         others = self.plan.hosts[step.number :]
         if others and not is_about_others:
-            start_others = Suggestion(f"zkprov restart --only {','.join(others)}", f"if {step.host} cannot be started")
+            purpose = f"if {step.host} cannot be started; it needs --accept if {step.host} has newer data"
+            start_others = Suggestion(f"zkprov restart --only {','.join(others)}", purpose)
             failure = failure._replace(next=(*failure.next, start_others))
         return self._end(State.ABORTED, failure)
 

@@ -346,7 +346,9 @@ def _danger(summary: str, evidence: Iterable[Evidence]) -> GateResult:
 def _judge_only_leader(topology: Topology, leader: Leader) -> GateResult:
     following_others = _following_others(topology, leader)
     evidence = [_evidence_of(leader), *following_others]
-    for name, followers in followers_of_silent_leaders(topology.members, topology.survey).items():
+    # the leader itself may be silent at a former address
+    elsewhere = [facts for facts in topology.members if leader_followed(facts, topology.survey) != leader.id]
+    for name, followers in followers_of_silent_leaders(elsewhere, topology.survey).items():
         if _are_another_ensemble(followers, leader, topology):
             rival = f"{name} (no answer, {followed_by(name, (facts.name for facts in followers))})"
             return _danger(f"two leaders: {rival} and {leader}", [_evidence_of(leader)])
@@ -373,7 +375,8 @@ def _are_another_ensemble(followers: Sequence[ServerFacts], leader: Leader, topo
     if theirs is None or their_leader is None or leader.members is None:
         return False
     their_ids = {their_leader, *(_id(facts, topology) for facts in followers)}
-    return theirs.quorums.contains_quorum(their_ids) and leader.members.quorums.contains_quorum(leader.followers)
+    has_own_quorum = theirs.quorums.contains_quorum(their_ids - leader.followers)
+    return has_own_quorum and leader.members.quorums.contains_quorum(leader.followers)
 
 
 def _judge_several_leaders(topology: Topology, leaders: Sequence[Leader], doubted_s: float) -> GateResult:

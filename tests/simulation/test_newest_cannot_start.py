@@ -15,3 +15,11 @@ def test_the_suggested_start_is_not_refused(layout: str, fault: str) -> None:
     (start,) = (command for command in scene.last.commands if command.startswith("restart"))
     assert scene.play(f"zkprov {start}").exit_code == 0, scene.last
     assert len(scene.world.leaders) == 1
+
+
+@pytest.mark.parametrize("unread", [(), ("long log zk1", "crash zk1")], ids=["running", "long"])
+def test_an_unread_log_does_not_count_as_older(unread: tuple[str, ...]) -> None:
+    scene = Scene("healthy 3", "crash zk2", "wait 1m", "crash zk3", "lose java zk3", *unread, "wait 20s", "status")
+    assert "older-data" not in scene.last.text
+    assert scene.play("follow").exit_code == 0
+    assert len(scene.world.leaders) == 1

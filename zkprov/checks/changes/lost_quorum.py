@@ -14,6 +14,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.dropped import LostByElection, lost_by_election
+from zkprov.checks.copies.writes import writes_in_survey
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.model.cluster.members import Members
@@ -115,9 +116,8 @@ def newer_than(
 ) -> frozenset[int]:
     """The ids whose data is newer than `best`. On a `doubtful` disk, a later epoch alone proves nothing."""
     ahead = frozenset(server_id for server_id, reach in reaches.items() if reach > best)
-    return ahead - {
-        server_id for server_id in ahead.intersection(doubtful) if wins_only_by_epoch(reaches[server_id], best)
-    }
+    by_epoch = {server_id for server_id in ahead if wins_only_by_epoch(reaches[server_id], best)}
+    return ahead - by_epoch.intersection(doubtful)
 
 
 def damaged_winners(topology: Topology, intact: Collection[int]) -> frozenset[int]:
@@ -276,15 +276,23 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
         return ()
     if lost := lost_by_election(copies_of(topology), ready | ids_with(parts, MemberState.UNFIT)):
         return ways_to_keep_newer(topology, lost, intact)
-    best = reach_of(topology, (ready - doubtful) & live.voters)
     stay_down = live.voters - intact - ids_with(parts, MemberState.WAITS, MemberState.EMPTY)
-    if newer := newer_than(best, {number: reach_of(topology, [number]) for number in stay_down}, doubtful):
+    if newer := _known_as_newer(topology, stay_down, electors=(ready - doubtful) & live.voters):
         return _bring_back_newer(topology, newer, intact)
     if silent := [facts.name for facts in topology.members if facts.is_disk_unanswered]:
         accepting = f"{start_command(topology, intact)} --accept {NEXT_START}"
         return *suggest_reaching(silent), Suggestion(accepting, "instead, if the configuration there is unchanged")
     purpose = "starts it with its data" if len(intact) == 1 else "starts them with their data"
     return (Suggestion(start_command(topology, intact), purpose),)
+
+
+def _known_as_newer(topology: Topology, ids: Collection[int], electors: Collection[int]) -> frozenset[int]:
+    """Empty if the log of an elector was not read to its end. The start itself reads all logs."""
+    writes = map(writes_in_survey, filter(None, map(topology.member, electors)))
+    if not all(one is not None and one.is_exact for one in writes):
+        return frozenset()
+    reaches = {server_id: reach_of(topology, [server_id]) for server_id in ids}
+    return newer_than(reach_of(topology, electors), reaches, doubts_about_data(topology))
 
 
 def _bring_back_newer(topology: Topology, newer: Collection[int], others: Collection[int]) -> Suggestions:

@@ -345,3 +345,12 @@ def test_a_restore_whose_backup_is_deleted_after_the_moves_names_the_former_data
     assert "the restore has ended" in scene.play("move back zk2", command).text
     assert scene.play("zkprov recover --wiped zk1=restore --wiped zk3=restore").exit_code == 0, scene.last
     assert len(leaders(scene)) == 1
+
+
+@pytest.mark.parametrize("dead", ["--dead zk1=x --dead zk2=x", "--dead 1=x --dead 2=x"])
+def test_a_restore_without_its_first_server_ends_only_if_the_host_of_the_backup_is_dead_too(dead):
+    restore = "zkprov backup restore BACKUP"
+    scene = Scene("healthy 5", "zkprov backup create --data-of zk2", restore, "at after set-aside zk3: kill")
+    waiting = scene.play("wait 15s", "power off zk1, zk2", f"{restore} --dead zk1=x")
+    assert waiting.exit_code == 4 and "--dead zk1=x --dead zk2=WHY" in waiting.text
+    assert "its backup is lost" in scene.play(f"{restore} {dead}").text

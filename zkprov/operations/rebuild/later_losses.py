@@ -5,10 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.election_ports import try_silent_servers
 from zkprov.hosts.backups import list_backups
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import only_if
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.clearing import refuse_alive
 from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.dead_hosts import is_confirmed_dead, with_new_losses
@@ -41,7 +45,14 @@ def is_stranded(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Atteste
     restore = begun.recovery.restored_from
     if restore.folder:
         return not Path(restore.folder).is_dir()
-    if is_confirmed_dead(restore.backup.host, begun.recovery, attested):
+    holder = restore.backup.host
+    if is_confirmed_dead(holder, begun.recovery, attested):
         return True
-    listed = list_backups(ensemble.host(restore.backup.host))
+    try:
+        listed = list_backups(ensemble.host(holder))
+    except NotHealthyError as error:
+        give_up = begun.recovery.command + attested.options + shell_command(" --dead {}=WHY", holder)
+        error.next += suggest_reaching([holder])
+        error.next += only_if(f"you give up {holder} and its backup, switch it off for good, then", give_up)
+        raise
     return not any(backup.name == restore.backup.name and backup.state == "whole" for backup in listed)

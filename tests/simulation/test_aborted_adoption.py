@@ -34,4 +34,5 @@ def test_abort_ends_an_adoption_without_a_lost_host(moment: str, lost: str) -> N
 
 def test_the_host_that_was_lost_in_the_last_restart_can_be_replaced() -> None:
     scene = Scene("static 3", "spare zk4", "zkprov adopt --soak 1s", "at after stop zk3: power off zk3", "abort")
+    assert "restarted: zk1, zk2;" in " ".join(scene.last.text.split())
     assert scene.play("replace zk3 zk4").exit_code == 0

@@ -126,7 +126,9 @@ def unfinished_adoption(plan: Plan, step: Step, undone: str | None) -> str:
         return ""
 
     restarts = restart_steps(plan)
-    parts = ["restarted: " + ", ".join(turn.host for turn in restarts if turn.begun)]
+    parts = []
+    if done := [turn.host for turn in restarts if turn.begun and turn.number < step.number]:
+        parts.append("restarted: " + ", ".join(done))
     if waiting := [turn.host for turn in restarts if not turn.begun]:
         parts.append("not yet: " + ", ".join(waiting))
     parts.append("the new lines in zoo.cfg remain on every host")

@@ -82,7 +82,7 @@ def test_an_aborted_adoption_names_the_restarted_and_the_waiting_members() -> No
     )
     # the only one that was begun was taken back, and all the others with it
     assert unfinished_adoption(one, first, "1 has its former files and serves again") == ""
-    assert unfinished_adoption(one, first, None).startswith("restarted: zk1; not yet: zk2, zk3")
+    assert unfinished_adoption(one, first, None).startswith("not yet: zk2, zk3")
 
 
 def test_only_the_digest_of_a_changed_zoo_cfg_changes() -> None:

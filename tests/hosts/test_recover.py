@@ -23,7 +23,7 @@ def test_stopped_units_are_started_without_a_quorum(operator: Callable[[int], Op
     torn = f"{host.data_log_dir}/version-2/log.fff00000000"
     machine.shell(f"systemctl stop {host.unit} && printf ZKLG > {torn} && chmod 666 {torn}")
     wait_for(lambda: not mode(made.host(1)), 60, "the quorum is lost")
-    zkprov("status").expect(4, "zkprov restart --only zk2")
+    zkprov("check").expect(4, f"{torn} has no valid header", "move that file out of version-2 on zk2")
     zkprov("restart", "--only", "zk2", *QUICK, timeout_s=200).expect(4, f"transaction log without content: {torn}")
     # systemd would start the server by itself now
     machine.shell(f"systemctl stop {host.unit} && mv {torn} {host.data_log_dir}/")

@@ -94,6 +94,8 @@ def correction_of_files(fault: DataFault, name: str) -> Suggestion | None:
         return manual_step(f"correct dataDir and dataLogDir in zoo.cfg of {name}, or move the stray file away")
     if fault.kind is DataFaultKind.EMPTY_LOG:
         return manual_step(f"remove that empty file on {name}")
+    if fault.kind is DataFaultKind.TORN_LOG:
+        return manual_step(f"move that file out of version-2 on {name}; it is too short for any transaction")
     return None
 
 

@@ -74,6 +74,8 @@ class DataFaultKind(StrEnum):
     NO_SNAPSHOT = "no-snapshot"
     EMPTY_LOG = "empty-log"
     """The newest log has no bytes, and the server does not have it open."""
+    TORN_LOG = "torn-log"
+    """Likewise, but it has a part of its header. No release deletes it."""
     EMPTY = "empty"
     """A server runs, and has neither a snapshot nor a log."""
     LOST = "lost"

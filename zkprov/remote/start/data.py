@@ -8,7 +8,7 @@ import os
 import re
 import time
 
-from ..files.data_format import DAMAGE, LogReader, has_snapshot_end, is_gap
+from ..files.data_format import DAMAGE, LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_gap
 from ..files.history import has_log_header, list_data_files, read_epochs
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
 from ..files.snapshots import has_right_seal
@@ -151,11 +151,11 @@ class DataReading:
 
     def note_no_header(self, log: "DatedFile", is_newest: bool) -> None:
         path = os.fsdecode(log.path)
-        if status_of(path).st_size:
-            raise Fault("damaged", path + " has no valid header")
-        if not is_newest or log.zxid == self.open_log:
-            raise Fault("damaged", path + " is empty")
-        self.faults.append(("empty-log", path + " is empty"))
+        size = status_of(path).st_size
+        text = path + (" has no valid header" if size else " is empty")
+        if size >= LOG_HEADER_BYTES or not is_newest or log.zxid == self.open_log:
+            raise Fault("damaged", text)
+        self.faults.append(("torn-log" if size else "empty-log", text))
 
     def note_jump(self, last: int, zxid: int) -> None:
         if is_gap(last, zxid):

@@ -56,6 +56,7 @@ CASES: dict[str, tuple[dict[str, bytes | None], list[str]]] = {
     "bad header": ({THIRD: b"junk" * 9}, ["damaged"]),
     "bad header before the snapshot": ({FIRST: b"junk" * 9}, []),
     "empty log": ({THIRD: b""}, ["damaged"]),
+    "torn newest log": ({"logs/log.200000003": b"ZKLG"}, ["torn-log"]),
     "empty newest log": ({"logs/log.200000003": b""}, ["empty-log"]),
     "newest log with only a header": ({"logs/log.200000003": zk.log()}, []),
     "wrong checksum": ({LAST: HEALTHY[LAST].replace(b"value", b"vAlue", 1)}, ["damaged"]),

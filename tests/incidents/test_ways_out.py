@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from tests.incidents import outcomes
+from tests.incidents.asked import leaders
 from tests.incidents.conftest import Broken
 from tests.incidents.descriptions import matches_its_description
 from tests.incidents.leader_logs import AT_INFO, logs_report_no_loss
@@ -66,6 +68,19 @@ def test_each_split_is_detected_and_healed_without_a_loss(broken: Broken, tmp_pa
         zkprov("heal", "--plan").expect(0, "zkprov heal --keep zk4,zk5,zk6")
     _, row = led_out(lab, incident, zkprov, tmp_path, to_keep(lab, incident))
     outcomes.keep(shape=name, named=NAMED[name], seen_s=seen_s, **row)
+
+
+def test_merged_sides_are_healed_without_an_admin_server(broken: Broken, tmp_path: Path) -> None:
+    lab, incident = broken("merged")
+    inventory = yaml.safe_load(lab.inventory_path.read_text())
+    for variables in inventory["all"]["children"][lab.name]["hosts"].values():
+        variables["zkprov_admin_port"] = 0
+    lab.inventory_path.write_text(yaml.safe_dump(inventory))
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    seen_by_name(zkprov, "merged")
+    assert "digests 0x" not in zkprov("check").said
+    (leader,) = leaders(lab.hosts)
+    led_out(lab, incident, zkprov, tmp_path, lab.host(leader).name)
 
 
 def test_the_stopped_old_servers_of_the_outage_are_a_side(broken: Broken, tmp_path: Path) -> None:

@@ -287,3 +287,21 @@ def test_a_silent_leader_of_a_split_shows_through_its_followers(layout: str, sil
     assert "UNSAFE second-leader:" in words(scene.last)
     assert re.search(r"make \S+ reachable for zkprov zkprov heal --plan", words(scene.last))
     assert "zkprov adopt" not in words(scene.last)
+
+
+@pytest.mark.parametrize("layout", ["healthy 3", "static 3", "adopted 5"])
+@pytest.mark.parametrize("hidden", ["zk2", "zk1, zk2, zk3"])
+def test_the_count_of_mismatches_shows_a_damaged_follower_without_digests(layout: str, hidden: str) -> None:
+    scene = scene_of(f"{layout}|diverge zk2|no digests {hidden}|wait 10s")
+    assert fenced(scene.play("zkprov heal --plan")) == {"zk2"}
+    assert_heals(scene)
+
+
+def test_followers_that_differ_from_their_leader_are_not_taken_for_equal() -> None:
+    scene = scene_of("healthy 3|diverge zk1, zk2|no digests zk1, zk2, zk3|wait 10s")
+    assert scene.play("zkprov heal --plan").commands == (
+        "heal --keep zk1 --dry-run",
+        "heal --keep zk2 --dry-run",
+        "heal --keep zk3 --dry-run",
+    )
+    assert fenced(assert_heals(scene)) == {"zk1", "zk2"}

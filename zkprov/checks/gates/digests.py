@@ -154,9 +154,9 @@ def _judge_server(
     if not count:
         return _judge_lost_digests(facts)
 
-    before = _with_lower_count(facts, earlier)
-    if _count_grows(facts, before, survey, earlier):
+    if differs_from_leader(facts, survey, earlier):
         return Evidence(facts.name, f"{MISMATCHES} is {count}, and grows")
+    before = _with_lower_count(facts, earlier)
     if facts.new_mismatches.value == 0 and _transactions_are_compared(serving):
         return None
     if _has_later_digest(facts, pairs, since=zxid_of(before) or 0):
@@ -190,10 +190,17 @@ def _with_lower_count(facts: ServerFacts, earlier: Survey | None) -> ServerFacts
     return before if count_before is not None and count_before < (_mismatches_of(facts) or 0) else None
 
 
-def _count_grows(facts: ServerFacts, before: ServerFacts | None, survey: Survey, earlier: Survey | None) -> bool:
-    """Whether the server counts mismatches although it has caught up. `before`: see `_with_lower_count`."""
+def agrees_with_leader(facts: ServerFacts) -> bool:
+    """Whether the server compares digests, and counts no new mismatch. That proves something only if its leader sends them."""
+    counts_none = _mismatches_of(facts) == 0 or facts.new_mismatches.value == 0
+    return counts_none and _has_digests_enabled(facts)
+
+
+def differs_from_leader(facts: ServerFacts, survey: Survey, earlier: Survey | None) -> bool:
+    """Whether the server counts mismatches although it has caught up."""
     if facts.new_mismatches.value is not None:
         return facts.new_mismatches.value > 0
+    before = _with_lower_count(facts, earlier)
     if before is None or earlier is None or facts.new_mismatches.outcome in BUSY:
         return False
     newest_zxid = max((zxid_of(other) or 0 for other in earlier.servers), default=0)

@@ -11,14 +11,16 @@ This module does not decide which side is kept.
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.cluster.digest_comparison import Agreement, compare_digests
 from zkprov.checks.cluster.grouping import group_alike
-from zkprov.checks.cluster.server_reports import epoch_of, member_at, own_config, two_histories
+from zkprov.checks.cluster.server_reports import epoch_of, leads, member_at, own_config, two_histories
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gates.digests import agrees_with_leader, differs_from_leader
 from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
@@ -127,8 +129,8 @@ def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[SplitSid
     """The servers that serve, grouped by equal data.
 
     Two servers differ if their digests prove it (`digest_comparison`, from 3.6), or if their znodes
-    cannot belong to one history. There is one side if no difference is known. A server that could
-    belong to several sides, such as one without digests, is on none.
+    cannot belong to one history. Otherwise their counts of mismatches decide. There is one side if no
+    difference is known. A server that could belong to several sides, such as one without digests, is on none.
     """
 
     def differ(one: Sequence[ServerFacts], other: Sequence[ServerFacts]) -> bool:
@@ -152,6 +154,9 @@ def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[SplitSid
         else:
             others.append(group)
     if len(sides) < 2:
+        sides = _by_mismatches(equals, topology.survey, earlier)
+        others = []
+    if len(sides) < 2:
         return sides_of(topology)
     for group in others:
         possible = [side for side in sides if not differ(group, side)]
@@ -160,6 +165,22 @@ def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[SplitSid
 
     groups = [[facts.name for facts in side] for side in sides]
     return by_groups(topology, sorted(groups, key=lambda names: (-len(names), min(names))))
+
+
+def _by_mismatches(
+    equals: Sequence[list[ServerFacts]], survey: Survey, earlier: Survey | None
+) -> list[list[ServerFacts]]:
+    """The servers that have the leader's data, and each of the groups `equals` that has other data.
+
+    This needs only `mntr`, and no AdminServer. Two groups that differ from the leader may also differ from each other.
+    """
+    led = [group for group in equals if any(map(leads, group))]
+    if len(led) != 1 or any(differs_from_leader(facts, survey, earlier) for facts in led[0]):
+        return []
+    following = [group for group in equals if group not in led]
+    differing = [group for group in following if any(differs_from_leader(facts, survey, earlier) for facts in group)]
+    agreeing = [group for group in following if group not in differing and any(map(agrees_with_leader, group))]
+    return [list(chain(*led, *agreeing)), *differing]
 
 
 def unknown_data(topology: Topology, sides: Sequence[SplitSide]) -> dict[str, str]:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from zkprov.checks.cluster.server_reports import leads, two_histories, uptime_s
+from zkprov.checks.cluster.server_reports import config_on_disk, leads, our_ids_in, two_histories, uptime_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.copies.dropped import dropped_under_leader, was_started_after
 from zkprov.checks.copies.writes import began_empty_after, files_of
@@ -56,6 +56,35 @@ def lost_transactions(
             else:
                 suspected.append(Evidence(member.name, sign))
     return Signs(tuple(proved), tuple(suspected))
+
+
+def lost_reconfigs(topology: Topology, leader: Leader, earlier: Survey | None) -> Signs:
+    """Signs of a change of members that the leader lacks, on the disk of any server that does not serve.
+
+    As in `lost_transactions`, only the next survey proves it, because the leader may have been asked before the change.
+    """
+    proved = []
+    suspected = []
+    for facts in topology.survey.servers:
+        sign = _later_config(facts, leader)
+        before = earlier.by_name(facts.name) if earlier else None
+        if sign and before is not None and _later_config(before, leader) == sign:
+            proved.append(Evidence(facts.name, sign))
+        elif sign:
+            suspected.append(Evidence(facts.name, sign))
+    return Signs(tuple(proved), tuple(suspected))
+
+
+def _later_config(facts: ServerFacts, leader: Leader) -> str:
+    """In words; empty unless the disk has data, and a later configuration that shares a member with the leader's."""
+    own = config_on_disk(facts)
+    leaders = leader.members
+    has_data = facts.disk.value is not None and facts.disk.value.has_data
+    if facts.serving or not has_data or own is None or leaders is None:
+        return ""
+    if not 0 < leaders.version < own.version or not our_ids_in(own, leaders):
+        return ""
+    return f"has {own.config_text}, but the leader has the earlier {leaders.config_text}"
 
 
 def _lost_since(confirmed: LastHealthy, leader: ServerFacts, zxid: int) -> Iterator[Evidence]:

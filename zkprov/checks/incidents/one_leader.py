@@ -24,6 +24,7 @@ from zkprov.checks.incidents.incident import (
 from zkprov.checks.incidents.lost_history import (
     captured_by,
     history_started_over,
+    lost_reconfigs,
     lost_transactions,
     wiped_history,
 )
@@ -59,6 +60,7 @@ class UnderOneLeader:
             or self._left_alone()
             or self._lost_data()
             or self._stopped_ensemble()
+            or self._lost_reconfig()
             or self._stuck_leader()
         )
 
@@ -106,13 +108,20 @@ class UnderOneLeader:
         leader = self._leader
         signs = lost_transactions(topology, leader, self._observations.earlier, self._observations.confirmed)
         evidence = self._proved(signs) or wiped_history(topology, leader) or history_started_over(topology, leader)
+        return self._incident_of_lost_data(evidence)
+
+    def _lost_reconfig(self) -> Incident | None:
+        signs = lost_reconfigs(self._topology, self._leader, self._observations.earlier)
+        return self._incident_of_lost_data(self._proved(signs))
+
+    def _incident_of_lost_data(self, evidence: Sequence[Evidence]) -> Incident | None:
         if not evidence:
             return None
 
-        what = f"data was lost: leader {leader.name} does not have all that the ensemble had"
+        what = f"data was lost: leader {self._leader.name} does not have all that the ensemble had"
         sides = tuple(self._sides)
         named = {sign.server for sign in evidence}
-        keepers = [facts for facts in topology.members if not facts.serving and facts.name in named]
+        keepers = [facts for facts in self._topology.survey.servers if not facts.serving and facts.name in named]
         if keepers:
             what += f"; {listed(facts.name for facts in keepers)} may still have it"
             if not any(facts.name in side.servers for facts in keepers for side in sides):

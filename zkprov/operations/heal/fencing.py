@@ -20,6 +20,7 @@ from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.cluster.unheard import sign_of_another_server
+from zkprov.checks.copies.all_copies import newest_first
 from zkprov.checks.copies.copy import may_be_running, was_read
 from zkprov.checks.gates.one_quorum import one_quorum_for_repair, state_within_step
 from zkprov.checks.incidents.sides import SplitSide
@@ -31,11 +32,11 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import BY_DATA, SideSeen, SideServer, Split
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step, step_then
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, only_if, step_then
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.heal.choice import keep_value
-from zkprov.operations.heal.idle_sides import would_lose_data
+from zkprov.operations.heal.choice import keep_value, suggest_keeping
+from zkprov.operations.heal.idle_sides import copies_on, would_lose_data
 from zkprov.operations.heal.kept_files import as_corrected, is_overwritten, other_configurations
 from zkprov.operations.heal.proposal import HealSurvey, describe_identity, identity_text
 from zkprov.plan.names import listed, names_in, quorum_size
@@ -387,7 +388,7 @@ class Fencing:
                 f"{quorum_size(self.members)}; on side {self.kept.name}: {listed(self.kept_voters, names)}",
                 f"zkprov cannot bring back {listed(self.members.voters - voters, names)}",
             ),
-            next=(manual_step("bring one of them back with its old disk, or keep another side"), self._again),
+            next=self._ways_without_quorum(),
         )
 
     def _refuse_quorum_of_seeds(self) -> Refusal | None:
@@ -399,8 +400,20 @@ class Fencing:
             Rule.NEWCOMERS,
             "servers without data would be a quorum.",
             evidence=(str(violation),),
-            next=(manual_step("bring one of them back with its old disk"), self._again),
+            next=self._ways_without_quorum(),
         )
+
+    def _ways_without_quorum(self) -> Suggestions:
+        """For a kept side with too few voters. Only `recover` can give it a smaller configuration."""
+        suggestions = [manual_step("bring one of them back with its old disk"), self._again]
+        if copies := newest_first(copies_on(self.kept, self.found.copies)):
+            serving = ", ".join(facts.name for facts in self.survey.servers if facts.serving)
+            rebuild = shell_command("zkprov recover --data-of {}", copies[0].name)
+            suggestions += step_then(f"or, to keep this side anyway, stop ZooKeeper on {serving}", rebuild)
+        for side in self.found.sides:
+            if side.leader and side.name != self.kept.name:
+                suggestions += only_if(f"you give up side {self.kept.name} instead", suggest_keeping(side).command)
+        return tuple(suggestions)
 
     def _refuse_second_quorum(self) -> Refusal | None:
         returning = {one.server.id for one in self.returning}

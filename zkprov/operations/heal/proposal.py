@@ -17,7 +17,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.repair.split_brain import VOTERS, Weighed
 from zkprov.model.survey.facts import LASTING, HistoryIdentity
 from zkprov.model.text.durations import utc
-from zkprov.operations.heal.removals import Removal, config_version, was_reconfigured
+from zkprov.operations.heal.removals import Removal, config_version, has_earlier_config, was_reconfigured
 
 NEVER_MS = 2**62
 """The start of a side's history if it has no permanent znode: later than all others."""
@@ -65,6 +65,7 @@ def propose(
     unknown = {side.name: side.why_data_unknown for side in sides if side.why_data_unknown}
     sides = [side for side in sides if side.name not in unknown]
     outdated = {side.name for side in sides if any(_may_be_earlier_state(side, other) for other in sides)}
+    outdated |= {side.name for side in sides if any(has_earlier_config(side, other) for other in sides)}
     removed = frozenset(removal.side for removal in removals)
     behind = {side.name for side in sides if side.lacks_writes}
     outdated |= behind

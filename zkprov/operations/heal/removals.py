@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from itertools import permutations
 from typing import NamedTuple
 
-from zkprov.checks.cluster.server_reports import member_at
+from zkprov.checks.cluster.server_reports import member_at, our_ids_in
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import Retired
@@ -56,6 +56,13 @@ def _removal(side: SplitSide, other: SplitSide, survey: Survey) -> Removal | Non
     is_proved = is_newer and was_reconfigured(other) and _share_history(side, other) and bool(side.leader)
     names = tuple(facts.name for facts in missing)
     return Removal(side.name, other.name, names, is_in_ledger=False, is_proved=is_proved)
+
+
+def has_earlier_config(side: SplitSide, other: SplitSide) -> bool:
+    """Whether `other` may have come from `side` by a change of members. Then `side` may have old disks."""
+    if other.members is None or not 0 < config_version(side) < config_version(other):
+        return False
+    return bool(our_ids_in(side.members, other.members)) and _may_continue(other, side)
 
 
 def config_version(side: SplitSide) -> int:

@@ -11,11 +11,12 @@ from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, overwritten
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.dropped import LostByElection, lost_by_election
 from zkprov.checks.copies.writes import writes_in_survey
 from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.checks.gates.rivals import FROM_NEWEST_DISK, has_quorum_of_old_disks
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -216,9 +217,11 @@ def ways_to_quorum(
         despite_silence = ways_despite_silence(topology, silent, startable)
         return manual_step(silent.summary), *despite_silence, *ways_without_start(topology)
 
-    if _can_elect(topology, live, ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
-        return _start_a_quorum(topology, live, parts) or _regain_proposed_voters(topology, live, parts)
-    return _regain_voters(topology, live, parts)
+    if not _can_elect(topology, live, ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
+        return _regain_voters(topology, live, parts)
+    if startable and has_quorum_of_old_disks(topology):
+        return _ways_with_old_disks(topology, live)
+    return _start_a_quorum(topology, live, parts) or _regain_proposed_voters(topology, live, parts)
 
 
 def ways_without_start(topology: Topology) -> Suggestions:
@@ -284,6 +287,14 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
         return *suggest_reaching(silent), Suggestion(accepting, "instead, if the configuration there is unchanged")
     purpose = "starts it with its data" if len(intact) == 1 else "starts them with their data"
     return (Suggestion(start_command(topology, intact), purpose),)
+
+
+def _ways_with_old_disks(topology: Topology, live: Members) -> Suggestions:
+    unread = [facts.name for facts in topology.members if facts.disk.is_unanswered]
+    suggestions = list(suggest_reaching([*unread, *silent_outsiders(topology)]))
+    if not live.version:
+        suggestions += step_then("write the correct server lines into every zoo.cfg", "zkprov status")
+    return *suggestions, FROM_NEWEST_DISK
 
 
 def _known_as_newer(topology: Topology, ids: Collection[int], electors: Collection[int]) -> frozenset[int]:

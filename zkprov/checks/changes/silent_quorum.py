@@ -18,7 +18,7 @@ SILENT_HOSTS = "silent-hosts"
 
 
 class SilentQuorum(NamedTuple):
-    """`names`: the hosts that may have a leader. `summary`: why, as a sentence."""
+    """`names`: the hosts that may have a leader, or newer data. `summary`: why, as a sentence."""
 
     names: list[str]
     summary: str
@@ -29,8 +29,12 @@ def silent_quorum(topology: Topology, live: Members, recorded: Members | None) -
 
     `recorded`: the members after the last finished run on this machine. They may be outdated, so they never end a doubt
     """
-    if recorded is not None and (names := _silent_quorum_of(recorded, topology, live)):
+    risk = "still have a leader"
+    if recorded is not None and (silent := _silent_voters_of(recorded, topology, live)):
+        names = list(silent.values())
         why = f"the last run on this machine left {recorded}"
+        if not recorded.quorums.contains_quorum(silent.keys()):
+            risk = "have newer data"
     elif names := _silent_majority(topology):
         why = "most hosts of the inventory give no answer"
     elif names := _silent_beside_unknown_disks(topology, live):
@@ -38,7 +42,7 @@ def silent_quorum(topology: Topology, live: Members, recorded: Members | None) -
     else:
         return None
 
-    summary = f"{', '.join(names)} may still have a leader: the files that were read have {live}, but {why}"
+    summary = f"{', '.join(names)} may {risk}: the files that were read have {live}, but {why}"
     return SilentQuorum(names, summary)
 
 
@@ -47,16 +51,20 @@ def _share_a_server(one: Members, other: Members) -> bool:
     return any(server.same_place(line) for server in one.servers for line in other.servers)
 
 
-def _silent_quorum_of(recorded: Members, topology: Topology, live: Members) -> list[str]:
-    """The names of the recorded voters that give no answer, if they are a quorum and the files contradict the record."""
+def _silent_voters_of(recorded: Members, topology: Topology, live: Members) -> dict[int, str]:
+    """Id → name, for the recorded voters that give no answer, if the files contradict the record.
+
+    Empty unless they are a quorum, or a dynamic configuration is older than one of them.
+    """
     if live.voters == recorded.voters or live.version > recorded.version or not _share_a_server(recorded, live):
-        return []
+        return {}
     silent = {
         line.id: facts.name
         for facts in topology.survey.servers
         if facts.shows_no_life and (line := member_at(recorded, facts))
     }
-    return list(silent.values()) if recorded.quorums.contains_quorum(silent.keys()) else []
+    has_later_member = bool(live.version) and not silent.keys() <= live.ids
+    return silent if has_later_member or recorded.quorums.contains_quorum(silent.keys()) else {}
 
 
 def _silent_majority(topology: Topology) -> list[str]:

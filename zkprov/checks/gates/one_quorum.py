@@ -92,12 +92,13 @@ def _result_of_safe_proof(topology: Topology, proof: prove.ProofResult, excused:
     """A pass, unless a server runs that the proof does not cover, or a member's disk gave no answer."""
     names = [facts.name for facts in _seeking_votes(topology)]
     seeking = [Undecided(name, "runs without a leader, and its configuration is unknown") for name in names]
+    servers = "1 server" if proof.servers == 1 else f"{proof.servers} servers"
     noun = "configuration" if proof.lists == 1 else "configurations"
     return gate_result(
         Gate.ONE_QUORUM,
         failed=[],
         unknown=[*seeking, *unanswered_disks(topology, excused)],
-        passed=f"proved for {proof.servers} servers and {proof.lists} {noun}",
+        passed=f"proved for {servers} and {proof.lists} {noun}",
         sources=SOURCES,
         if_unknown=manual_step(f"give zkprov read access to the disk of {listed(names)}, or stop the server"),
     )

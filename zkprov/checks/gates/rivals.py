@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.server_reports import config_on_disk
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.copies.copy import has_empty_disk
@@ -12,14 +13,15 @@ from zkprov.model.survey.facts import ServerFacts
 from zkprov.proof import prove
 
 FENCE = Suggestion("zkprov heal --plan", "shows how to fence the servers outside the ensemble")
+FROM_NEWEST_DISK = Suggestion("zkprov recover", "the disks have different members; this keeps the newest data")
 
 
 def suggest_ending_rivals(topology: Topology, proof: prove.ProofResult) -> Suggestions:
     """What to do about the counterexample. Empty if a member's zoo.cfg is wrong, which another gate explains."""
     if former := suggest_clearing_former(topology):
         return former
-    if has_quorum_of_old_disks(topology, proof):
-        return (Suggestion("zkprov recover", "some members have old disks; this rebuilds from the newest one"),)
+    if has_quorum_of_old_disks(topology):
+        return (FROM_NEWEST_DISK,)
 
     members = {facts.name for facts in topology.members}
     sides = [{one.server for one in side.servers} for side in proof.witness.sides] if proof.witness else []
@@ -31,14 +33,24 @@ def suggest_ending_rivals(topology: Topology, proof: prove.ProofResult) -> Sugge
     return _suggest_clearing(rivals)
 
 
-def has_quorum_of_old_disks(topology: Topology, proof: prove.ProofResult) -> bool:
-    """Whether no server serves, and members could elect a second leader with a former dynamic configuration."""
+def has_quorum_of_old_disks(topology: Topology) -> bool:
+    """Whether no server serves, and members could elect a second leader with the configuration on their disks.
+
+    If they need a server for that whose files were not read, no start can be proved safe either.
+    """
     live = topology.live
-    if live is None or _has_quorum(topology) or proof.verdict is not prove.Verdict.UNSAFE or proof.witness is None:
+    if live is None or _has_quorum(topology):
         return False
     configs = {facts.name: config_on_disk(facts) for facts in topology.members if not facts.is_recreated}
     old = {name for name, own in configs.items() if own is not None and 0 < own.version < live.version}
-    return any(all(one.server in old for one in side.servers) for side in proof.witness.sides)
+    other_static = not live.version and any(own is not None and own.voters != live.voters for own in configs.values())
+    if not old and not other_static:
+        return False
+
+    witness = prove.prove(servers_of(topology)).witness
+    if witness is None:
+        return False
+    return bool(witness.assumed) or any(all(one.server in old for one in side.servers) for side in witness.sides)
 
 
 def suggest_clearing_former(topology: Topology) -> Suggestions:

@@ -16,6 +16,7 @@ from zkprov.cli.options.target import target_options
 from zkprov.cli.repair.continuation import check_fences, continue_additions
 from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_copies, show_steps
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
+from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
 from zkprov.model.errors import ZkprovError
@@ -149,12 +150,15 @@ def _plan(
     source = args.source
     with working("checking the backup"):
         content = read_backup(ensemble, source.name, source.fetched, source.data_of)
+    with open_journal() as journal:
+        recorded = journal.last_members(ensemble.inventory.ensemble)
     request = RestoreRequest(
         content=content,
         attested=attested,
         other_history=OTHER_HISTORY in args.founding.steps.accepted,
         data_of=source.data_of,
         replaces=replaces,
+        recorded=recorded,
     )
     with working("checking the hosts"):
         plan = request_restore(ensemble, request)

@@ -102,13 +102,14 @@ def plan_clearing(
     cleared = [copy for copy in named if copy.is_reachable]
     cleared += [copy for copy in others if copy.is_reachable and copy.server and _may_start(copy)]
 
-    are_members_certain = replaces is not None or is_confirmed(base, copies.topology)
-    # otherwise the disks may be old, and any other host may have become a member since
-    possible_members = [] if are_members_certain else copies.of_kind(CopyKind.OUTSIDE)
+    # even a quorum of disks may be old, and any other host may have become a member since
+    are_members_known = replaces is not None or any(facts.serving for facts in copies.topology.members)
+    possible_members = [] if are_members_known else copies.of_kind(CopyKind.OUTSIDE)
     unreachable = [copy for copy in (*named, *possible_members) if not copy.is_reachable]
 
     again = Suggestion(command + attested.options, AGAIN)
-    doubtful = copies.of_kind(CopyKind.FORMER) if are_members_certain else named
+    is_agreed = replaces is not None or _has_quorum_with(base, copies.topology)
+    doubtful = copies.of_kind(CopyKind.FORMER) if is_agreed else named
     refusal = (
         _refuse_other_ensemble(doubtful, base, copies.topology, again)
         or _refuse_wrong_files(cleared, again)
@@ -138,8 +139,15 @@ def _may_start(copy: Copy) -> bool:
     return copy.disk is not None and copy.disk.start_config is not None
 
 
-def is_confirmed(base: Members, topology: Topology) -> bool:
-    """Whether a quorum of `base` serves with it, or has it on its disks. Then no later configuration exists."""
+def later_members(recorded: Members | None, base: Members) -> list[Server]:
+    """The servers that `base` lacks, although the last run on this machine has left them as members (`recorded`) since."""
+    if recorded is None or recorded.version < base.version or not our_ids_in(recorded, base):
+        return []
+    return [server for server in recorded.servers if server.id not in base.ids]
+
+
+def _has_quorum_with(base: Members, topology: Topology) -> bool:
+    """Whether a quorum of `base` serves with it, or has it on its disks."""
 
     def confirms(facts: ServerFacts) -> bool:
         disk = facts.disk.value

@@ -47,7 +47,9 @@ class FromDisk(RebuildRun):
         for facts in survey.servers:
             if why := facts.why_backups_unread:
                 self.say(f"cannot determine whether {facts.name} has a backup with newer data: {why}")
-        newest = max(saved_after(survey, substitute.reached.last_ms), key=lambda backup: backup.zxid, default=None)
+        # its own backups are those of the survivors, which the plan has ranked
+        later = [one for one in saved_after(survey, substitute.reached.last_ms) if one.name != self.begun.backup]
+        newest = max(later, key=lambda backup: backup.zxid, default=None)
         if newest is None or newest.zxid <= substitute.reached.zxid:
             return
         ended = self.end_as_outdated(f"a backup on {newest.host} has newer data than {substitute.host}", survey)

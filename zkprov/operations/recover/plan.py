@@ -13,8 +13,8 @@ import msgspec
 
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.cluster.electorate import configs_on_disk, servers_of
+from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.quorum_state import refusing_members
-from zkprov.checks.cluster.server_reports import our_ids_in
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.all_copies import BeyondSurvey, copies_of, newest_configuration, newest_first
@@ -26,7 +26,7 @@ from zkprov.checks.gates.rivals import has_quorum_of_old_disks
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Role, Server
+from zkprov.model.cluster.server import Role
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery, Survivor
@@ -35,7 +35,7 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import RECOVERED
 from zkprov.model.text.durations import utc
-from zkprov.operations.rebuild.clearing import Clearing, plan_clearing, superseded_notes
+from zkprov.operations.rebuild.clearing import Clearing, later_members, plan_clearing, superseded_notes
 from zkprov.operations.rebuild.confirmations import (
     BACKUPS,
     describe_missing,
@@ -88,7 +88,8 @@ class _RecoveryPlanner:
         self.known = known
         self.inventory = inventory
         self.request = request
-        former = _unlisted_successors(request.recorded, base, inventory)
+        later = later_members(request.recorded, base)
+        former = [server for server in later if not any(host.is_server(server) for host in inventory.hosts)]
         self.copies = copies_of(topology, msgspec.structs.replace(known, hosts=inventory.hosts, former=former), base)
         self.usable = newest_first(filter(self._is_usable, self.copies.entries))
         self.voters = [copy for copy in self.usable if copy.kind is CopyKind.VOTER]
@@ -127,7 +128,7 @@ class _RecoveryPlanner:
         ready = sorted([*self.voters, *alive], key=lambda copy: copy.line.id)
         if not self.base.quorums.contains_quorum(frozenset(copy.line.id for copy in ready)):
             return None
-        if not alive and (self._would_start_lose_writes() or self._could_start_split()):
+        if not alive and (self._would_start_lose_writes() or self._may_start_be_refused()):
             return None
 
         evidence = [str(self._survivor(copy)) for copy in self.voters]
@@ -145,8 +146,11 @@ class _RecoveryPlanner:
             exit_code=ExitCode.NOT_HEALTHY,
         )
 
-    def _could_start_split(self) -> bool:
-        return has_quorum_of_old_disks(self.topology, prove.prove(servers_of(self.topology)))
+    def _may_start_be_refused(self) -> bool:
+        """Whether the files of the members stand in the way. `status` or `adopt` then sends the operator here."""
+        if not overwritten(self.topology):
+            return has_quorum_of_old_disks(self.topology)
+        return bool(self.request.data_of) or not prove.prove(servers_of(self.topology)).safe
 
     def _would_start_lose_writes(self) -> bool:
         """Whether the voters would elect a leader without the writes of a member, or of the disk that the operator names."""
@@ -178,8 +182,9 @@ class _RecoveryPlanner:
 
     def _rebuild(self, kept: Copy, clearing: Clearing) -> Recovery | Refusal:
         founder = kept.line.with_role(Role.PARTICIPANT)
-        put_back = [_with_former_disk(copy) for copy in self.voters if copy != kept]
-        # a quorum of old disks is given up on purpose
+        # disks with a former configuration, and a quorum of old disks, are given up on purpose
+        current = [copy for copy in self.voters if self._survivor(copy).members.version >= self.base.version]
+        put_back = [_with_former_disk(copy) for copy in current if copy != kept]
         if self.base.quorums.contains_quorum(frozenset(server.id for server in put_back)):
             put_back = []
         proof = prove_one_quorum(self.topology, founder, clearing, self.request.again, put_back)
@@ -187,6 +192,8 @@ class _RecoveryPlanner:
             return proof
 
         next_best = [copy for copy in self.usable if copy.is_member and copy != kept]
+        # if the first server dies, its substitute must not bring back what the operator has given up
+        next_best.sort(key=lambda copy: copy.is_ahead_of(kept))
         with_files = [copy.name for copy in clearing.cleared if copy.disk is not None and copy != kept]
         return Recovery(
             ensemble=self.inventory.ensemble,
@@ -246,14 +253,6 @@ class _RecoveryPlanner:
             if self.base.quorums.contains_quorum(surviving_ids | {copy.line.id for copy in servers}):
                 return servers
         return ()
-
-
-def _unlisted_successors(recorded: Members | None, base: Members, inventory: Inventory) -> list[Server]:
-    """The servers that the journal knows as later members, and that neither the disks nor the inventory have."""
-    if recorded is None or recorded.version < base.version or not our_ids_in(recorded, base):
-        return []
-    later = [server for server in recorded.servers if server.id not in base.ids]
-    return [server for server in later if not any(host.is_server(server) for host in inventory.hosts)]
 
 
 def _with_former_disk(copy: Copy) -> ServerUnderProof:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov.checks.copies.all_copies import BeyondSurvey
+from zkprov.model.cluster.members import Members
 from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import HistoryIdentity
@@ -22,6 +23,7 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     `other_history`: whether the operator accepts a backup of another ensemble
     `data_of`: the host whose part of the backup the operator has chosen; empty if none
     `replaces`: the unfinished restore whose place this one takes
+    `recorded`: the members after the last finished run on this machine
     `histories`: host → the identity of the data that it has now, where that is known
     `releases`: host → the release that it would start; empty if unknown
     `free`: host → free bytes on the disk of its data, where that is known
@@ -32,6 +34,7 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     other_history: bool = False
     data_of: str = ""
     replaces: UnfinishedRecovery | None = None
+    recorded: Members | None = None
     histories: Mapping[str, HistoryIdentity] = {}
     releases: Mapping[str, str] = {}
     free: Mapping[str, int] = {}

@@ -9,6 +9,7 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.operations.rebuild.clearing import later_members
 from zkprov.operations.rebuild.progress import serves, surveyed_config
 from zkprov.operations.restore.arguments import RestoreRequest
 
@@ -34,12 +35,12 @@ def newest_known_config(
 
 
 def former_members(health: Health, base: Members, request: RestoreRequest, *, is_foreign: bool) -> list[Server]:
-    """The members of older configurations that are no members today.
+    """The members of other configurations that are no members today.
 
     Those that are known to have been removed are left out. `is_foreign`: whether the backup is of another ensemble
     """
     topology = health.topology
-    servers = _servers_of_older_configs(health, request)
+    servers = [*_servers_of_older_configs(health, request), *later_members(request.recorded, base)]
     removed = set() if is_foreign else _ids_known_as_removed(topology, request)
 
     def is_member(server: Server) -> bool:

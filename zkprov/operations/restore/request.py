@@ -70,7 +70,7 @@ def _with_host_facts(asked: RestoreRequest, ensemble: Ensemble, survey: Survey, 
     reachable = [host.name for host in ensemble.inventory.hosts if was_read(survey.by_name(host.name))]
     capacities = read_capacities(ensemble, survey, reachable)
     earlier_release = asked.replaces.recovery.release if asked.replaces else ""
-    configs = (asked.content.members, asked.replaces.recovery.base if asked.replaces else None)
+    configs = (asked.content.members, asked.recorded, asked.replaces.recovery.base if asked.replaces else None)
     known = read_beyond_survey(ensemble, health.topology, [line for one in configs if one for line in one.servers])
     return msgspec.structs.replace(
         asked,

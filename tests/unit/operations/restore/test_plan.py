@@ -183,10 +183,11 @@ def test_an_empty_disk_must_be_confirmed_as_wiped() -> None:
         planned(now, dead=wiped(2, 3))
 
 
-def test_only_a_quorum_of_disks_confirms_the_members() -> None:
-    refusal = refused(planned(lost(1, wiped=(2, 3), of=3), hosts=5, wiped=wiped(2, 3)), "could come back")
-    assert refusal.evidence[0] == "zk4: cannot be reached, and may have become a member"
-    accepted(planned(lost(1, 2, wiped=(3,), of=3), hosts=5, wiped=wiped(3)))
+def test_only_a_quorum_that_serves_confirms_the_members() -> None:
+    for left, empty in (((1,), (2, 3)), ((1, 2), (3,))):
+        refusal = refused(planned(lost(*left, wiped=empty, of=3), hosts=5, wiped=wiped(*empty)), "could come back")
+        assert refusal.evidence[0] == "zk4: cannot be reached, and may have become a member"
+    accepted(planned(healthy(3), hosts=5))
 
 
 def test_a_backup_with_a_newer_configuration_than_the_disks_names_the_members() -> None:

@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
+from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import (
     confirmed_version,
@@ -28,6 +29,7 @@ from zkprov.checks.cluster.overwritten import (
 from zkprov.checks.cluster.server_reports import config_on_disk, member_at, own_config
 from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import digests
+from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
@@ -53,6 +55,7 @@ from zkprov.operations.adopt.repair.findings import (
     to_stop_first,
     with_outdated,
 )
+from zkprov.operations.adopt.repair.other_copies import refuse_harmful_start
 from zkprov.operations.adopt.repair.stranded import refuse_stranded, refuse_two_histories
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import REPAIRING_FORMAT, Plan, Refusal, Restarted
@@ -69,11 +72,13 @@ class RepairRequest(Request, frozen=True):
 
     `left_on_disks`: host → its newest dynamic file
     `stranded`: host → the zxid of its last transaction, if the servers whose data remains do not have that one
+    `known`: all data of the disks, and the backups; read only if no member serves
     """
 
     rights: Rights = Rights()
     left_on_disks: Mapping[str, Members] = {}
     stranded: Mapping[str, int] = {}
+    known: BeyondSurvey | None = None
 
 
 def plan_repair(health: Health, inventory: Inventory, request: RepairRequest) -> Plan | Refusal | None:
@@ -127,6 +132,7 @@ def _plan_return_to(
     )
     if all_must_stop:
         refusal = refusal or _refuse_outsiders(topology, config) or _refuse_absent(topology, config, inventory, members)
+        refusal = refusal or refuse_harmful_start(topology, config, members, request.known)
     elif Rule.SPARE_VOTER not in request.options.overrides:
         refusal = refusal or _refuse_no_quorum_left(topology, config, members)
     rewritten = {member.host for member in members if member.write}
@@ -290,7 +296,11 @@ def _refuse_absent(
         f"all members of {config.config_text} must restart together",
     )
     add_them = manual_step(f"add every member to {inventory.path}, and make its host reachable")
-    if_lost = () if has_quorum else only_if("these members are lost for good", "zkprov recover")
+    if_lost = (
+        ()
+        if has_quorum and not lacks_quorum(topology)
+        else only_if("these members are lost for good", "zkprov recover")
+    )
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         "the repair needs a member that zkprov cannot restart.",

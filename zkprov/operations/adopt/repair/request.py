@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.topology import Topology, topology_of
@@ -27,6 +28,7 @@ from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.repair.findings import Digest, Rights, may_have_stranded_writes, right_config
 from zkprov.operations.adopt.repair.plan import RepairRequest, plan_repair
+from zkprov.operations.rebuild.reading import read_beyond_survey
 from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
@@ -55,7 +57,12 @@ def request_repair(
         stranded = stranded_writes(ensemble, dynamic, may_have_stranded_writes(dynamic, config))
 
     request = RepairRequest(
-        provenance, options, rights=_read_rights(ensemble, members), left_on_disks=left_on_disks, stranded=stranded
+        provenance,
+        options,
+        rights=_read_rights(ensemble, members),
+        left_on_disks=left_on_disks,
+        stranded=stranded,
+        known=read_beyond_survey(ensemble, topology) if lost and lacks_quorum(topology) else None,
     )
     return plan_repair(health, ensemble.inventory, request)
 

@@ -1,0 +1,67 @@
+"""Compares all copies of the data before a repair of zoo.cfg starts an ensemble in which no member serves."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from zkprov.checks.changes.lost_quorum import OLDER_DATA, lacks_quorum, suggest_keeping
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
+from zkprov.checks.copies.dropped import lost_by_election
+from zkprov.checks.copies.table import describe_surplus
+from zkprov.checks.gates.rivals import suggest_ending_rivals
+from zkprov.model.cluster.members import Members
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.text.shell import shell_command
+from zkprov.operations.adopt.obstacles import ONCE_FIXED
+from zkprov.operations.adopt.repair.findings import Damage
+from zkprov.plan.plan import Refusal
+from zkprov.proof import prove
+from zkprov.proof.possible_configs import ObservedConfig
+
+
+def refuse_harmful_start(
+    topology: Topology, config: Members, members: Sequence[Damage], known: BeyondSurvey | None
+) -> Refusal | None:
+    """Refuse if the repaired members would lack committed writes, or would not be the only quorum."""
+    if known is None or not lacks_quorum(topology):
+        return None
+    electors = {member.id for member in members if member.has_data}
+    # as for any start, only the backups since the last write count; a restore may have given up earlier ones
+    copies = copies_of(topology, msgspec.structs.replace(known, backups=()))
+    return _refuse_loss(copies, electors) or _refuse_rivals(topology, config, members)
+
+
+def _refuse_loss(copies: Copies, electors: set[int]) -> Refusal | None:
+    lost = lost_by_election(copies, electors)
+    if lost is None:
+        return None
+    give_up = shell_command("zkprov recover --data-of {} --accept {}", lost.winner.name, OLDER_DATA)
+    return Refusal(
+        Rule.EMPTY_JOINER,
+        "the voters would elect a leader that lacks committed writes.",
+        evidence=tuple(describe_surplus(copy, lost.winner) for copy in lost.ahead),
+        next=(suggest_keeping(lost), Suggestion(give_up, "instead, to serve without those writes")),
+    )
+
+
+def _refuse_rivals(topology: Topology, config: Members, members: Sequence[Damage]) -> Refusal | None:
+    repaired = {member.host for member in members}
+    configs = (ObservedConfig(config, "its repaired zoo.cfg"),)
+    servers = [
+        msgspec.structs.replace(server, lists=configs, reconfig_enabled=True) if server.name in repaired else server
+        for server in servers_of(topology)
+    ]
+    proof = prove.prove(servers)
+    if proof.verdict is not prove.Verdict.UNSAFE or proof.witness is None:
+        return None
+    return Refusal(
+        Rule.ONE_QUORUM,
+        "other servers could elect a second leader.",
+        evidence=tuple(proof.witness.lines()),
+        next=(*suggest_ending_rivals(topology, proof), ONCE_FIXED),
+    )

@@ -6,7 +6,8 @@ import pytest
 
 from tests.hosts.layouts import DEBIAN
 from tests.hosts.operator import QUICK
-from tests.hosts.test_way_out import LONG_S, SHORT_PERIOD
+from tests.hosts.test_copies import await_writes, run_advice
+from tests.hosts.test_way_out import LONG_S, SHORT_PERIOD, follow
 from tests.hosts.years import ADOPT, Years
 from tests.real.driver import Load, mode, wait_for
 
@@ -58,3 +59,40 @@ def test_the_printed_advice_restores_a_backup_that_is_newer_than_all_disks(make_
     restore = re.search(r"backup restore \S+ --data-of \S+", status.said)[0]
     old.zkprov(*restore.split(), *QUICK, timeout_s=LONG_S).expect(0)
     assert not any(saved.missing(host) for host in old.hosts[:2])
+
+
+@pytest.mark.parametrize("are_started", [True, False])
+def test_the_printed_advice_keeps_the_writes_of_a_member_that_the_old_disks_do_not_know(
+    make_machines, tmp_path, are_started
+):
+    old = Years(make_machines, tmp_path, DEBIAN._replace(has_names=False), spares=1)
+    old.zkprov(*ADOPT, timeout_s=LONG_S).expect(0)
+    first, second, dead, newest = old.made.machines
+    folders = f"{DEBIAN.data_dir} {DEBIAN.data_dir}.config"
+    for machine in (first, second):
+        machine.shell(f"mkdir /root/image; cp -a --parents {folders} /root/image")
+    dead.power_cut()
+    wait_for(lambda: {mode(host) for host in old.hosts[:2]} == {"leader", "follower"}, 120, "a leader")
+    old.zkprov("replace-node", "zk3", "zk4", "--no-backup", *QUICK, timeout_s=LONG_S).expect(0)
+
+    with Load(old.hosts[3:], per_s=10) as load:
+        await_writes(load)
+        for machine in (newest, first, second):
+            machine.shell("systemctl stop zookeeper")
+        for machine in (first, second):
+            machine.shell(f"find {folders} -mindepth 1 -delete; cp -a /root/image/* /")
+
+        if are_started:
+            for machine in (first, second):
+                machine.shell("systemctl start zookeeper")
+            wait_for(lambda: all(map(mode, old.hosts[:2])), 120, "the old disks to elect a leader")
+            old.zkprov("status").expect(3, "zk4 may still have it", "zkprov heal --plan")
+            shown = old.zkprov("heal", "--plan")
+            assert "keep side A" not in shown.said
+            old.zkprov("heal", "--keep", "zk4", *QUICK).expect(4, "zkprov heal --keep zk4 --fenced zk3")
+            old.zkprov("heal", "--keep", "zk4", "--fenced", "zk3", *SHORT_PERIOD, *QUICK, timeout_s=LONG_S).expect(0)
+        else:
+            unconfirmed = follow(old.zkprov, "recover", *QUICK).expect(3)
+            run_advice(old, unconfirmed, "recover --").expect(0, "start zk4 as the only member")
+        await_writes(load)
+    assert not load.missing(old.hosts[0]) and not load.missing(old.hosts[3])

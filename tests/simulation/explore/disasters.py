@@ -48,7 +48,7 @@ class Disaster:
     def _draw_disaster(self) -> None:
         lost = (self._lose_quorum, self._lose_quorum, self._lose_quorum, self._lose_all_voters, self._ask_for_restore)
         split = (self._start_second_ensemble, self._damage_data, self._start_old_list, self._return_old_disks)
-        self._random.choice((*lost, *split))()
+        self._random.choice((*lost, *split, self._return_disks_of_former_members))()
 
     def _draw_complications(self) -> None:
         for name in self._former:
@@ -60,6 +60,8 @@ class Disaster:
             self._add(f"{self._random.choice(('overwrite', 'old list'))} {self._some(self._voters, 2)}")
         if self._with_image and self._happens(0.3):
             self._add(f"restore {self._random.choice(self._with_image)}")
+        if self._happens(0.15):
+            self._add(f"no digests {', '.join(self._members)}")
 
     # -- the past
 
@@ -145,6 +147,25 @@ class Disaster:
             self._add(f"partition {names}", f"restore {names}", f"clients on {names}", "wait 30s", "mend")
         else:
             self._add(f"crash {', '.join(self._members)}", f"restore {names}")
+
+    def _return_disks_of_former_members(self) -> None:
+        """The images are older than a change of the members. They elect a leader, or stay down."""
+        self._take_images()
+        names = self._some(self._with_image, self._random.randint(self._majority, len(self._with_image)))
+        if self._layout != "static":
+            for change in self._random.choices((self._replace_one, self._add_some), k=self._random.randint(1, 2)):
+                change()
+        self._add(f"crash {', '.join(self._members)}", f"restore {names}")
+        if self._happens(0.5):
+            self._add(f"crash {names}")
+
+    def _add_some(self) -> None:
+        if self._happens(0.5):
+            self._observers.append(self._new_spare())
+            self._add(f"add {self._observers[-1]} --role observer", "wait 1h")
+        else:
+            self._voters += [self._new_spare(), self._new_spare()]
+            self._add(f"add {' '.join(self._voters[-2:])}", "wait 1h")
 
     # -- helpers
 

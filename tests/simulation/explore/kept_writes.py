@@ -26,6 +26,7 @@ class KeptWrites:
 
     def __init__(self) -> None:
         self._kept: dict[str, Transaction] = {}
+        self._chosen: tuple[Transaction, ...] = ()
         self._given_up: tuple[Transaction, ...] = ()
         self._divergences: Mapping[str, int] = {}
 
@@ -42,7 +43,13 @@ class KeptWrites:
         """
         self._divergences = divergences
         self._kept = {name: last for name, last in on_disks.items() if name in kept}
+        self._chosen = tuple(self._kept.values())
         self._given_up = tuple(ends)
+
+    def still_kept(self, on_disks: Mapping[str, Transaction]) -> dict[str, Transaction]:
+        """For a repair that continues. It need not keep the writes that the operator gave up when it began."""
+        kept = self._chosen
+        return {name: last for name, last in on_disks.items() if not kept or any(end.contains(last) for end in kept)}
 
     def forget(self, names: Collection[str]) -> None:
         """For disks that a fault has destroyed or replaced since."""

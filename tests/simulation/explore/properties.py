@@ -254,6 +254,8 @@ class CheckedStage(SimulatedStage):
         on_disks = acknowledged_on_disks(world) if _kind_of(words) in REPAIRS else {}
         divergences = {name: world.machines[name].data.divergence for name in on_disks if words[0] == "heal"}
         ends = tuple(world.acknowledged)
+        if words[0] == "recover" and truth.has_unfinished_recovery(self.journals[operator]):
+            on_disks = self._kept_writes.still_kept(on_disks)
         outcome = super().run(words, operator, watcher)
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends, divergences)
@@ -304,6 +306,8 @@ class CheckedStage(SimulatedStage):
             is_continued = words[0] == "recover" and any(map(truth.has_unfinished_recovery, self.journals.values()))
             accepted = [OLDER_DATA] if is_continued and OLDER_DATA in self._purpose else []
             self._purpose = ("bootstrap" if is_founding_sync else _kind_of(words), *words[1:], *accepted)
+        if words[0] == "restart" and OLDER_DATA in words:
+            self._kept_writes = KeptWrites()  # this replaces the choice of an earlier repair
         if words[0] in ("heal", "recover"):
             # they give up writes on purpose; `KeptWrites` judges those that they must keep
             self._may_lose_writes = True
@@ -437,8 +441,10 @@ class CheckedStage(SimulatedStage):
         return is_too_small or is_reuniting or before.is_stalled
 
     def _has_started_overwritten(self) -> bool:
-        since = dropwhile(lambda fault: fault.verb not in ("overwrite", "old list"), self.faults)
-        return any(fault.verb in ("bounce", "start", "reboot", "repair") for fault in since)
+        """Whether a fault has started a server with an overwritten file, or `heal` has started a side that had one."""
+        since = list(dropwhile(lambda fault: fault.verb not in ("overwrite", "old list"), self.faults))
+        was_healed = bool(since) and any(outcome.name == "heal" and outcome.events for outcome in self.outcomes)
+        return was_healed or any(fault.verb in ("bounce", "start", "reboot", "repair") for fault in since)
 
     def _hands_over(self, before: Moment, after: Moment) -> bool:
         """Whether the leader has become an observer for a moment, which costs no more than its restart."""

@@ -1,0 +1,105 @@
+"""Disks have returned from before a change of the members. Servers that those disks do not name have the newest data."""
+
+import pytest
+
+from tests.simulation.test_unread_hosts import LAYOUTS, paste, scene_of
+from zkprov.model.rules import Rule
+
+IMAGES = "3|spare zk4, zk5|restart zk1|back up zk1, zk2, zk3|wait 1h"
+REPLACED = "power off zk3|wait 20s|replace zk3 zk4 --no-backup|wait 1h"
+TWO_REPLACED = "replace zk2 zk4 --no-backup|wait 1h|replace zk3 zk5 --no-backup|wait 1h"
+CRASH = "crash zk1, zk2, zk3, zk4, zk5"
+OLD_LEADER = f"{CRASH}|restore zk1, zk2, zk3|wait 30s"
+ALL_DOWN = f"{CRASH}|partition zk1|partition zk2|restore zk1, zk2, zk3|crash zk1, zk2, zk3|mend"
+
+
+def assert_serves(scene, last):
+    (leader,) = scene.world.leaders
+    assert leader.data.last.contains(last)
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize("change", ["add zk4", "add zk4 --role observer", "add zk4 zk5", "replace zk3 zk4"])
+def test_status_names_a_later_member_and_heal_does_not_propose_to_give_it_up(layout, change):
+    scene = scene_of(f"{layout} {IMAGES}|{change}|wait 1h|{OLD_LEADER}|status")
+    assert (scene.last.exit_code, scene.last.commands) == (3, ("heal --plan",))
+    assert scene.play("restart zk1").refusal
+    scene.play("rescue")
+
+
+def test_a_stopped_member_with_a_later_configuration_is_not_started_under_old_disks():
+    scene = scene_of(f"healthy {IMAGES}|add zk4|wait 1h|crash zk1, zk2, zk3, zk4|power off zk4|restore zk2, zk3")
+    assert scene.play("wait 30s", "status").exit_code == 3
+    assert scene.play("restart zk1").refusal
+
+
+def test_old_disks_are_not_proposed_while_the_replaced_server_is_off():
+    scene = scene_of(f"healthy 3|spare zk4|back up zk1, zk2|wait 1h|{REPLACED}|crash zk1, zk2, zk4|restore zk1, zk2")
+    last = scene["zk4"].data.last
+    assert "keep side A" not in scene.play("wait 30s", "zkprov heal --plan").text
+    scene.play("zkprov heal --keep zk4")
+    assert paste(scene, "--fenced zk3").exit_code == 0
+    assert_serves(scene, last)
+
+
+def test_the_data_of_a_later_observer_can_be_kept_without_its_voters():
+    scene = scene_of(f"healthy {IMAGES}|add zk4 --role observer|wait 1h|{OLD_LEADER}")
+    last = scene["zk4"].data.last
+    refused = scene.play("zkprov heal --keep zk4")
+    assert "stop ZooKeeper on zk1, zk2, zk3" in refused.text
+    scene.play("crash zk1, zk2, zk3")
+    assert "zk4 lacks writes" in paste(scene, "recover --data-of zk4").text
+    paste(scene, "recover --data-of zk4 --accept older-data")
+    assert_serves(scene, last)
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize("change", ["replace zk3 zk4", "add zk4 zk5"])
+@pytest.mark.parametrize("broken", ["wait 1s", "power off zk3", "no ssh zk3", "wipe zk3", "overwrite zk1, zk4"])
+def test_the_advice_keeps_the_newest_data_if_all_servers_are_down(layout, change, broken):
+    scene = scene_of(f"{layout} {IMAGES}|{change}|wait 1h|{ALL_DOWN}|{broken}|wait 30s")
+    last = scene["zk4"].data.last
+    scene.play("rescue")
+    assert_serves(scene, last)
+
+
+def test_a_start_waits_for_a_silent_server_that_the_journal_knows_as_a_later_member():
+    scene = scene_of(f"healthy {IMAGES}|replace zk3 zk4 --no-backup|wait 1h|{ALL_DOWN}|power off zk4")
+    for command in ("status", "restart --only zk1,zk2,zk3"):
+        assert "zk4 may have newer data" in scene.play(command).text
+    assert paste(scene, "--accept silent-hosts").exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("disks", "operator"), [("crash zk1, zk2, zk3", ""), ("crash zk1, zk2, zk3", "elsewhere "), ("wait 1s", "")]
+)
+def test_a_restore_starts_no_leader_beside_later_members_that_are_out_of_reach(disks, operator):
+    past = f"healthy 3|spare zk4, zk5|zkprov backup create|back up zk1, zk2, zk3|wait 1h|{TWO_REPLACED}"
+    scene = scene_of(
+        f"{past}|cut off zk4, zk5|crash zk1|partition zk1, zk2, zk3|restore zk1, zk2, zk3|wait 30s|{disks}"
+    )
+    refused = scene.play(f"{operator}zkprov backup restore BACKUP")
+    assert refused.refusal.rule is Rule.ONE_QUORUM and "--dead zk4=WHY --dead zk5=WHY" in refused.text
+
+
+def test_the_repair_of_zoo_cfg_gives_up_no_newer_copy():
+    scene = scene_of(f"adopted {IMAGES}|add zk4 --role observer|wait 1h|{ALL_DOWN}|overwrite zk1, zk2")
+    last = scene["zk4"].data.last
+    assert scene.play("zkprov adopt").refusal.rule is Rule.EMPTY_JOINER
+    assert paste(scene, "recover --data-of zk4").exit_code == 0
+    assert_serves(scene, last)
+
+
+def test_the_repair_of_zoo_cfg_starts_no_quorum_beside_that_of_former_members():
+    former = "crash zk1, zk4, zk5|partition zk2|restore zk2, zk3|crash zk2, zk3|mend"
+    scene = scene_of(f"adopted {IMAGES}|{TWO_REPLACED}|{former}|overwrite zk4")
+    refused = scene.play("zkprov adopt")
+    assert refused.refusal.rule is Rule.ONE_QUORUM and "stop ZooKeeper on zk2, zk3" in refused.text
+
+
+def test_the_substitute_of_a_dead_first_server_has_the_history_that_the_operator_chose():
+    scene = scene_of(f"healthy {IMAGES}|add zk4 zk5|wait 1h|{OLD_LEADER}|crash zk1, zk2, zk3")
+    last = scene["zk5"].data.last
+    scene.play("zkprov recover --data-of zk4 --accept older-data", "at after set-aside zk1: power off zk4")
+    assert scene.play("zkprov recover --dead zk4=x").exit_code == 0
+    assert_serves(scene, last)

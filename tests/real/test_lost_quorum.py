@@ -47,8 +47,7 @@ def test_members_are_started_with_the_newest_data_first(make_lab: MakeLab, tmp_p
 
     zkprov("restart", "--only", "zk1,zk2", *QUICK).expect(3, "newer data is on zk3", "--accept older-data")
     zkprov("restart", *QUICK).expect(4, "has no quorum", "zkprov restart --only zk1,zk2,zk3")
-    assert "older-data" in advised(zkprov, "restart")
-    zkprov("status").expect(4, "the newest data is on zk3", torn.name)
+    zkprov("check").expect(4, torn.name, "move that file out of version-2 on zk3")
     start = ("restart", "--only", "zk1,zk2,zk3")
     failed = zkprov(*start, *QUICK).expect(4, "zk3: the server exited", "transaction log without content", str(torn))
     assert not any(LocalHost(host).service.is_active() for host in hosts)

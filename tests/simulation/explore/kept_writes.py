@@ -72,6 +72,9 @@ class KeptWrites:
         later = [end for end in world.acknowledged if end not in self._given_up]
 
         def is_kept(last: Transaction) -> bool:
+            # the side that is given up may have continued from a disk that is only behind
+            if any(other is not last and other.contains(last) for other in self._kept.values()):
+                return present.contains(last)
             return present.contains(last) and all(present.contains(end) for end in later if end.contains(last))
 
         divergence = world.leaders[0].data.divergence

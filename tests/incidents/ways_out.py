@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -93,19 +92,17 @@ def nothing_is_lost(
         with DeadLetterFile(file) as found:
             letters |= {(x.zxid, x.path, x.data) for x, _ in found.letters()}
     history = history_of(data_of(host) for host in kept)
+    # servers that joined by a snapshot have no log of the writes before it, but the members that they replaced have
+    replaced = [host for host in lab.hosts if Path(f"{host.data_dir}.removed").exists()]
+    history |= history_of(data_of(host, ".removed") for host in replaced)
     with client(*kept) as session:
         session.sync("/lab")
         living = tree(session, "/lab")
-
-    creators = Counter((x.zxid, x.path) for x in written if x.kind == "create")
 
     def lives(x: Acknowledged) -> bool:
         data, stat = living.get(x.path, (b"", None))
         if stat is None:
             return False
-        # another writer has changed it since, and servers that joined by a snapshot have no log of its creation
-        if x.kind == "create" and stat.czxid == x.zxid and stat.version and creators[x.zxid, x.path] == 1:
-            return True
         # a disk that was taken over has the log of its former history still
         ours = x.kind == "create" or stat.czxid < x.zxid <= stat.mzxid
         return data == x.data.encode() or (ours and of(x) in history and stat.mzxid >= x.zxid)

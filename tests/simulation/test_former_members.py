@@ -10,6 +10,7 @@ REPLACED = "power off zk3|wait 20s|replace zk3 zk4 --no-backup|wait 1h"
 TWO_REPLACED = "replace zk2 zk4 --no-backup|wait 1h|replace zk3 zk5 --no-backup|wait 1h"
 CRASH = "crash zk1, zk2, zk3, zk4, zk5"
 OLD_LEADER = f"{CRASH}|restore zk1, zk2, zk3|wait 30s"
+OLD_DISKS_SERVE = "crash zk1, zk2, zk3|partition zk1, zk2, zk3|restore zk1, zk2, zk3|wait 30s"
 ALL_DOWN = f"{CRASH}|partition zk1|partition zk2|restore zk1, zk2, zk3|crash zk1, zk2, zk3|mend"
 
 
@@ -68,6 +69,7 @@ def test_a_start_waits_for_a_silent_server_that_the_journal_knows_as_a_later_mem
     for command in ("status", "restart --only zk1,zk2,zk3"):
         assert "zk4 may have newer data" in scene.play(command).text
     assert paste(scene, "--accept silent-hosts").exit_code == 0
+    assert scene.play("status").exit_code == 0
 
 
 @pytest.mark.parametrize(
@@ -80,6 +82,37 @@ def test_a_restore_starts_no_leader_beside_later_members_that_are_out_of_reach(d
     )
     refused = scene.play(f"{operator}zkprov backup restore BACKUP")
     assert refused.refusal.rule is Rule.ONE_QUORUM and "--dead zk4=WHY --dead zk5=WHY" in refused.text
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize("unread", ["cut off zk4", "power off zk4", "crash zk4|no ssh zk4"])
+@pytest.mark.parametrize("change", ["replace zk3 zk4", "add zk4 --role observer", "add zk4|restart zk2"])
+def test_no_command_says_yes_to_old_disks_while_a_later_member_is_not_read(layout, unread, change):
+    scene = scene_of(f"{layout} {IMAGES}|{change}|wait 1h|{unread}|{OLD_DISKS_SERVE}")
+    for command in ("status", "check", "ok-to-stop zk1", "restart zk1", "sync", "heal --plan"):
+        outcome = scene.play(f"zkprov {command}")
+        assert outcome.exit_code == 4 and "zk4: not read, but the last run" in " ".join(outcome.text.split())
+
+
+@pytest.mark.parametrize("down", ["zk1", "zk1, zk2, zk3"])
+def test_a_start_of_old_disks_does_not_end_the_doubt(down):
+    scene = scene_of(f"healthy {IMAGES}|add zk4 --role observer|wait 1h|power off zk4|{OLD_DISKS_SERVE}|crash {down}")
+    assert scene.play("wait 30s", f"restart --only {down.replace(' ', '')}").exit_code == 0
+    assert scene.play("status").exit_code == 4
+
+
+@pytest.mark.parametrize("way_on", ["absent zk4", "unlist zk4"])
+def test_the_operator_can_give_up_a_later_member(way_on):
+    scene = scene_of(f"healthy {IMAGES}|add zk4 --role observer|wait 1h|power off zk4|{OLD_DISKS_SERVE}|status")
+    assert "zkprov_state: absent for zk4" in scene.last.text
+    assert scene.play(way_on, "status").exit_code == 0
+    assert scene.play("restart zk1").exit_code == 0
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_a_journal_that_has_missed_a_removal_causes_no_alarm(layout):
+    scene = scene_of(f"{layout} {IMAGES}|add zk4 --role observer|restart zk4|elsewhere remove zk4|present zk4")
+    assert scene.play("power off zk4", "status").exit_code == 0
 
 
 def test_the_repair_of_zoo_cfg_gives_up_no_newer_copy():

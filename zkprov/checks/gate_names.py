@@ -68,7 +68,11 @@ class Gate(StrEnum):
     NO_INCIDENT = "no incident"
     """There is no known incident."""
     NO_ROGUE = "no rogue"
-    """No server outside the configuration serves and claims to belong to this ensemble."""
+    """No server outside the configuration serves and claims to belong to this ensemble.
+
+    If the servers have an earlier configuration than this machine's journal, they may have started from old disks. The hosts
+    of the later members must then be read, or be marked absent. A machine without that journal only warns of silent hosts.
+    """
     NO_STANDALONE = "no standalone"
     """No member runs alone."""
     ONE_LEADER = "one leader"

@@ -107,6 +107,8 @@ class Runner:
         self.limits = NewLimits()
         """The time limits for an unfinished run that is resumed or aborted."""
         ensemble.stop = stop
+        # a run judges by its plan, in which the operator may have given up the members of the last run
+        ensemble.surveys.read_last_members = None
         self.acceptance = Acceptance(ensemble, journal, handlers)
         """Checks a run from the ledger before it is trusted, and may ask the operator: another client may have written it."""
         self._current_run_id: str | None = None

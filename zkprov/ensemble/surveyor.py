@@ -13,6 +13,7 @@ from zkprov.checks.cluster.unheard import may_answer_next_time, silent_servers
 from zkprov.ensemble.machines.compose_hosts import ComposeHosts
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.targets import SurveyTargets
+from zkprov.model.cluster.members import Members
 from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import Dependent
@@ -24,6 +25,8 @@ from zkprov.observe.target import Target
 MOST_SURVEYS = 3
 """How often a full survey is taken at most, while answers are late."""
 WORDS_WITHOUT_CLIENTS = ("mntr", "conf")
+
+MembersReader = Callable[[Survey], Members | None]
 
 
 class Surveys:
@@ -40,6 +43,8 @@ class Surveys:
         self.compose = compose
         self.dependents: tuple[Dependent, ...] = ()
         """The systems whose znodes every survey reads."""
+        self.read_last_members: MembersReader | None = None
+        """Gives `Survey.last_members`, which only a command can read from the journal."""
         self._retired: tuple[Retired, ...] = ()
         """The removed servers, whose addresses every full survey asks (R7)."""
         self.for_canary: Survey | None = None
@@ -84,7 +89,13 @@ class Surveys:
         _refuse_keeper(survey)
         if not self.accept(survey):
             return self.take_once(clients=clients, dead=dead)
-        return survey
+        return self.with_last_members(survey)
+
+    def with_last_members(self, survey: Survey) -> Survey:
+        """Adds what the journal knows about the members to a full survey, if that can matter."""
+        if self.read_last_members is None or not any(facts.may_hide_data for facts in survey.servers):
+            return survey
+        return replace(survey, last_members=self.read_last_members(survey))
 
     def repeat_answered(self, last: Survey) -> Survey:
         """A survey of the servers that ran in `last`, without the AdminServers, the sessions and the disks that were silent there."""

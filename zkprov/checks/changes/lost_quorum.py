@@ -190,16 +190,12 @@ def ways_despite_silence(
 
 
 def ways_to_quorum(
-    topology: Topology,
-    unstartable: Collection[str] = (),
-    left_to_run: Collection[int] = (),
-    recorded: Members | None = None,
+    topology: Topology, unstartable: Collection[str] = (), left_to_run: Collection[int] = ()
 ) -> Suggestions:
     """What brings a quorum back. Empty if there is one, or if zkprov has no command for this state.
 
     `unstartable`: the hosts on which a start is known to fail. Like a silent host, they need the operator
     `left_to_run`: the members that an unfinished run has stopped, and that only its `resume` or `abort` starts
-    `recorded`: see `silent_quorum`
     """
     live = topology.live
     if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.survey.servers):
@@ -213,7 +209,7 @@ def ways_to_quorum(
     startable = ids_with(parts, MemberState.STARTABLE)
     if startable and overwritten(topology):
         return ways_without_start(topology) or (REPAIR_ZOO_CFG,)
-    if startable and (silent := silent_quorum(topology, live, recorded)):
+    if startable and (silent := silent_quorum(topology, live, topology.survey.last_members)):
         despite_silence = ways_despite_silence(topology, silent, startable)
         return manual_step(silent.summary), *despite_silence, *ways_without_start(topology)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from zkprov.checks.cluster.server_reports import member_at, our_ids_in
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, Survey
@@ -26,3 +27,25 @@ def silent_outsiders(topology: Topology) -> list[str]:
     """The hosts of the inventory that are no members, are not marked absent, and give no answer. A server may run there."""
     listed = [facts for facts in topology.with_standing(ServerStanding.DOWN) if "inventory" in facts.known_as]
     return [facts.name for facts in listed if facts.shows_no_life and not facts.is_marked_absent]
+
+
+def unread_later_members(topology: Topology) -> list[str]:
+    """The unread hosts that the last run on this machine left as members, if an earlier configuration serves.
+
+    The serving disks are then older than that run. A host that is marked absent has been given up.
+    While no member serves, `silent_quorum` decides instead.
+    """
+    live = topology.live
+    last = topology.survey.last_members
+    if live is None or last is None or not our_ids_in(last, live):
+        return []
+    if not any(facts.serving for facts in topology.members):
+        return []
+    # static configurations have no order
+    if not last.version or last.version < live.version:
+        return []
+    return [
+        facts.name
+        for facts in topology.survey.servers
+        if facts.may_hide_data and not facts.is_marked_absent and member_at(last, facts) and not member_at(live, facts)
+    ]

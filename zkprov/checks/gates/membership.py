@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Collection, Iterable, Mapping, Set
 
 import msgspec
 
@@ -23,7 +23,7 @@ from zkprov.checks.cluster.server_reports import (
 from zkprov.checks.cluster.shared_addresses import doubts_behind, other_ensembles_behind
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
-from zkprov.checks.cluster.unread_hosts import silent_outsiders
+from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching, unread_later_members
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
@@ -38,9 +38,11 @@ from zkprov.checks.gates.members_to_check import (
 from zkprov.checks.verdict import (
     OPEN_SRVR,
     REPEAT,
+    WHY_NO_ANSWER,
     Evidence,
     GateResult,
     Purpose,
+    Unanswered,
     Undecided,
     Unknown,
     gate_result,
@@ -55,6 +57,7 @@ from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, man
 from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, ZabState
 
 SERVED_IN_PART = "served during only a part of the survey"
+LEFT_NEWER_DATA = "not read, but the last run on this machine left newer data there"
 
 
 def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -381,6 +384,8 @@ def no_rogue(topology: Topology, purpose: Purpose, leaving: Set[int] = frozenset
     unclear: list[Unknown] = [Undecided(name, topology.why[name]) for name in sorted(topology.unclear - to_stop)]
     mixed = other_ensembles_behind(topology)
     hidden = doubts_behind(topology.survey)
+    later = unread_later_members(topology)
+    unread = [Unanswered(", ".join(later), LEFT_NEWER_DATA)] if later else []
 
     passed = "no server outside the configuration claims to be ours"
     if unrelated := [facts.name for facts in topology.with_standing(ServerStanding.STRANGER)]:
@@ -389,25 +394,34 @@ def no_rogue(topology: Topology, purpose: Purpose, leaving: Set[int] = frozenset
     result = gate_result(
         Gate.NO_ROGUE,
         failed=rogues or mixed,
-        unknown=[*hidden, *(unclear if topology.live else [NO_CONFIG])],
+        unknown=[*hidden, *unread, *(unclear if topology.live else [NO_CONFIG])],
         passed=passed,
         sources=("all servers ever known",),
         unsafe=True,
         if_failed=compare if rogues else manual_step(f"let {names_in(mixed)} lead only to members of one ensemble"),
         if_unknown=manual_step(AVOID_BALANCER) if hidden else REPEAT,
+        if_unanswered=_ways_past_later_members(later) if later else WHY_NO_ANSWER,
     )
     returned = [
         Evidence(entry.host, f"was confirmed as {entry.fate}, but {why}; stop it with remove-node, or switch it off")
         for entry, why in void_confirmations(topology).items()
     ]
-    return msgspec.structs.replace(result, warnings=(*returned, *_unchecked_hosts(topology)))
+    return msgspec.structs.replace(result, warnings=(*returned, *_unchecked_hosts(topology, later)))
 
 
-def _unchecked_hosts(topology: Topology) -> tuple[Evidence, ...]:
+def _ways_past_later_members(names: Collection[str]) -> Suggestions:
+    return (
+        manual_step("keep clients away: the servers may have started from old disks"),
+        *suggest_reaching(names),
+        inventory_edit(f"only if their data is lost for good: set zkprov_state: absent for {', '.join(names)}"),
+    )
+
+
+def _unchecked_hosts(topology: Topology, reported: Collection[str]) -> tuple[Evidence, ...]:
     """A warning about the silent hosts that the proof does not cover. It covers members and removed servers."""
     ledger = ledger_in(topology)
     removed = {retired.host for retired in ledger.retired} if ledger else set()
-    names = [name for name in silent_outsiders(topology) if name not in removed]
+    names = [name for name in silent_outsiders(topology) if name not in removed and name not in reported]
     if not names or not any(facts.serving for facts in topology.members):
         return ()
     return (Evidence(", ".join(names), "no answer, so zkprov would not see a second ensemble there"),)

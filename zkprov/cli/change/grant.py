@@ -8,11 +8,11 @@ import click
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.confirm import ask_to_apply
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.options.general import dry_run_option, operator_option, yes_option
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, target_options
-from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS, Suggestion

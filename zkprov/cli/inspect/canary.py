@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, NamedTuple
 import click
 
 from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.journal import journal_path
 from zkprov.cli.common.output import exit_with, print_json
 from zkprov.cli.common.suggested import completed
 from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, target_options
-from zkprov.cli.running.journal import journal_path
 from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:

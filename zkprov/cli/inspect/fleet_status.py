@@ -40,6 +40,7 @@ def show_fleet_status(target: TargetOptions, selection: FleetSelection, output: 
 
 def fleet_status(fleet: Fleet, timeout_s: float, *, strict: bool) -> tuple[FleetDocument, list[Surveyed]]:
     """Survey all ensembles once. Returns the document, and the ensembles that could be surveyed."""
+    from zkprov.cli.common.journal import last_members_reader
     from zkprov.operations.fleet.status import survey_fleet
     from zkprov.reports.status.document import status_document
     from zkprov.reports.status.fleet import error_row, fleet_document, seen_row
@@ -48,7 +49,7 @@ def fleet_status(fleet: Fleet, timeout_s: float, *, strict: bool) -> tuple[Fleet
     began = time.monotonic()
     rows = []
     surveyed = []
-    for answer in survey_fleet(fleet.ensembles, timeout_s, readiness=strict):
+    for answer in survey_fleet(fleet.ensembles, timeout_s, readiness=strict, read_last_members=last_members_reader()):
         if answer.health is not None:
             status = completed_status(status_document(answer.health), answer.name)
             surveyed.append(Surveyed(answer.health, status))

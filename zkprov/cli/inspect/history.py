@@ -10,12 +10,12 @@ import click
 
 from zkprov.cli import CHANGES, SHORT_NAMES
 from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.journal import journal_path
 from zkprov.cli.common.output import print_json
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.param_type import ParamType
 from zkprov.cli.options.statefulset import ensemble_in_journal
-from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion
 from zkprov.reports.terminal import say

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import print_json
 from zkprov.cli.lab import busy as lab_busy
 from zkprov.cli.lab.listing import list_
@@ -18,7 +19,6 @@ from zkprov.cli.lab.name_option import existing_lab_option, name_option, name_wo
 from zkprov.cli.lab.simulate import break_, status_words
 from zkprov.cli.options.duration_types import Milliseconds
 from zkprov.cli.options.general import duration_option, output_option
-from zkprov.cli.running.journal import open_journal
 from zkprov.lab.lab import Lab
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.sources import sources_of

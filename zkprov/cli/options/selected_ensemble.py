@@ -16,6 +16,7 @@ import click
 from zkprov.cli import CHANGES, LOOKING, SECTIONS
 from zkprov.cli.common.arguments import command_path, root_options
 from zkprov.cli.common.ci_reports import current_ci_recorder
+from zkprov.cli.common.journal import last_members_reader
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.config_file import configured_value, path_in_use
 from zkprov.cli.options.statefulset import refuse_beside_statefulset, selected_statefulset, typed_values
@@ -47,7 +48,9 @@ def ensemble_of(target: TargetOptions) -> Ensemble:
     if target.connect:
         return target.connect.ensemble(target.timeout_s)
     inventory = inventory_of(target.selection)
-    return surroundings().ensemble(inventory, target.timeout_s, target.templates, target.playbooks)
+    ensemble = surroundings().ensemble(inventory, target.timeout_s, target.templates, target.playbooks)
+    ensemble.surveys.read_last_members = last_members_reader()
+    return ensemble
 
 
 def inventory_of(selection: InventoryOptions, *, check_passwords: bool = True) -> Inventory:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found
-from zkprov.cli.running.journal import open_journal
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:

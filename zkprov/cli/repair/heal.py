@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 import click
 
 from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import exit_with, print_json, show
 from zkprov.cli.common.suggested import completed_result
 from zkprov.cli.options import completion
@@ -18,7 +19,6 @@ from zkprov.cli.options.run import plan_options, run_options
 from zkprov.cli.options.steps import season_option, step_options
 from zkprov.cli.options.target import target_options
 from zkprov.cli.running.change_command import ChangeArguments, PlanArguments, plan_and_run, plan_only
-from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.plan_output import exit_nothing_to_do, exit_refused
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 from zkprov.model.errors import ZkprovError

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.options.general import is_placeholder, with_options
-from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BadInput
 from zkprov.reports.terminal import say
 

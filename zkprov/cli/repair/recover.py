@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 import click
 
 from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.suggested import typed_target
 from zkprov.cli.options.general import real_reason
@@ -17,7 +18,6 @@ from zkprov.cli.options.target import target_options
 from zkprov.cli.repair.continuation import check_fences, continue_additions
 from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_copies, show_steps
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
-from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
 from zkprov.model.errors import BadInput

@@ -246,8 +246,8 @@ def approve(args: RunbookApproveArguments) -> None:
     On another machine, or as another user, you need only the inventory and credentials for the ensemble. zkprov reads the
     request from the ledger, shows what it would let run, and asks.
     """
+    from zkprov.cli.common.journal import open_journal
     from zkprov.cli.runbook.approve import ApprovalChoice, Wanted, answer_in_journal, answer_in_ledger
-    from zkprov.cli.running.journal import open_journal
     from zkprov.ensemble.operator import operator_name
     from zkprov.runbooks.record import Records
     from zkprov.runbooks.shared_request import ledger_access

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import click
 
+from zkprov.cli.common.journal import named_journal
 from zkprov.cli.common.output import warn
 from zkprov.cli.options.config_file import VARIABLE, path_in_use
-from zkprov.cli.running.journal import named_journal
 from zkprov.limited_read import read_text
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.limits import SYSTEM_FILE

@@ -11,7 +11,7 @@ import click
 
 from zkprov.cli import zkprov
 from zkprov.cli.common.arguments import command_path
-from zkprov.cli.running.journal import journal_path
+from zkprov.cli.common.journal import journal_path
 
 if TYPE_CHECKING:
     from zkprov.inventory.fleet import Fleet

@@ -10,10 +10,10 @@ from pathlib import Path
 import click
 
 from zkprov.cli import COMMANDS
+from zkprov.cli.common.journal import journal_path
 from zkprov.cli.common.suggested import completed
 from zkprov.cli.options.config_file import VARIABLE, path_in_use
 from zkprov.cli.options.statefulset import selected_statefulset
-from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.model.text.shell import shell_command

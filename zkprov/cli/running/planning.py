@@ -7,8 +7,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.options.steps import StepOptions
-from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.plan_output import NOTHING_TO_DO, add_to_ci_reports, exit_nothing_to_do, exit_refused
 from zkprov.cli.running.unfinished_run import check_journal, check_no_unfinished_run, mention_unfinished_run
 from zkprov.model.errors import ZkprovError
@@ -17,7 +17,7 @@ from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
-    from zkprov.ensemble.surveys.observation import Decision, Observation
+    from zkprov.ensemble.surveys.observation import Decision
     from zkprov.model.survey.facts import Survey
     from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
 
@@ -73,9 +73,7 @@ def make_checked_plan(
     with working("planning"):
         outcome, observation = planner(change)
         if isinstance(outcome, Plan):
-            outcome = _refuse_by_journal(observation, outcome) or check_plan(ensemble, observation, outcome)
-        elif isinstance(outcome, Refusal):
-            outcome = _advise_by_journal(observation, outcome)
+            outcome = check_plan(ensemble, observation, outcome)
 
     survey = observation.survey
     if isinstance(outcome, Refusal):
@@ -92,35 +90,6 @@ def make_checked_plan(
     add_to_ci_reports(plan)
     check_pythons(ensemble, survey, hosts_of(plan))
     return plan, survey
-
-
-def _refuse_by_journal(observation: Observation, plan: Plan) -> Refusal | None:
-    """Refuses a start without a quorum if its members are in doubt. Its planner cannot read the journal."""
-    from zkprov.plan.kinds import PlanKind
-
-    if plan.kind != PlanKind.START:
-        return None
-
-    from zkprov.cli.running.runs_here import runs_here
-    from zkprov.operations.restart.start_plan import gate_against_files
-    from zkprov.plan.rules.refusals import refuse_by_gate
-
-    gate = gate_against_files(observation.topology, plan, runs_here(observation.status()).members)
-    return refuse_by_gate(gate, f"zkprov restart --only {','.join(plan.hosts)}") if gate else None
-
-
-def _advise_by_journal(observation: Observation, refusal: Refusal) -> Refusal:
-    """Replaces the advice for a start that `_refuse_by_journal` would refuse."""
-    from msgspec.structs import replace
-
-    from zkprov.checks.changes.lost_quorum import ways_to_quorum
-    from zkprov.cli.running.runs_here import runs_here
-
-    by_files = ways_to_quorum(observation.topology)
-    if not set(by_files) & set(refusal.next):
-        return refusal
-    by_journal = ways_to_quorum(observation.topology, recorded=runs_here(observation.status()).members)
-    return refusal if by_journal == by_files else replace(refusal, next=by_journal)
 
 
 def _measured_steps(ensemble: Ensemble) -> dict[str, float]:

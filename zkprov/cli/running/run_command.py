@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, BinaryIO, TypeAlias
 
 from zkprov.cli.common.ci_reports import current_ci_recorder, current_reports
 from zkprov.cli.common.confirm import confirm_run
+from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import print_json, show
 from zkprov.cli.common.suggested import completed_result, typed_target
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.details import wants_details
 from zkprov.cli.options.run import STDOUT, RunOptions
-from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BadInput, ZkprovError
 
 if TYPE_CHECKING:

@@ -5,10 +5,9 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
-from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.overall import Condition
-from zkprov.cli.running.journal import open_journal
+from zkprov.cli.common.journal import open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
@@ -41,11 +40,9 @@ def runs_here(health: Health) -> RunsHere:
     may_be_first_server = len(health.topology.live_servers) == 1
     if shows_run or may_hide_fence or may_be_first_server or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal() as journal:
-            members = journal.last_members(survey.ensemble) if lacks_quorum(health.topology) else None
             # `_read` imports the engine and all operations
             if shows_run or journal.unfinished(survey.ensemble) or journal.documents(UNFINISHED, survey.ensemble):
-                return _read(journal, survey)._replace(members=members)
-            return RunsHere(members=members)
+                return _read(journal, survey)
     return RunsHere()
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
-from zkprov.cli.running.journal import open_journal
+from zkprov.cli.common.journal import open_journal
 from zkprov.model.errors import BusyError, ZkprovError
 from zkprov.model.suggestion import RESUME, Suggestion, only_if
 from zkprov.model.text.shell import shell_command

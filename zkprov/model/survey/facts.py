@@ -512,6 +512,11 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         return self.is_silent and self.disk.outcome in unreached
 
     @property
+    def may_hide_data(self) -> bool:
+        """Whether the server does not serve, and nothing is known about its disk."""
+        return not self.serving and self.disk.value is None and self.disk.outcome is not FactOutcome.ABSENT
+
+    @property
     def is_disk_unanswered(self) -> bool:
         """Whether zkprov has tried in vain to read a host that is alive."""
         # a host that is shutting down or booting refuses SSH too
@@ -562,6 +567,8 @@ class Survey(msgspec.Struct, frozen=True):
     `dependents`: the systems whose state was read on each server, in the order of its answer.
     `shared`: the addresses that are several servers. Their mixed answers are not in `servers`.
     `resolved`: the host names that this machine has resolved for it, each with one of its IP addresses.
+    `last_members`: the members after the last finished run on this machine, with the version from before that run.
+        They are read only if a host may hide data, and never during a run.
     """
 
     ensemble: str
@@ -572,6 +579,7 @@ class Survey(msgspec.Struct, frozen=True):
     dependents: tuple[Dependent, ...] = ()
     shared: tuple[SharedAddress, ...] = ()
     resolved: tuple[tuple[str, str], ...] = ()
+    last_members: Members | None = None
 
     @property
     def from_connect(self) -> tuple[ServerFacts, ...]:

@@ -13,7 +13,7 @@ from zkprov.checks.gates.leaders import deposed_limit_s
 from zkprov.checks.health import Health
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveyor import should_ask_again
+from zkprov.ensemble.surveyor import MembersReader, should_ask_again
 from zkprov.ensemble.surveys.watch import AGAIN_S, Watcher
 from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
@@ -60,7 +60,11 @@ class _WatchedEnsemble:
 
 
 def survey_fleet(
-    ensembles: Sequence[FleetEnsemble], timeout_s: float = 3.0, *, readiness: bool = False
+    ensembles: Sequence[FleetEnsemble],
+    timeout_s: float = 3.0,
+    *,
+    readiness: bool = False,
+    read_last_members: MembersReader | None = None,
 ) -> tuple[JudgedEnsemble, ...]:
     """Survey all ensembles: at once, or in groups if this machine's limit on open files requires that.
 
@@ -69,7 +73,7 @@ def survey_fleet(
     sockets = sockets_at_once(MAX_SOCKETS + SOCKETS_EACH * _count_servers(ensembles))
     judged: list[JudgedEnsemble] = []
     for wave in waves(ensembles, sockets):
-        judged += _survey_together(wave, timeout_s, readiness=readiness)
+        judged += _survey_together(wave, timeout_s, read_last_members, readiness=readiness)
     return tuple(judged)
 
 
@@ -89,7 +93,7 @@ def _count_servers(ensembles: Sequence[FleetEnsemble]) -> int:
 
 
 def _survey_together(
-    ensembles: Sequence[FleetEnsemble], timeout_s: float, *, readiness: bool
+    ensembles: Sequence[FleetEnsemble], timeout_s: float, read_last_members: MembersReader | None, *, readiness: bool
 ) -> tuple[JudgedEnsemble, ...]:
     """Survey and judge the ensembles. A survey is repeated as long as it is unclear whether there is a second leader.
 
@@ -108,6 +112,7 @@ def _survey_together(
                 continue
             try:
                 opened = Ensemble(ensemble.inventory, timeout_s=timeout_s, loop=loop)
+                opened.surveys.read_last_members = read_last_members
                 by_name[ensemble.name] = _WatchedEnsemble(ensemble.name, opened)
             except BadInput as error:
                 errors[ensemble.name] = error
@@ -144,7 +149,7 @@ def _survey_once(
             now.append(watched)
             continue
         try:
-            watched.health = watched.watcher.judge(survey)
+            watched.health = watched.watcher.judge(watched.ensemble.surveys.with_last_members(survey))
         except Exception as error:  # an internal error about one ensemble must not hide the others
             errors[watched.name] = ZkprovError(f"internal error of zkprov: {type(error).__name__}: {error}")
             continue

@@ -135,7 +135,7 @@ class _RecoveryPlanner:
         evidence += [f"{copy.name}: its disk was not read, but {why_not_lost(self.copies, copy)}" for copy in alive]
         evidence += superseded_notes(self.copies.members, self.base)
         unsound = [copy.name for copy in self.copies.members if copy not in self.usable]
-        ways = ways_to_quorum(self.topology, unsound, recorded=self.request.recorded)
+        ways = ways_to_quorum(self.topology, unsound)
         steps = [step for step in ways if step.command != RECOVER.command]
         verb = "may still have" if alive else "still has"
         return Refusal(

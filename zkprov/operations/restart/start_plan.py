@@ -95,7 +95,10 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     started = tuple(Restarted(topology.name_of(server.id), server, up=False) for server in servers)
     notes = tuple(_notes(start))
     unchecked = tuple(_unchecked(topology, live, request))
-    return msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
+    plan = msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
+    if gate := gate_against_files(topology, plan, topology.survey.last_members):
+        return refuse_by_gate(gate, request.command)
+    return plan
 
 
 def gate_against_start(health: Health, accepted: Collection[str], name: str = "") -> GateResult | None:

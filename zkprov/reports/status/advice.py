@@ -123,7 +123,7 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
     if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
         return _about_overwritten_files(topology)
     unstartable = health.unstartable | unloadable(health)
-    if not is_unsafe and (to_quorum := ways_to_quorum(topology, unstartable, recorded=here.members)):
+    if not is_unsafe and (to_quorum := ways_to_quorum(topology, unstartable)):
         return _about_lost_quorum(health, here, to_quorum)
     if not is_unsafe and (to_quorum := _about_superseded_members(topology)):
         return list(to_quorum)

@@ -12,7 +12,6 @@ from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.rivals import suggest_clearing_former
 from zkprov.checks.health import Health
-from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
@@ -33,7 +32,6 @@ class RunsHere(NamedTuple):
     `needs_all_hosts`: whether a fence is that of a run without a plan, such as a bootstrap
     `is_aborted`: whether the run was aborted here, while the ledger could not be written
     `repair`: an unfinished run that began without a quorum; then the values above are not set
-    `members`: those after the last run that is done; read only while there is no quorum
     """
 
     unfinished: OpenRun | None = None
@@ -44,7 +42,6 @@ class RunsHere(NamedTuple):
     has_bootstrap_fence: bool = False
     is_aborted: bool = False
     repair: UnfinishedRepair | None = None
-    members: Members | None = None
 
 
 def fence_holders(survey: Survey) -> dict[str, str]:
@@ -92,7 +89,7 @@ def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[Suggest
     leader = health.gate(Gate.ONE_LEADER)
     unneeded = here.unneeded or frozenset()
     if leader.stops and (health.unstartable or not here.repairs):
-        repairs = ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else (), here.members)
+        repairs = ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else ())
         for_proof = suggest_clearing_former(topology) if health.gate(Gate.ONE_QUORUM).stops else ()
         return [*for_proof, *(repairs or leader.next)], []
 

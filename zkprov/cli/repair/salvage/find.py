@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, NamedTuple
 import click
 
 from zkprov.cli.common.arguments import pass_arguments
+from zkprov.cli.common.journal import journal_path, open_journal
 from zkprov.cli.common.output import exit_with, print_document
 from zkprov.cli.common.suggested import typed_target
 from zkprov.cli.options.general import operator_option, output_option, output_option_with
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import InventoryOptions, TargetOptions, target_options
 from zkprov.cli.repair.salvage.options import ANY_PATH, limit_option
-from zkprov.cli.running.journal import journal_path, open_journal
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestions, only_if

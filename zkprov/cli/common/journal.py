@@ -9,9 +9,13 @@ from typing import TYPE_CHECKING
 
 from zkprov.cli.common.arguments import root_options
 from zkprov.cli.common.surroundings import surroundings
+from zkprov.model.errors import ZkprovError
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.store import Journal
+    from zkprov.ensemble.surveyor import MembersReader
+    from zkprov.model.cluster.members import Members
+    from zkprov.model.survey.facts import Survey
 
 
 def named_journal() -> str | None:
@@ -32,3 +36,21 @@ def journal_path() -> Path:
 def open_journal(*, create: bool = False) -> contextlib.closing[Journal]:
     """The journal, for `with`. `create`: make the file if there is none."""
     return contextlib.closing(surroundings().journal(journal_path(), create=create))
+
+
+def last_members_reader() -> MembersReader | None:
+    """A function for any thread. A journal that cannot be used gives nothing; that is reported when a run needs it."""
+    machine = surroundings()
+    try:
+        path = journal_path()
+    except ZkprovError:
+        return None
+
+    def read(survey: Survey) -> Members | None:
+        from zkprov.plan.rules.already_done import why_other_history
+
+        with contextlib.suppress(ZkprovError), contextlib.closing(machine.journal(path, create=False)) as journal:
+            return journal.last_members(survey.ensemble, is_foreign=lambda plan: why_other_history(plan, survey))
+        return None
+
+    return read

@@ -36,8 +36,8 @@ def check_each_edit_is_noticed(made: Operator) -> None:
     for edit, text in EDITS:
         done = run_with(made, edit, *plan)
         if done.code == 1 or text not in done.said or text in unchanged.said:
-            unnoticed.append((edit, done))
-    assert not unnoticed
+            unnoticed.append(f"{edit} should show {text!r}: {done!r}")
+    assert not unnoticed, "\n".join(unnoticed)
 
 
 def test_on_zkprovs_layout_the_process_follows_the_variables(operator: Callable[[int], Operator]) -> None:

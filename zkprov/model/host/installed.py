@@ -64,6 +64,7 @@ class Installed(msgspec.Struct, frozen=True):
     `flags_of_process`: whether jvm_flags is missing, and `files` has the flags of the running
         server instead
     `running`: None if the process was not compared, as when zkprov itself starts Java
+    `zoo_cfg`: the path from which zoo.cfg was read; empty if unknown
     """
 
     files: dict[str, str]
@@ -76,3 +77,4 @@ class Installed(msgspec.Struct, frozen=True):
     flags_of_process: bool = False
     systemd_version: int = 0
     running: RunningDifferences | None = None
+    zoo_cfg: str = ""

@@ -60,6 +60,7 @@ class InstalledAnswer(msgspec.Struct):
     flags_of_process: bool = False
     systemd_version: int = 0
     running: RunningDifferences | None = None
+    zoo_cfg: str = ""
 
     def sealed(self, seal: Seal) -> Installed:
         files = {}
@@ -82,6 +83,7 @@ class InstalledAnswer(msgspec.Struct):
             flags_of_process=self.flags_of_process,
             systemd_version=self.systemd_version,
             running=self.running,
+            zoo_cfg=self.zoo_cfg,
         )
 
 

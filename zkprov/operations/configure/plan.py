@@ -425,6 +425,9 @@ def _notes(seen: ComparedHost, there: Installed) -> list[str]:
         notes.append(f"zkprov_id is {seen.host.id}, but the server has id {seen.member.id}, which counts (R10)")
     if seen.wanted is not None and has_unused_secure_port(seen.host, seen.wanted):
         notes.append(f"zkprov_secure_client_port has no effect, because zkprov_posture is {seen.host.posture}")
+    if seen.member is not None and seen.host.config_file and there.zoo_cfg not in ("", seen.host.config_file):
+        missing = f"{seen.host.config_file} does not exist"
+        notes.append(f"zkprov_config_file has no effect: {missing}, so zkprov uses {there.zoo_cfg}")
     if seen.digest_unknown:
         notes.append(f"the super user's digest is not compared, because {SUPER_PASSWORD} is not set")
     if there.unit is not None and there.unit.manual_drop_ins:

@@ -79,6 +79,7 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     files = {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
     return {
         "files": {name: content(path, max_bytes) for name, path in files.items()},
+        "zoo_cfg": files["zoo.cfg"],
         "unit": read_unit(wanted["unit"], max_bytes),
         "current": current(wanted["install_dir"]),
         "releases": releases_in(wanted["install_dir"]),

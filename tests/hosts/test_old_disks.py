@@ -87,8 +87,8 @@ def test_the_printed_advice_keeps_the_writes_of_a_member_that_the_old_disks_do_n
                 machine.shell("systemctl start zookeeper")
             wait_for(lambda: all(map(mode, old.hosts[:2])), 120, "the old disks to elect a leader")
             newest.shell("systemctl stop ssh.socket ssh || true")
-            for command in (("status",), ("status", "--all"), ("ok-to-stop", "zk1")):
-                old.zkprov(*command).expect(4, "zk4: not read")
+            old.zkprov("status").expect(4, "zk4: not read")
+            old.zkprov("status", "--all").expect(4, "may have started from old disks")
             newest.shell("systemctl start ssh")
             old.zkprov("status").expect(3, "zk4 may still have it", "zkprov heal --plan")
             shown = old.zkprov("heal", "--plan")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -35,7 +36,7 @@ def check_each_edit_is_noticed(made: Operator) -> None:
     unnoticed = []
     for edit, text in EDITS:
         done = run_with(made, edit, *plan)
-        if done.code == 1 or text not in done.said or text in unchanged.said:
+        if done.code == 1 or not re.search(text, done.said) or re.search(text, unchanged.said):
             unnoticed.append(f"{edit} should show {text!r}: {done!r}")
     assert not unnoticed, "\n".join(unnoticed)
 
@@ -57,7 +58,7 @@ def test_on_zkprovs_layout_the_process_follows_the_variables(operator: Callable[
 
 
 def test_on_an_adopted_layout_the_advice_makes_the_process_follow(make_machines: MakeMachines, tmp_path: Path) -> None:
-    old = Years(make_machines, tmp_path, DEBIAN, 1, known=("3.8.6",))
+    old = Years(make_machines, tmp_path, DEBIAN._replace(has_names=False), 1, known=("3.8.6",))
     made = old.made
     old.zkprov(*ADOPT, *ALONE, timeout_s=600).expect(0)
     run_with(made, {}, "sync", *QUICK, *ALONE).expect(0)

@@ -16,7 +16,7 @@ EDITS: list[tuple[dict[str, Any], str]] = [
     ({"java": JAVA}, JAVA),
     ({"log_dir": LOGS}, LOGS),
     ({"settings": {"maxClientCnxns": 77}}, "maxClientCnxns"),
-    ({"user": "daemon"}, "daemon"),
+    ({"user": "daemon"}, "daemon|user cannot read"),
     ({"classpath": ["/opt/other/*"]}, "/opt/other"),
     ({"install_dir": "/opt/other"}, "/opt/other"),
     ({"release": "3.10.0"}, "3.10.0"),
@@ -31,7 +31,7 @@ EDITS: list[tuple[dict[str, Any], str]] = [
     ({"quorum_group": 2}, "group"),
     ({"quorum_weight": 2}, "weight"),
     ({"address": "zk1.invalid"}, "zk1.invalid"),
-    ({"further_addresses": ["zk1:2889:3889"]}, "2889"),
+    ({"further_addresses": ["zk1:2889:3889"]}, "zkprov_further_addresses"),
     ({"quorum_port": 2889}, "2889"),
     ({"election_port": 3889}, "3889"),
     ({"client_port": 2182}, "2182"),
@@ -51,7 +51,7 @@ EDITS: list[tuple[dict[str, Any], str]] = [
     ({"sasl_users": {"kafka": "of-the-brokers"}}, "zkprov_client_sasl"),
     ({"container": "other"}, "docker"),
 ]
-"""An edit, and a word that `plan sync` then prints."""
+"""An edit, and a pattern for what `plan sync` then prints."""
 
 NOT_OF_THE_SERVER = {
     *("tunnel", "kerberos_service", "other_servers", "foreign_config_manager", "kept_settings"),

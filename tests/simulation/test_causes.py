@@ -20,7 +20,7 @@ from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
-from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener
+from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener, Supervision
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.remote.read.server_error import first_cause
 from zkprov.remote.read.service_state import state_in
@@ -270,3 +270,14 @@ def test_a_member_behind_a_failed_tunnel_is_not_called_stopped(names, ssh, tunne
         made = made.down(number).having(number, srvr=unanswered, disk=Fact("disk", FactOutcome(ssh)))
     advice = str(status_document(made.health()).next)
     assert f"make {names} reachable" in advice and "start ZooKeeper" not in advice
+
+
+@pytest.mark.parametrize("command", ["status", "zkprov check"])
+def test_a_warning_about_the_start_does_not_repeat_the_cure(monkeypatch, command):
+    give_data(monkeypatch, DataFault(DataFaultKind.GAP, "version-2 lacks transactions"))
+    read = host_software.next_start
+    no_restart = Supervision(unit="zookeeper.service", restarts=False)
+    monkeypatch.setattr(host_software, "next_start", lambda *args: replace(read(*args), supervision=no_restart))
+    scene = Scene("healthy 3", "crash zk2", "wait 30s", command)
+    assert "Restart=no" in scene.last.text
+    assert sum("--same-host" in line for line in scene.last.status.next) == 1

@@ -211,8 +211,9 @@ def _about_warnings(health: Health) -> list[Suggestion]:
     """Each warning about the next start is shown, because it may name another folder that must move."""
     shown = [gate.warnings if gate.gate == Gate.NEXT_START else gate.warnings[:MOST_OF_A_KIND] for gate in health.gates]
     warnings = [manual_step(str(warning)) for of_gate in shown for warning in of_gate]
-    remedies = [step for gate in health.gates if gate.gate == Gate.NEXT_START and gate.warnings for step in gate.next]
-    return warnings + remedies
+    start = health.gate(Gate.NEXT_START)
+    # the advice for a failure has its own place, or a cause has replaced it
+    return [*warnings, *start.next] if start.warnings and not start.stops else warnings
 
 
 def _disks_of_others(survey: Survey) -> list[Suggestion]:

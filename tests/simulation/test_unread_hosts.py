@@ -102,7 +102,7 @@ def test_no_quorum_is_started_beside_silent_hosts_that_may_have_one(lines, where
 
 def test_a_refusal_advises_no_start_that_only_the_journal_forbids():
     scene = scene_of(f"{TWO_OF_FIVE}|cut off zk3, zk4, zk5|absent zk5|wait 20s")
-    assert scene.play("restart").commands == ("restart --only zk1,zk2 --accept silent-hosts",)
+    assert scene.play("restart").commands == ("restart --only zk1,zk2 --accept silent-hosts", "status")
 
 
 def test_a_plan_from_another_machine_is_compared_with_this_journal():

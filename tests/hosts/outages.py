@@ -131,13 +131,18 @@ class Victim:
             systemctl start zookeeper || true
         """)
 
+    def _look(self) -> Any:
+        """The document of `status`. If that advises `check` for the cause, as on a slow machine, the one of `check`."""
+        document = self.zkprov("status", "-o", "json").json
+        if cause_in(document).startswith("pending"):
+            return self.zkprov("check", "-o", "json", timeout_s=300).json
+        return document
+
     def status(self) -> Any:
         """The first document that does not advise to wait."""
 
         def settled() -> Any:
-            document = self.zkprov("status", "-o", "json").json
-            if cause_in(document).startswith("pending"):
-                document = self.zkprov("check", "-o", "json", timeout_s=300).json
+            document = self._look()
             return document if re.match(r"(?!starting)\w", cause_in(document)) else None
 
         return wait_for(settled, 60, "a cause")
@@ -146,7 +151,7 @@ class Victim:
         """Follows the advice, without its alternatives, until the ensemble is safe."""
         self.shell(outage.correction)
         if any(line.startswith("zkprov status") for line in document["next"]):
-            document = self.zkprov("status", "-o", "json").json
+            document = self._look()
         for step in map(parse_suggestion, document["next"]):
             if step.arguments[:1] in (["restart"], ["replace-node"]) and "NEW" not in step.arguments:
                 self.zkprov(*step.arguments, *QUICK, timeout_s=400).expect(0)

@@ -153,6 +153,8 @@ class Victim:
         if any(line.startswith("zkprov status") for line in document["next"]):
             document = self._look()
         for step in map(parse_suggestion, document["next"]):
+            if step.purpose.startswith("if it has stopped") and self.shell("pgrep -x java || true").strip():
+                continue
             if step.arguments[:1] in (["restart"], ["replace-node"]) and "NEW" not in step.arguments:
                 self.zkprov(*step.arguments, *QUICK, timeout_s=400).expect(0)
             elif step.purpose.startswith("on zk1") and not outage.correction:

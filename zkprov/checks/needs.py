@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence, Set
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import NO_RESTARTS, Restarts
 from zkprov.checks.health import Health, check_health
@@ -30,12 +32,16 @@ class Needs(NamedTuple):
     """The releases that each member may run; None if all must run the same."""
     changing_between: tuple[Members, ...] = ()
     """Both configurations of the change by one server that the run finishes; empty if it finishes none."""
+    allows_old_disks: bool = False
+    """Whether the act may go on while later members are not read."""
 
     def excusing(self, *server_ids: int) -> Needs:
         return self._replace(excused=self.excused.union(server_ids))
 
     def judge(self, survey: Survey, earlier: Survey | None, doubted_s: float = 0.0) -> Health:
         """See `check_health`."""
+        if self.allows_old_disks:
+            survey = replace(survey, last_members=None)
         return check_health(
             survey,
             Purpose.CHANGE,

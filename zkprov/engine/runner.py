@@ -16,6 +16,8 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.unread_hosts import unread_later_members
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, check_health
 from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error
@@ -32,6 +34,7 @@ from zkprov.engine.executor import Executor
 from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, traits_in
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.last_members import last_members
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
@@ -107,8 +110,7 @@ class Runner:
         self.limits = NewLimits()
         """The time limits for an unfinished run that is resumed or aborted."""
         ensemble.stop = stop
-        # a run judges by its plan, in which the operator may have given up the members of the last run
-        ensemble.surveys.read_last_members = None
+        ensemble.surveys.read_last_members = lambda survey: last_members(journal, survey.ensemble, survey)
         self.acceptance = Acceptance(ensemble, journal, handlers)
         """Checks a run from the ledger before it is trusted, and may ask the operator: another client may have written it."""
         self._current_run_id: str | None = None
@@ -217,6 +219,8 @@ class Runner:
         if last_run is not None and last_run.state in OPEN_STATES:
             pause_check.result()  # the operator learns of a pause first
             raise unfinished_run_error(last_run)
+        if not plan.only_starts:
+            _check_later_members_read(survey)
         if nothing_to_do := already_applied(self.ensemble, plan, survey, last_run):
             return nothing_to_do
         # the ledger does not know a `leave` or a repair, whose fences may be on other hosts than those of the plan
@@ -290,6 +294,7 @@ class Runner:
             ledger_run = reconcile_with_ledger(self, access.ledger)
             if ledger_run is None:
                 _check_not_split(survey)
+                _check_later_members_read(survey)
                 return None
             # this may ask the operator; no other run must wait for the lock meanwhile
             self.acceptance.accept(ledger_run, access.ledger, run_id)
@@ -476,6 +481,13 @@ class Runner:
 
     def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:
         return RunDocument(run=plan.id, state=state, head=head, attempt=attempt, who=self.who, plan=plan)
+
+
+def _check_later_members_read(survey: Survey) -> None:
+    """Raises `NotHealthyError` if old disks may serve. Their ledger does not know the later runs."""
+    if unread_later_members(topology_of(survey)):
+        outside = check_health(survey).gate(Gate.NO_ROGUE)
+        raise NotHealthyError(outside.summary, place=survey.ensemble, remedy=outside.next)
 
 
 def _check_not_split(survey: Survey) -> None:

@@ -59,6 +59,7 @@ def _needs_from(whole: Plan, step: Step, number: int, traits: Traits) -> Needs:
         restarts=_restarts_from(plan, number),
         releases=_allowed_releases(plan, number),
         changing_between=() if whole.other_members is None else (whole.base, whole.other_members),
+        allows_old_disks=whole.only_starts,
     )
 
 

@@ -6,13 +6,20 @@ from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
 from functools import partial
 
-from zkprov.checks.changes.silent_quorum import SILENT_HOSTS, SilentQuorum, silent_quorum
+from zkprov.checks.changes.silent_quorum import (
+    REPAIR_DESPITE_SILENCE,
+    SILENT_HOSTS,
+    SilentQuorum,
+    silent_quorum,
+    suggest_ending_doubt,
+)
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, overwritten
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
-from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
+from zkprov.checks.copies.copy import newest_on
 from zkprov.checks.copies.dropped import LostByElection, lost_by_election
 from zkprov.checks.copies.writes import writes_in_survey
 from zkprov.checks.gates.own_disk import why_not_start
@@ -185,8 +192,18 @@ def ways_despite_silence(
 ) -> Suggestions:
     """What to do if starting `wanted` could elect a second leader. `accepted`: the words of `--accept` so far."""
     accepting = accepting_start(topology, wanted, [*accepted, SILENT_HOSTS])
-    condition = "only if those servers are off, and the files have the right members"
-    return *suggest_reaching(silent.names), Suggestion(accepting, condition)
+    return suggest_ending_doubt(silent, accepting)
+
+
+def ways_to_repair_zoo_cfg(topology: Topology) -> Suggestions:
+    """Without a quorum, that repair starts one, so silent hosts count as for any start."""
+    on_disks = [newest_on(facts.disk.value) for facts in topology.members if facts.disk.value]
+    config = max(filter(None, on_disks), key=lambda members: members.version, default=None)
+    if config is None or not lacks_quorum(topology):
+        return (REPAIR_ZOO_CFG,)
+    if silent := silent_quorum(topology_of(topology.survey, config), config):
+        return manual_step(silent.summary), *suggest_ending_doubt(silent, REPAIR_DESPITE_SILENCE)
+    return (REPAIR_ZOO_CFG,)
 
 
 def ways_to_quorum(
@@ -208,8 +225,8 @@ def ways_to_quorum(
             parts[server_id] = MemberState.WAITS
     startable = ids_with(parts, MemberState.STARTABLE)
     if startable and overwritten(topology):
-        return ways_without_start(topology) or (REPAIR_ZOO_CFG,)
-    if startable and (silent := silent_quorum(topology, live, topology.survey.last_members)):
+        return ways_without_start(topology) or ways_to_repair_zoo_cfg(topology)
+    if startable and (silent := silent_quorum(topology, live)):
         despite_silence = ways_despite_silence(topology, silent, startable)
         return manual_step(silent.summary), *despite_silence, *ways_without_start(topology)
 

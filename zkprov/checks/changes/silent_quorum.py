@@ -10,11 +10,13 @@ from typing import NamedTuple
 
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.cluster.unread_hosts import silent_outsiders
+from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
 from zkprov.model.cluster.members import Members
+from zkprov.model.suggestion import Suggestion, Suggestions
 
 SILENT_HOSTS = "silent-hosts"
 """The word for `--accept` with which a quorum is started although silent hosts may have one."""
+REPAIR_DESPITE_SILENCE = f"zkprov adopt --accept {SILENT_HOSTS}"
 
 
 class SilentQuorum(NamedTuple):
@@ -24,11 +26,12 @@ class SilentQuorum(NamedTuple):
     summary: str
 
 
-def silent_quorum(topology: Topology, live: Members, recorded: Members | None) -> SilentQuorum | None:
+def silent_quorum(topology: Topology, live: Members) -> SilentQuorum | None:
     """None if the members `live`, which the files have, are not in doubt.
 
-    `recorded`: the members after the last finished run on this machine. They may be outdated, so they never end a doubt
+    The members in the journal may be outdated, so they never end a doubt.
     """
+    recorded = topology.survey.last_members
     risk = "still have a leader"
     if recorded is not None and (silent := _silent_voters_of(recorded, topology, live)):
         names = list(silent.values())
@@ -46,9 +49,10 @@ def silent_quorum(topology: Topology, live: Members, recorded: Members | None) -
     return SilentQuorum(names, summary)
 
 
-def _share_a_server(one: Members, other: Members) -> bool:
-    """False for a record of another ensemble with the same name."""
-    return any(server.same_place(line) for server in one.servers for line in other.servers)
+def suggest_ending_doubt(silent: SilentQuorum, accepting: str) -> Suggestions:
+    """`accepting`: the command that starts the members nevertheless."""
+    condition = "only if those servers are off, and the files have the right members"
+    return *suggest_reaching(silent.names), Suggestion(accepting, condition)
 
 
 def _silent_voters_of(recorded: Members, topology: Topology, live: Members) -> dict[int, str]:
@@ -56,7 +60,7 @@ def _silent_voters_of(recorded: Members, topology: Topology, live: Members) -> d
 
     Empty unless they are a quorum, or a dynamic configuration is older than one of them.
     """
-    if live.voters == recorded.voters or live.version > recorded.version or not _share_a_server(recorded, live):
+    if live.voters == recorded.voters or live.version > recorded.version:
         return {}
     silent = {
         line.id: facts.name

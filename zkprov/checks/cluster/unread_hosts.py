@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from zkprov.checks.cluster.server_reports import member_at, our_ids_in
+from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.model.cluster.server import Server
 from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, Survey
 
@@ -29,23 +30,20 @@ def silent_outsiders(topology: Topology) -> list[str]:
     return [facts.name for facts in listed if facts.shows_no_life and not facts.is_marked_absent]
 
 
-def unread_later_members(topology: Topology) -> list[str]:
-    """The unread hosts that the last run on this machine left as members, if an earlier configuration serves.
+def unread_later_members(topology: Topology) -> dict[str, Server]:
+    """Name → server line, for the unread hosts that the last run on this machine left as members, if an earlier configuration serves.
 
     The serving disks are then older than that run. A host that is marked absent has been given up.
     While no member serves, `silent_quorum` decides instead.
     """
     live = topology.live
     last = topology.survey.last_members
-    if live is None or last is None or not our_ids_in(last, live):
-        return []
+    if live is None or last is None:
+        return {}
     if not any(facts.serving for facts in topology.members):
-        return []
+        return {}
     # static configurations have no order
     if not last.version or last.version < live.version:
-        return []
-    return [
-        facts.name
-        for facts in topology.survey.servers
-        if facts.may_hide_data and not facts.is_marked_absent and member_at(last, facts) and not member_at(live, facts)
-    ]
+        return {}
+    unread = [facts for facts in topology.survey.servers if facts.may_hide_data and not facts.is_marked_absent]
+    return {facts.name: line for facts in unread if (line := member_at(last, facts)) and not member_at(live, facts)}

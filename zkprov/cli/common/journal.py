@@ -47,10 +47,10 @@ def last_members_reader() -> MembersReader | None:
         return None
 
     def read(survey: Survey) -> Members | None:
-        from zkprov.plan.rules.already_done import why_other_history
+        from zkprov.engine.journal.last_members import last_members
 
         with contextlib.suppress(ZkprovError), contextlib.closing(machine.journal(path, create=False)) as journal:
-            return journal.last_members(survey.ensemble, is_foreign=lambda plan: why_other_history(plan, survey))
+            return last_members(journal, survey.ensemble, survey)
         return None
 
     return read

@@ -139,6 +139,7 @@ def _continue_or_replace(
 def _plan(
     ensemble: Ensemble, args: RestoreArguments, attested: Attested, replaces: UnfinishedRecovery | None = None
 ) -> Recovery | Refusal:
+    from zkprov.engine.journal.last_members import last_members
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.rebuild.confirmations import OTHER_HISTORY
     from zkprov.operations.restore.arguments import RestoreRequest
@@ -151,7 +152,7 @@ def _plan(
     with working("checking the backup"):
         content = read_backup(ensemble, source.name, source.fetched, source.data_of)
     with open_journal() as journal:
-        recorded = journal.last_members(ensemble.inventory.ensemble)
+        recorded = last_members(journal, ensemble.inventory.ensemble)
     request = RestoreRequest(
         content=content,
         attested=attested,

@@ -89,6 +89,7 @@ def _plan_or_continue(
 ) -> Recovery | UnfinishedRecovery | Refusal | None:
     """The recovery that this machine has begun, otherwise a new one; None if a quorum serves."""
     from zkprov.checks.changes.lost_quorum import OLDER_DATA
+    from zkprov.engine.journal.last_members import last_members
     from zkprov.operations.rebuild.later_losses import reconsider
     from zkprov.operations.recover.arguments import RecoverRequest
     from zkprov.operations.recover.request import request_recovery
@@ -101,7 +102,7 @@ def _plan_or_continue(
     check_journal(ensemble)
     check_fences(ensemble)
     with open_journal() as journal:
-        recorded = journal.last_members(ensemble.inventory.ensemble)
+        recorded = last_members(journal, ensemble.inventory.ensemble)
     request = RecoverRequest(attested, args.data_of, OLDER_DATA in args.founding.steps.accepted, recorded)
     with working("checking the hosts"):
         return request_recovery(ensemble, request)

@@ -6,7 +6,7 @@ import contextlib
 import sqlite3
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import datetime
 from itertools import islice
 from pathlib import Path
@@ -14,16 +14,13 @@ from typing import Any
 
 import msgspec
 
-from zkprov.checks.changes.silent_quorum import SILENT_HOSTS
 from zkprov.engine.journal import database
-from zkprov.engine.journal.event_kinds import RunBegun, RunEnded, StepBegun, StepDone
+from zkprov.engine.journal.event_kinds import EventBody, RunBegun, RunEnded, StepBegun, StepDone
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.process_lock import AttemptLocks, ProcessLock
 from zkprov.engine.journal.progress import ProgressSampler
-from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, InterruptedRun, ZkprovError
 from zkprov.model.suggestion import HISTORY
-from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import Step
@@ -45,9 +42,6 @@ LOCKED_S = 10.0
 """How long to wait for other zkprov processes that write to the journal. On a busy machine each write takes a second or more."""
 MEASURED_RUNS = 20
 """How many of an ensemble's last runs are used to estimate how long a step takes."""
-
-MOST_STARTS = 100
-"""How many runs `last_members` looks back."""
 
 _NO_LIMIT = -1
 """For `LIMIT` in SQLite."""
@@ -373,25 +367,6 @@ class Journal:
         """The runs that `resume` can continue, as far as this machine knows; newest first."""
         return tuple(run for run in self.runs(ensemble, OPEN_STATES) if run.plan.steps)
 
-    def last_members(self, ensemble: str, is_foreign: Callable[[Plan], object] = lambda _: False) -> Members | None:
-        """The members after the newest run that is done, with the version from before it.
-
-        None if there is no such run, or if its record cannot be read.
-        A run that only started members does not hide a run before it that had a later configuration.
-        `is_foreign`: whether a plan was made for another ensemble with the same name
-        """
-        latest: Plan | None = None
-        with contextlib.suppress(BadInput):
-            for run in self.iter_runs(ensemble, (State.DONE,), limit=MOST_STARTS):
-                plan = run.plan
-                if is_foreign(plan):
-                    break
-                if latest is None or plan.base.version >= max(latest.base.version, 1):
-                    latest = plan
-                if not _may_have_old_members(plan):
-                    break
-        return latest.final.at_version(latest.base.version) if latest else None
-
     def current_step(self, ensemble: str) -> tuple[Run, Step] | None:
         """The newest unfinished run, and the step that it was at."""
         run = next(iter(self.unfinished(ensemble)), None)
@@ -399,8 +374,12 @@ class Journal:
             return None
         return run, run.plan.steps[run.head - 1]
 
-    def events(self, run_id: str) -> tuple[Event, ...]:
-        rows = self._read("SELECT event FROM event WHERE run=? ORDER BY seq", run_id)
+    def events(self, run_id: str, bodies: Sequence[type[EventBody]] = ()) -> tuple[Event, ...]:
+        """The events of a run, oldest first. `bodies`: only these kinds."""
+        patterns = [f'%"kind":"{body.kind()}"%' for body in bodies]
+        is_wanted = " OR ".join("CAST(event AS TEXT) LIKE ?" for _ in patterns) or "1"
+        query = f"SELECT event FROM event WHERE run=? AND ({is_wanted}) ORDER BY seq"  # noqa: S608 — ours
+        rows = self._read(query, run_id, *patterns)
         return tuple(self._decoded_event(run_id, encoded) for (encoded,) in rows)
 
     def _decoded_event(self, run_id: str, encoded: bytes) -> Event:
@@ -466,9 +445,3 @@ class Journal:
     def close(self) -> None:
         with self._lock:
             self._db.close()
-
-
-def _may_have_old_members(plan: Plan) -> bool:
-    """Whether it is a start, which is allowed beside unread later members, and the operator has not given those up."""
-    is_start = plan.only_starts or plan.kind == PlanKind.START
-    return is_start and SILENT_HOSTS not in plan.options.accepted

@@ -567,8 +567,7 @@ class Survey(msgspec.Struct, frozen=True):
     `dependents`: the systems whose state was read on each server, in the order of its answer.
     `shared`: the addresses that are several servers. Their mixed answers are not in `servers`.
     `resolved`: the host names that this machine has resolved for it, each with one of its IP addresses.
-    `last_members`: the members after the last finished run on this machine, with the version from before that run.
-        They are read only if a host may hide data, and never during a run.
+    `last_members`: the latest members in this machine's journal (`last_members`); read only if a host may hide data.
     """
 
     ensemble: str

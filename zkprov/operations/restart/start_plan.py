@@ -96,7 +96,7 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     notes = tuple(_notes(start))
     unchecked = tuple(_unchecked(topology, live, request))
     plan = msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
-    if gate := gate_against_files(topology, plan, topology.survey.last_members):
+    if gate := gate_against_files(topology, plan):
         return refuse_by_gate(gate, request.command)
     return plan
 
@@ -126,12 +126,12 @@ def _are_only_others_ahead(topology: Topology, name: str) -> bool:
     return bool(ahead) and name not in ahead
 
 
-def gate_against_files(topology: Topology, plan: Plan, recorded: Members | None) -> GateResult | None:
-    """The gate that forbids a planned start because silent hosts may have a leader. `recorded`: see `silent_quorum`."""
+def gate_against_files(topology: Topology, plan: Plan) -> GateResult | None:
+    """The gate that forbids a planned start because silent hosts may have a leader."""
     accepted = plan.options.accepted
     if topology.live is None or not lacks_quorum(topology) or SILENT_HOSTS in accepted:
         return None
-    silent = silent_quorum(topology, topology.live, recorded)
+    silent = silent_quorum(topology, topology.live)
     if silent is None:
         return None
     remedy = ways_despite_silence(topology, silent, [member.server.id for member in plan.restarted], accepted)

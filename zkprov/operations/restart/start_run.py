@@ -127,7 +127,7 @@ class StartRun(QuorumlessRun):
         health = check_health(with_checked_data(self.ensemble, self.ensemble.survey(clients=False)))
         if gate := gate_against_start(health, self.plan.options.accepted, step.host):
             raise GateFailed(gate)
-        if gate := gate_against_files(health.topology, self.plan, self.journal.last_members(self.plan.ensemble)):
+        if gate := gate_against_files(health.topology, self.plan):
             raise GateFailed(gate)
         if why := why_not_start(health.topology.survey.disk(step.host), self.plan.server(step.server)):
             raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=STATUS))

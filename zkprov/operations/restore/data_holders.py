@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unread_hosts import unread_later_members
 from zkprov.checks.copies.all_copies import newest_configuration
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
@@ -41,6 +42,7 @@ def former_members(health: Health, base: Members, request: RestoreRequest, *, is
     """
     topology = health.topology
     servers = [*_servers_of_older_configs(health, request), *later_members(request.recorded, base)]
+    servers += [server for server in unread_later_members(topology).values() if server not in servers]
     removed = set() if is_foreign else _ids_known_as_removed(topology, request)
 
     def is_member(server: Server) -> bool:

@@ -1,0 +1,106 @@
+"""Finds the latest members that the journal knows. Servers that have started from old disks know nothing of them."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from zkprov.checks.changes.silent_quorum import SILENT_HOSTS
+from zkprov.checks.cluster.server_reports import member_at
+from zkprov.engine.journal.event_kinds import Acting, Answered, StepDone
+from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.store import Journal, Run
+from zkprov.ensemble.write.reconfig import ReconfigAnswer
+from zkprov.model.cluster.members import Members
+from zkprov.model.errors import BadInput
+from zkprov.model.survey.facts import Survey
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
+from zkprov.plan.rules.already_done import why_other_history
+from zkprov.plan.run_state import OPEN_STATES, State
+
+MOST_RUNS = 100
+"""How far to look back."""
+ALLOWED_ON_OLD_DISKS = (PlanKind.START, PlanKind.REPAIR, PlanKind.GRANT)
+CHOOSING_DATA = (PlanKind.HEAL, PlanKind.RECOVER, PlanKind.RESTORE)
+
+
+class _Reconfig(NamedTuple):
+    from_version: int
+    step: int
+
+
+class _Sighting(NamedTuple):
+    """`is_successor`: whether the members have replaced the configuration whose version they carry."""
+
+    members: Members
+    is_successor: bool
+
+
+def last_members(journal: Journal, ensemble: str, survey: Survey | None = None) -> Members | None:
+    """The members of the latest configuration that a run has seen or made, however that run has ended.
+
+    If the run has made it, the version is the one before it. So a configuration with a higher version is never older.
+    None if there is no such run, or if its record cannot be read.
+    `survey`: shows which runs are about another ensemble with the same name
+    """
+    sightings = []
+    with contextlib.suppress(BadInput):
+        for run in journal.iter_runs(ensemble, limit=MOST_RUNS):
+            if survey is not None and not _names_a_server_in(run.plan, survey):
+                continue
+            if survey is not None and why_other_history(run.plan, survey):
+                break
+            if _is_evidence(run):
+                sightings.append(_last_sighting(run, journal.events(run.id, (Acting, Answered, StepDone))))
+            if _overrules_earlier_runs(run):
+                break
+    latest = max(sightings, key=lambda seen: (seen.members.version, seen.is_successor), default=None)
+    return latest.members if latest else None
+
+
+def _names_a_server_in(plan: Plan, survey: Survey) -> bool:
+    return any(member_at(members, facts) for members in (plan.base, plan.final) for facts in survey.servers)
+
+
+def _is_evidence(run: Run) -> bool:
+    if run.state is State.DONE:
+        return True
+    # static configurations have no order, and a repair may have been ended because it chose the wrong data
+    return bool(run.plan.base.version) and run.kind not in CHOOSING_DATA
+
+
+def _overrules_earlier_runs(run: Run) -> bool:
+    """Whether the run has passed the gates, which doubt old disks, or the operator has given up other data for it."""
+    plan = run.plan
+    gives_up_data = plan.kind in (PlanKind.HEAL, PlanKind.CREATE) or SILENT_HOSTS in plan.options.accepted
+    if gives_up_data:
+        return run.state is State.DONE or run.state in OPEN_STATES
+    return run.state is State.DONE and not plan.only_starts and plan.kind not in ALLOWED_ON_OLD_DISKS
+
+
+def _last_sighting(run: Run, events: Iterable[Event]) -> _Sighting:
+    plan = run.plan
+    reconfig = max(_committed_reconfigs(events), default=_Reconfig(plan.base.version, step=0))
+    if run.state is State.DONE:
+        members = plan.final
+    else:
+        # another machine may have taken the steps before the head
+        taken = plan.steps_before(max(run.head, reconfig.step + 1))
+        members = taken[-1].after if taken else plan.base
+    is_successor = bool(reconfig.from_version) and not members.same_list(plan.base)
+    return _Sighting(members.at_version(reconfig.from_version), is_successor)
+
+
+def _committed_reconfigs(events: Iterable[Event]) -> list[_Reconfig]:
+    """If the answer to a reconfig was lost, the end of its step shows that it was committed."""
+    sent: dict[int, _Reconfig] = {}
+    committed = []
+    for event in events:
+        match event.body:
+            case Acting(from_config=str(version)):
+                sent[event.step] = _Reconfig(int(version, 16), event.step)
+            case Answered(answer=ReconfigAnswer.APPLIED) | StepDone() if event.step in sent:
+                committed.append(sent.pop(event.step))
+    return committed

@@ -73,7 +73,9 @@ def test_the_printed_advice_keeps_the_writes_of_a_member_that_the_old_disks_do_n
         machine.shell(f"mkdir /root/image; cp -a --parents {folders} /root/image")
     dead.power_cut()
     wait_for(lambda: {mode(host) for host in old.hosts[:2]} == {"leader", "follower"}, 120, "a leader")
-    old.zkprov("replace-node", "zk3", "zk4", "--no-backup", *QUICK, timeout_s=LONG_S).expect(0)
+    plan = str(tmp_path / "plan.json")
+    old.zkprov("plan", "replace", "zk3", "zk4", "--no-backup", *QUICK[1:], "--out", plan).expect(0)
+    old.zkprov("apply", plan, "--yes", timeout_s=LONG_S).expect(0)
 
     with Load(old.hosts[3:], per_s=10) as load:
         await_writes(load)
@@ -87,7 +89,8 @@ def test_the_printed_advice_keeps_the_writes_of_a_member_that_the_old_disks_do_n
                 machine.shell("systemctl start zookeeper")
             wait_for(lambda: all(map(mode, old.hosts[:2])), 120, "the old disks to elect a leader")
             newest.shell("systemctl stop ssh.socket ssh || true")
-            old.zkprov("status").expect(4, "zk4: not read")
+            for command in (("apply", plan, "--yes"), ("resume",), ("status",)):
+                old.zkprov(*command).expect(4, "zk4: not read")
             old.zkprov("status", "--all").expect(4, "may have started from old disks")
             newest.shell("systemctl start ssh")
             old.zkprov("status").expect(3, "zk4 may still have it", "zkprov heal --plan")
@@ -100,3 +103,25 @@ def test_the_printed_advice_keeps_the_writes_of_a_member_that_the_old_disks_do_n
             run_advice(old, unconfirmed, "recover --").expect(0, "start zk4 as the only member")
         await_writes(load)
     assert not load.missing(old.hosts[0]) and not load.missing(old.hosts[3])
+
+
+def test_the_repair_of_zoo_cfg_waits_for_a_later_member_that_is_out_of_reach(make_machines, tmp_path):
+    old = Years(make_machines, tmp_path, DEBIAN._replace(has_names=False), spares=1)
+    *members, newest = old.made.machines
+    members[0].shell("cp /etc/zookeeper/conf/zoo.cfg /root/zoo.cfg")
+    old.zkprov(*ADOPT, timeout_s=LONG_S).expect(0)
+    folders = f"{DEBIAN.data_dir} {DEBIAN.data_dir}.config"
+    for machine in members:
+        machine.shell(f"mkdir /root/image; cp -a --parents {folders} /root/image")
+
+    with Load(old.hosts[:3], per_s=10) as load:
+        await_writes(load)
+        old.zkprov("add-node", "zk4", *QUICK, timeout_s=LONG_S).expect(0)
+    newest.power_cut()
+    for machine in members:
+        machine.shell(f"systemctl stop zookeeper; find {folders} -mindepth 1 -delete; cp -a /root/image/* /")
+    members[0].shell(f"cat /root/zoo.cfg > {DEBIAN.data_dir}.config/zoo.cfg")
+
+    old.zkprov("adopt", *QUICK).expect(4, "zk4 may have newer data")
+    follow(old.zkprov, "adopt --accept silent-hosts", *QUICK).expect(0, "zoo.cfg is repaired")
+    old.zkprov("status").expect(0)

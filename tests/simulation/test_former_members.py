@@ -94,6 +94,89 @@ def test_no_command_says_yes_to_old_disks_while_a_later_member_is_not_read(layou
         assert outcome.exit_code == 4 and "zk4: not read, but the last run" in " ".join(outcome.text.split())
 
 
+def assert_doubts(outcome, host="zk4"):
+    assert outcome.exit_code and f"{host}: not read, but the last run" in " ".join(outcome.text.split())
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize("change", ["add zk4", "replace zk3 zk4 --no-backup", "unlist zk5|sync --no-backup"])
+@pytest.mark.parametrize(
+    "end",
+    [
+        "at event answer: kill",
+        "after step 3: kill",
+        "after step 3: interrupt",
+        "after step 3: kill|wait 1m|abort",
+        "after step 3: kill|wait 1m|elsewhere resume RUN",
+    ],
+)
+def test_a_run_that_did_not_finish_here_shows_a_later_member_too(layout, change, end):
+    scene = scene_of(f"{layout} {IMAGES}|{change}|{end}|wait 1h|power off zk4|{OLD_DISKS_SERVE}")
+    assert_doubts(scene.play("status"))
+    assert_doubts(scene.play("resume"))
+    assert_doubts(scene.play("abort", "status"))
+    assert scene.play("absent zk4", "status").exit_code == 0
+
+
+@pytest.mark.parametrize("point", ["after step 1", "before step 2", "at before reconfig", "after step 2"])
+def test_a_joiner_that_dies_causes_no_alarm_about_old_disks(point):
+    scene = scene_of(f"healthy {IMAGES}|add zk4|{point}: kill|power off zk4|wait 1m")
+    assert "newer data" not in scene.play("status").text
+    assert scene.play("abort").exit_code == 0
+    assert scene.play("status").exit_code == 0
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize("change", ["restart", "add zk5", "replace zk2 zk5"])
+def test_a_saved_plan_is_not_applied_to_old_disks(layout, change):
+    scene = scene_of(f"{layout} {IMAGES}|zkprov plan {change} --out plan.json|add zk4|power off zk4|{OLD_DISKS_SERVE}")
+    assert_doubts(scene.play("zkprov apply plan.json"))
+    assert_doubts(scene.play("status"))
+
+
+@pytest.mark.parametrize("change", ["restart", "add zk5"])
+def test_a_run_in_the_ledger_of_old_disks_is_not_finished(change):
+    past = f"healthy {IMAGES}|{change}|after step 1: kill|wait 1m|back up zk1, zk2, zk3|abort|add zk4"
+    scene = scene_of(f"{past}|power off zk4|{OLD_DISKS_SERVE}")
+    assert_doubts(scene.play("resume RUN"))
+    assert_doubts(scene.play("status"))
+    assert scene.play("absent zk4", "abort", "status").exit_code == 0
+
+
+def test_disks_from_the_middle_of_a_run_are_old_too():
+    past = f"healthy {IMAGES}|add zk4 zk5 --role observer|after step 2: back up zk1, zk2, zk3"
+    scene = scene_of(f"{past}|power off zk4, zk5|{OLD_DISKS_SERVE}")
+    assert_doubts(scene.play("status"), "zk5")
+
+
+def test_old_disks_are_doubted_after_all_members_were_replaced():
+    past = (
+        f"healthy 3|spare zk4, zk5, zk6|zkprov backup create|restart zk1|back up zk1, zk2, zk3|wait 1h|{TWO_REPLACED}"
+    )
+    scene = scene_of(f"{past}|replace zk1 zk6 --no-backup|cut off zk4, zk5, zk6|{OLD_DISKS_SERVE}")
+    assert_doubts(scene.play("status"), "zk6")
+    assert "--dead zk6=WHY" in scene.play("zkprov backup restore BACKUP").text
+    assert "zk6 may still have a leader" in scene.play("crash zk1, zk2, zk3", "restart --only zk1,zk2,zk3").text
+
+
+def test_a_restore_ends_the_doubt_about_a_member_that_it_has_given_up():
+    scene = scene_of(f"healthy {IMAGES}|zkprov backup create|add zk4|power off zk4|{OLD_DISKS_SERVE}")
+    assert scene.play("zkprov backup restore BACKUP --dead zk4=burnt --wait").exit_code == 0
+    assert scene.play("status").exit_code == 0
+
+
+@pytest.mark.parametrize("overwritten", ["zk1", "zk1, zk2"])
+def test_the_repair_of_zoo_cfg_starts_no_leader_beside_later_members_that_are_out_of_reach(overwritten):
+    old = "cut off zk4, zk5|crash zk1|partition zk1, zk2, zk3|restore zk1, zk2, zk3|crash zk1, zk2, zk3"
+    scene = scene_of(f"adopted {IMAGES}|{TWO_REPLACED}|{old}|overwrite {overwritten}|wait 30s")
+    for command in ("status", "zkprov adopt"):
+        assert "zk5 may still have a leader" in scene.play(command).text
+        assert scene.last.commands == ("adopt --accept silent-hosts",)
+    scene.play("power off zk4, zk5", "wipe zk4, zk5")
+    assert paste(scene, "adopt --accept silent-hosts").exit_code == 0
+    assert scene.play("status").exit_code == 0
+
+
 @pytest.mark.parametrize("down", ["zk1", "zk1, zk2, zk3"])
 def test_a_start_of_old_disks_does_not_end_the_doubt(down):
     scene = scene_of(f"healthy {IMAGES}|add zk4 --role observer|wait 1h|power off zk4|{OLD_DISKS_SERVE}|crash {down}")

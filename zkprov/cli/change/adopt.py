@@ -55,6 +55,7 @@ _definition = ChangeDefinition(
     own_arguments=AdoptArguments,
     make_plan=_make_plan,
     settle="0s",
+    risks=("silent-hosts",),
     supports_fleet=True,
     plan_help="Plan the adoption of an existing ensemble.",
     run_help=(

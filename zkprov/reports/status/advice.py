@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum, ways_without_start
+from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum, ways_to_repair_zoo_cfg, ways_without_start
 from zkprov.checks.changes.removed_servers import (
     can_finish_removal,
     suggest_ending,
@@ -173,7 +173,7 @@ def _about_overwritten_files(topology: Topology) -> list[Suggestion]:
         return list(to_quorum)  # the repair of zoo.cfg needs a quorum with data
     for_reinstalled = [step for facts in topology.members for step in steps_after_reinstall(topology, facts)]
     otherwise = [manual_step("for a member that still has its data:")] if for_reinstalled else []
-    return [*for_reinstalled, *otherwise, REPAIR_ZOO_CFG]
+    return [*for_reinstalled, *otherwise, *ways_to_repair_zoo_cfg(topology)]
 
 
 def _about_lost_quorum(health: Health, here: RunsHere, to_quorum: Suggestions) -> list[Suggestion]:

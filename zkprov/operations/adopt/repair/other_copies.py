@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import OLDER_DATA, lacks_quorum, suggest_keeping
+from zkprov.checks.changes.silent_quorum import REPAIR_DESPITE_SILENCE, silent_quorum, suggest_ending_doubt
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
@@ -14,6 +15,7 @@ from zkprov.checks.copies.dropped import lost_by_election
 from zkprov.checks.copies.table import describe_surplus
 from zkprov.checks.gates.rivals import suggest_ending_rivals
 from zkprov.model.cluster.members import Members
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
@@ -34,6 +36,20 @@ def refuse_harmful_start(
     # as for any start, only the backups since the last write count; a restore may have given up earlier ones
     copies = copies_of(topology, msgspec.structs.replace(known, backups=()))
     return _refuse_loss(copies, electors) or _refuse_rivals(topology, config, members)
+
+
+def refuse_beside_silent_hosts(topology: Topology, config: Members) -> Refusal | None:
+    """Refuse if the hosts that give no answer may be the real ensemble."""
+    silent = silent_quorum(topology, config) if lacks_quorum(topology) else None
+    if silent is None:
+        return None
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "the disks that were read may be old.",
+        evidence=(silent.summary,),
+        next=suggest_ending_doubt(silent, REPAIR_DESPITE_SILENCE),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_loss(copies: Copies, electors: set[int]) -> Refusal | None:

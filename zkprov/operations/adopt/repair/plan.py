@@ -17,6 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import lacks_quorum
+from zkprov.checks.changes.silent_quorum import SILENT_HOSTS
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import (
     confirmed_version,
@@ -55,7 +56,7 @@ from zkprov.operations.adopt.repair.findings import (
     to_stop_first,
     with_outdated,
 )
-from zkprov.operations.adopt.repair.other_copies import refuse_harmful_start
+from zkprov.operations.adopt.repair.other_copies import refuse_beside_silent_hosts, refuse_harmful_start
 from zkprov.operations.adopt.repair.stranded import refuse_stranded, refuse_two_histories
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import REPAIRING_FORMAT, Plan, Refusal, Restarted
@@ -135,6 +136,8 @@ def _plan_return_to(
         refusal = refusal or refuse_harmful_start(topology, config, members, request.known)
     elif Rule.SPARE_VOTER not in request.options.overrides:
         refusal = refusal or _refuse_no_quorum_left(topology, config, members)
+    if SILENT_HOSTS not in request.options.accepted:
+        refusal = refusal or refuse_beside_silent_hosts(topology, config)
     rewritten = {member.host for member in members if member.write}
     refusal = refusal or refuse_other_manager(inventory, rewritten, missing)
     if refusal:

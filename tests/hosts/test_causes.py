@@ -46,6 +46,7 @@ def test_names_the_cause_and_leads_back_to_safe(victim: Victim, name: str, has_l
     document = victim.status()
     victim.follow(document, outage)
     assert re.match(outage.cause, cause_in(document))
+    assert "has space now" not in str(document["next"])
     assert ("--same-host" in str(document["next"])) == outage.cause.startswith("damaged-data")
 
 

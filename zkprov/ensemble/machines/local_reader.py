@@ -39,7 +39,13 @@ from zkprov.observe.host.files import LocalFiles
 from zkprov.observe.host.key_stores import inventory_stores
 from zkprov.observe.host.programs import Call, LocalRunner
 from zkprov.observe.host.reader import HostReader
-from zkprov.remote.files.disk_space import config_space_at, disk_space_at, last_failed_write, without_inodes
+from zkprov.remote.files.disk_space import (
+    config_space_at,
+    disk_space_at,
+    folder_to_measure,
+    last_failed_write,
+    without_inodes,
+)
 from zkprov.remote.files.safe_files import open_file, read_whole
 from zkprov.remote.process import tcp_peers
 from zkprov.remote.process.java_options import started_options
@@ -102,13 +108,14 @@ class LocalReader(HostReader):
             return replace(fact, fence=_fence_holder(local_host))
 
         is_active = local_host.service.is_active() if host.is_active_command else process is not None
+        spaces = _read_disk_space(host, fact.value)
         disk = replace(
             fact.value,
             active=is_active,
             peers=self._sockets.peers(host) if is_active else (),
-            spaces=_read_disk_space(host, fact.value),
+            spaces=spaces,
             config_space=msgspec.convert(config_space_at(host.zoo_cfg_dir), DiskSpace | None),
-            without_inodes=tuple(without_inodes([host.data_dir, host.data_log_dir, host.zoo_cfg_dir])),
+            without_inodes=tuple(without_inodes([*(space.path for space in spaces), host.zoo_cfg_dir])),
             unwritten=_last_failed_write(host),
             fence=_fence_holder(local_host),
         )
@@ -206,5 +213,5 @@ def _read_disk_space(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:
     # The inventory counts only if zoo.cfg names no dataDir.
     default_logs = data if disk.settings.get("dataDir") else host.data_log_dir
     logs = disk.settings.get("dataLogDir") or default_logs or data
-    folders = dict.fromkeys(str(Path(host.zoo_cfg_dir) / folder) for folder in (data, logs))
+    folders = dict.fromkeys(folder_to_measure(str(Path(host.zoo_cfg_dir) / folder)) for folder in (data, logs))
     return tuple(DiskSpace(path, *space) for path in folders if (space := disk_space_at(path)) is not None)

@@ -32,6 +32,16 @@ def disk_space_at(path: str) -> "tuple[int, int] | None":
         return disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
 
 
+def folder_to_measure(data_dir: str) -> str:
+    """A dataDir or dataLogDir; or its `version-2`, if a mount or a link puts that on another disk."""
+    versioned = os.path.join(data_dir, "version-2")
+    try:
+        devices = {os.stat(path.encode("utf-8", "surrogateescape")).st_dev for path in (data_dir, versioned)}
+    except (OSError, ValueError):
+        return data_dir
+    return versioned if len(devices) > 1 else data_dir
+
+
 def config_space_at(folder: str) -> "dict[str, object] | None":
     """The fields of `DiskSpace` for the folder of zoo.cfg. None for a read-only disk, which has no free space by design."""
     disk = _writable_disk(folder)

@@ -5,7 +5,7 @@ import os
 import re
 from typing import Any, Dict, List, Optional
 
-from ..files.disk_space import disk_space_at
+from ..files.disk_space import disk_space_at, folder_to_measure
 from ..files.records import text_in
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import heap_of, memory_kb
@@ -38,7 +38,7 @@ def capacity_of_container(request: Dict[str, Any]) -> Dict[str, Any]:
     from ..container.java import java_in
 
     java = java_in(request["container"])
-    room = disk_space_at(request["folders"][0])
+    room = disk_space_at(folder_to_measure(request["folders"][0]))
     return {
         "running": None if java.flags is None else heap_flags(java.flags),
         "has_operator_unit": True,
@@ -54,7 +54,7 @@ def capacity(request: Dict[str, Any]) -> Dict[str, Any]:
     flags_file = request["config_dir"] + "/jvm_flags"
     unit_file = unit_state(request["unit"]).get("FragmentPath", "") if request["unit"] else ""
     unit = text_in(unit_file) if unit_file else ""
-    room = disk_space_at(request["folders"][0])
+    room = disk_space_at(folder_to_measure(request["folders"][0]))
     return {
         "running": heap_flags(server.arguments) if server else None,
         "edited": server is not None and edited_since(server.arguments, server.started),

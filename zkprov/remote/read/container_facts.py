@@ -16,7 +16,7 @@ from ..container.paths import PATH_KEY, is_within, path_in_container, path_on_ho
 from ..container.runtime import folder_of_volume, inspect, inspect_container, is_running, policy_of
 from ..container.server import has_data_in, is_in, view_of, zoo_cfg_of
 from ..container.view import ContainerView, Entry
-from ..files.disk_space import config_space_at, disk_space_at, last_failed_write, without_inodes
+from ..files.disk_space import config_space_at, disk_space_at, folder_to_measure, last_failed_write, without_inodes
 from ..files.history import history_at
 from ..files.safe_files import follow_no_links_in
 from ..files.zoo_cfg import properties
@@ -297,6 +297,7 @@ def read_server(
     others = [command for command in commands if own is None and has_data_in(command, data_dir)]
     servers = [describe(command, here=command is own) for command in ([own] if own else others)]
     may_run = is_running(inspected) or bool(servers)
+    measured = [folder_to_measure(path) for path in (data_dir, data_log_dir)]
     return {
         "zoo_cfg": zoo_cfg,
         "zoo_cfg_inside": inside,
@@ -306,10 +307,10 @@ def read_server(
         "servers": servers,
         "hidden": False,
         "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
-        "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir) if path != os.devnull},
+        "room": {path: disk_space_at(path) for path in measured if path != os.devnull},
         "config_room": config_space_at(os.path.dirname(zoo_cfg)) if files.is_on_host(zoo_cfg) else None,
         "without_inodes": without_inodes(
-            [path for path in (data_dir, data_log_dir, os.path.dirname(zoo_cfg)) if files.is_on_host(path)]
+            [path for path in (*measured, os.path.dirname(zoo_cfg)) if files.is_on_host(path)]
         ),
         "unwritten": last_failed_write(wanted["log"], time.time()) if files.is_on_host(wanted["log"]) else None,
         "connected": peers_of(own, wanted["ports"], inspected),

@@ -12,7 +12,7 @@ import stat
 import sys
 import time
 
-from ..files.disk_space import config_space_at, disk_space_at, last_failed_write, without_inodes
+from ..files.disk_space import config_space_at, disk_space_at, folder_to_measure, last_failed_write, without_inodes
 from ..files.dynamic_files import newest_dynamic_file, paths_beside
 from ..files.history import history_at
 from ..files.safe_files import Refused, list_folder, may_read, open_file, status_of
@@ -61,15 +61,16 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     own_server = next((server for server in servers if server["here"]), None)
     # the newest log is read completely only if no server writes to it
     may_run = hidden or own_server is not None
+    measured = [folder_to_measure(path) for path in (data_dir, data_log_dir)]
     return {
         "paths": files.paths,
         "stores": files.read_stores(own_server),
         "servers": servers,
         "hidden": hidden,
         "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
-        "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir)},
+        "room": {path: disk_space_at(path) for path in measured},
         "config_room": config_space_at(config_dir),
-        "without_inodes": without_inodes([data_dir, data_log_dir, config_dir]),
+        "without_inodes": without_inodes([*measured, config_dir]),
         "unwritten": last_failed_write(wanted["log"], time.time()),
         "connected": connected(wanted["ports"], established(wanted["ports"], users=users)),
         "fence": record(wanted["fence"], AnswerBudget(MOST_FENCE_BYTES, left=MOST_FENCE_BYTES)),

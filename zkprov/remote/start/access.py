@@ -121,7 +121,6 @@ def why_no_user_writes(path: str, is_folder: bool) -> str:
             return "%s is on a read-only file system" % path
         if is_folder and disk.f_files and not disk.f_favail:
             return "the file system of %s has no free inodes" % path
-        # a survey measures only the space of dataDir and dataLogDir themselves
         if is_folder and disk.f_blocks and not disk.f_bavail and os.path.ismount(os.path.realpath(path)):
             return "the file system of %s is full" % path
         with Place(path) as (folder, name):

@@ -21,6 +21,7 @@ from zkprov.remote.files.disk_space import (
     TAIL,
     disk_space_at,
     failed_write_in,
+    folder_to_measure,
     last_failed_write,
     without_inodes,
 )
@@ -104,6 +105,16 @@ def test_room_is_that_of_the_disk_on_which_a_folder_would_be(tmp_path: Path) -> 
         (found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize), rel=0.05
     )
     assert disk_space_at("/nul\0in it") is not None
+
+
+def test_version_2_is_measured_if_it_is_on_another_disk(tmp_path: Path) -> None:
+    versioned = tmp_path / "version-2"
+    assert folder_to_measure(str(tmp_path)) == str(tmp_path)
+    versioned.mkdir()
+    assert folder_to_measure(str(tmp_path)) == str(tmp_path)
+    versioned.rmdir()
+    versioned.symlink_to("/dev")
+    assert folder_to_measure(str(tmp_path)) == str(versioned)
 
 
 def test_a_look_at_this_machine_tells_both(tmp_path: Path) -> None:

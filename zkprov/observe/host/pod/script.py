@@ -80,7 +80,8 @@ for folder in "$data" "$logs"; do
   [ -n "$folder" ] || continue
   fetch "$folder"
   for name in @DATA_FILES@; do fetch "$folder/$name"; done
-  say space "$folder"; df -Pk "$folder" 2>/dev/null
+  measured=$folder/version-2; [ -d "$measured" ] || measured=$folder
+  say space "$folder"; df -Pk "$measured" 2>/dev/null
   [ "$logs" != "$data" ] || break
 done
 for key in 'ssl\.keyStore' 'ssl\.trustStore' 'ssl\.quorum\.keyStore' 'ssl\.quorum\.trustStore'; do

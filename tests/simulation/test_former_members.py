@@ -134,13 +134,57 @@ def test_a_saved_plan_is_not_applied_to_old_disks(layout, change):
     assert_doubts(scene.play("status"))
 
 
+@pytest.mark.parametrize("step", [1, 2])
 @pytest.mark.parametrize("change", ["restart", "add zk5"])
-def test_a_run_in_the_ledger_of_old_disks_is_not_finished(change):
-    past = f"healthy {IMAGES}|{change}|after step 1: kill|wait 1m|back up zk1, zk2, zk3|abort|add zk4"
+def test_a_run_in_the_ledger_of_old_disks_is_neither_finished_nor_undone(change, step):
+    past = f"healthy {IMAGES}|{change}|after step {step}: kill|wait 1m|back up zk1, zk2, zk3|abort|add zk4"
     scene = scene_of(f"{past}|power off zk4|{OLD_DISKS_SERVE}")
-    assert_doubts(scene.play("resume RUN"))
-    assert_doubts(scene.play("status"))
-    assert scene.play("absent zk4", "abort", "status").exit_code == 0
+    for command in ("resume RUN", "abort RUN", "status"):
+        assert_doubts(scene.play(command))
+        assert not scene.last.commands
+    assert scene.play("absent zk4", "abort RUN", "status").exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("size", "change"), [("5", "remove zk1|present zk1"), ("3 observers 2", "zkprov set-role zk5 participant")]
+)
+def test_old_disks_are_doubted_although_they_know_the_unread_member(size, change):
+    past = f"healthy {size}|restart zk1|back up zk1, zk2, zk3|wait 1h|{change}"
+    scene = scene_of(f"{past}|power off zk4, zk5|{OLD_DISKS_SERVE}")
+    for command in ("status", "remove zk4 zk5", "zkprov heal --plan", "zkprov recover"):
+        assert_doubts(scene.play(command), "zk5")
+    assert scene.play("absent zk4, zk5", "remove zk4 zk5").exit_code == 0
+
+
+def test_a_survey_from_before_a_reconfig_is_not_compared_with_its_members():
+    scene = scene_of(f"healthy {IMAGES}|power off zk3|wait 20s")
+    status = scene.play("status", "after 1s: here replace zk3 zk4 --no-backup")
+    assert 4 in scene.world.leaders[0].config.ids
+    assert "newer data" not in status.text
+
+
+@pytest.mark.parametrize(
+    ("fault", "repair"),
+    [
+        ("overwrite zk1, zk2, zk3|bounce zk1, zk2, zk3", "adopt"),
+        ("overwrite zk1", "adopt --accept silent-hosts"),
+        ("diverge zk1", "heal --keep zk2"),
+    ],
+)
+def test_a_repair_of_old_disks_gives_up_no_later_member_unasked(fault, repair):
+    scene = scene_of(f"adopted {IMAGES}|add zk4|power off zk4|{OLD_DISKS_SERVE}|{fault}|wait 1m")
+    assert_doubts(scene.play(f"zkprov {repair}"))
+    assert scene.play("absent zk4", f"zkprov {repair}").exit_code == 0
+
+
+def test_a_risk_that_a_start_has_not_reported_is_not_accepted():
+    scene = scene_of(f"healthy {IMAGES}|add zk4|power off zk4|{OLD_DISKS_SERVE}|crash zk1|wait 30s")
+    assert_doubts(scene.play("restart --only zk1 --accept silent-hosts", "status"))
+
+
+def test_a_start_does_not_wait_for_a_later_member_that_is_given_up():
+    scene = scene_of(f"healthy {IMAGES}|add zk4|{ALL_DOWN}|power off zk4|absent zk4")
+    assert scene.play("restart --only zk1,zk2,zk3").exit_code == 0
 
 
 def test_disks_from_the_middle_of_a_run_are_old_too():

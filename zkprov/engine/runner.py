@@ -16,8 +16,9 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.cluster.unread_hosts import unread_later_members
-from zkprov.checks.gate_names import Gate
+from zkprov.checks.cluster.unread_hosts import (
+    check_later_members_read,
+)
 from zkprov.checks.health import Condition, check_health
 from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error
@@ -219,8 +220,7 @@ class Runner:
         if last_run is not None and last_run.state in OPEN_STATES:
             pause_check.result()  # the operator learns of a pause first
             raise unfinished_run_error(last_run)
-        if not plan.only_starts:
-            _check_later_members_read(survey)
+        _check_no_old_disks(plan, survey)
         if nothing_to_do := already_applied(self.ensemble, plan, survey, last_run):
             return nothing_to_do
         # the ledger does not know a `leave` or a repair, whose fences may be on other hosts than those of the plan
@@ -294,7 +294,7 @@ class Runner:
             ledger_run = reconcile_with_ledger(self, access.ledger)
             if ledger_run is None:
                 _check_not_split(survey)
-                _check_later_members_read(survey)
+                check_later_members_read(topology_of(survey))
                 return None
             # this may ask the operator; no other run must wait for the lock meanwhile
             self.acceptance.accept(ledger_run, access.ledger, run_id)
@@ -309,6 +309,7 @@ class Runner:
         if ledger_run is None:
             return None
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
+        _check_no_old_disks(accepted.plan, access.survey)
         check_same_sources(self.ensemble, accepted.plan, END_RUN)
         check_options(accepted.plan.options, self.ensemble.inventory)
         trusted = self.acceptance.without_forgeries(accepted, access.survey)
@@ -385,6 +386,7 @@ class Runner:
         if reason := self._why_hosts_must_stay_untouched(ledger_run, ledger_only=ledger_only):
             return self._abort_without_hosts(ledger_run, access.ledger, run_id, reason)
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
+        _check_no_old_disks(accepted.plan, access.survey)
         check_same_place(self.ensemble, accepted, self.traits_of(part_at(accepted.plan, accepted.head)))
 
         attempt = accepted.attempt + 1
@@ -483,11 +485,10 @@ class Runner:
         return RunDocument(run=plan.id, state=state, head=head, attempt=attempt, who=self.who, plan=plan)
 
 
-def _check_later_members_read(survey: Survey) -> None:
-    """Raises `NotHealthyError` if old disks may serve. Their ledger does not know the later runs."""
-    if unread_later_members(topology_of(survey)):
-        outside = check_health(survey).gate(Gate.NO_ROGUE)
-        raise NotHealthyError(outside.summary, place=survey.ensemble, remedy=outside.next)
+def _check_no_old_disks(plan: Plan, survey: Survey) -> None:
+    """Any reconfig, even that of an undo, would make old disks look newer than their unread successors."""
+    if not plan.only_starts:
+        check_later_members_read(topology_of(survey))
 
 
 def _check_not_split(survey: Survey) -> None:

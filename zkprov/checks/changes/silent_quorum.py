@@ -10,7 +10,11 @@ from typing import NamedTuple
 
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
+from zkprov.checks.cluster.unread_hosts import (
+    silent_outsiders,
+    suggest_reaching,
+    unread_members_after,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion, Suggestions
 
@@ -67,7 +71,8 @@ def _silent_voters_of(recorded: Members, topology: Topology, live: Members) -> d
         for facts in topology.survey.servers
         if facts.shows_no_life and (line := member_at(recorded, facts))
     }
-    has_later_member = bool(live.version) and not silent.keys() <= live.ids
+    later = unread_members_after(live, topology.survey)
+    has_later_member = bool(live.version) and not later.keys().isdisjoint(silent.values())
     return silent if has_later_member or recorded.quorums.contains_quorum(silent.keys()) else {}
 
 

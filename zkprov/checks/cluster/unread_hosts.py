@@ -6,9 +6,13 @@ from collections.abc import Collection
 
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.suggestion import Suggestions, manual_step
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import Suggestions, inventory_edit, manual_step
 from zkprov.model.survey.facts import FactOutcome, Survey
+
+LEFT_NEWER_DATA = "not read, but the last run on this machine left newer data there"
 
 
 def suggest_reaching(names: Collection[str]) -> Suggestions:
@@ -31,19 +35,41 @@ def silent_outsiders(topology: Topology) -> list[str]:
 
 
 def unread_later_members(topology: Topology) -> dict[str, Server]:
-    """Name → server line, for the unread hosts that the last run on this machine left as members, if an earlier configuration serves.
+    """The unread hosts with newer data than the serving disks. While no member serves, `silent_quorum` decides instead."""
+    if topology.live is None or not any(facts.serving for facts in topology.members):
+        return {}
+    return unread_members_after(topology.live, topology.survey)
 
-    The serving disks are then older than that run. A host that is marked absent has been given up.
-    While no member serves, `silent_quorum` decides instead.
+
+def unread_members_after(config: Members, survey: Survey) -> dict[str, Server]:
+    """Name → server line, for the unread hosts that the journal has as members of a later configuration than `config`.
+
+    A host that is marked absent has been given up.
     """
-    live = topology.live
-    last = topology.survey.last_members
-    if live is None or last is None:
-        return {}
-    if not any(facts.serving for facts in topology.members):
-        return {}
+    last = survey.last_members
     # static configurations have no order
-    if not last.version or last.version < live.version:
+    if last is None or not last.version or last.version < config.version:
         return {}
-    unread = [facts for facts in topology.survey.servers if facts.may_hide_data and not facts.is_marked_absent]
-    return {facts.name: line for facts in unread if (line := member_at(last, facts)) and not member_at(live, facts)}
+    unread = [facts for facts in survey.servers if facts.may_hide_data and not facts.is_marked_absent]
+    # servers with an overwritten zoo.cfg have no version, although their data is not old
+    has_former_voters = bool(config.version) and config.voters != last.voters
+    if not has_former_voters:
+        unread = [facts for facts in unread if not member_at(config, facts)]
+    return {facts.name: line for facts in unread if (line := member_at(last, facts))}
+
+
+def ways_past_later_members(names: Collection[str]) -> Suggestions:
+    """Empty if there are no names."""
+    if not names:
+        return ()
+    return (
+        manual_step("keep clients away: the servers may have started from old disks"),
+        *suggest_reaching(names),
+        inventory_edit(f"only if their data is lost for good: set zkprov_state: absent for {', '.join(names)}"),
+    )
+
+
+def check_later_members_read(topology: Topology) -> None:
+    """Raises `NotHealthyError` if old disks serve, and a later member was not read."""
+    if later := unread_later_members(topology):
+        raise NotHealthyError(LEFT_NEWER_DATA, place=", ".join(later), remedy=ways_past_later_members(later))

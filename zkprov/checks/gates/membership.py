@@ -23,7 +23,12 @@ from zkprov.checks.cluster.server_reports import (
 from zkprov.checks.cluster.shared_addresses import doubts_behind, other_ensembles_behind
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
-from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching, unread_later_members
+from zkprov.checks.cluster.unread_hosts import (
+    LEFT_NEWER_DATA,
+    silent_outsiders,
+    unread_later_members,
+    ways_past_later_members,
+)
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
@@ -57,7 +62,6 @@ from zkprov.model.suggestion import Suggestion, Suggestions, inventory_edit, man
 from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, ZabState
 
 SERVED_IN_PART = "served during only a part of the survey"
-LEFT_NEWER_DATA = "not read, but the last run on this machine left newer data there"
 
 
 def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -400,21 +404,13 @@ def no_rogue(topology: Topology, purpose: Purpose, leaving: Set[int] = frozenset
         unsafe=True,
         if_failed=compare if rogues else manual_step(f"let {names_in(mixed)} lead only to members of one ensemble"),
         if_unknown=manual_step(AVOID_BALANCER) if hidden else REPEAT,
-        if_unanswered=_ways_past_later_members(later) if later else WHY_NO_ANSWER,
+        if_unanswered=ways_past_later_members(later) or WHY_NO_ANSWER,
     )
     returned = [
         Evidence(entry.host, f"was confirmed as {entry.fate}, but {why}; stop it with remove-node, or switch it off")
         for entry, why in void_confirmations(topology).items()
     ]
     return msgspec.structs.replace(result, warnings=(*returned, *_unchecked_hosts(topology, later)))
-
-
-def _ways_past_later_members(names: Collection[str]) -> Suggestions:
-    return (
-        manual_step("keep clients away: the servers may have started from old disks"),
-        *suggest_reaching(names),
-        inventory_edit(f"only if their data is lost for good: set zkprov_state: absent for {', '.join(names)}"),
-    )
 
 
 def _unchecked_hosts(topology: Topology, reported: Collection[str]) -> tuple[Evidence, ...]:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from zkprov.checks.changes.silent_quorum import SILENT_HOSTS
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.engine.journal.event_kinds import Acting, Answered, StepDone
-from zkprov.engine.journal.events import Event
+from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.ensemble.write.reconfig import ReconfigAnswer
 from zkprov.model.cluster.members import Members
@@ -27,8 +27,11 @@ CHOOSING_DATA = (PlanKind.HEAL, PlanKind.RECOVER, PlanKind.RESTORE)
 
 
 class _Reconfig(NamedTuple):
+    """`time`: by when it was committed, as in `Event`."""
+
     from_version: int
     step: int
+    time: str = ""
 
 
 class _Sighting(NamedTuple):
@@ -42,7 +45,7 @@ def last_members(journal: Journal, ensemble: str, survey: Survey | None = None) 
     """The members of the latest configuration that a run has seen or made, however that run has ended.
 
     If the run has made it, the version is the one before it. So a configuration with a higher version is never older.
-    None if there is no such run, or if its record cannot be read.
+    None if there is no such run, if its record cannot be read, or if the survey is older than its last reconfig.
     `survey`: shows which runs are about another ensemble with the same name
     """
     sightings = []
@@ -53,7 +56,11 @@ def last_members(journal: Journal, ensemble: str, survey: Survey | None = None) 
             if survey is not None and why_other_history(run.plan, survey):
                 break
             if _is_evidence(run):
-                sightings.append(_last_sighting(run, journal.events(run.id, (Acting, Answered, StepDone))))
+                reconfigs = _committed_reconfigs(journal.events(run.id, (Acting, Answered, StepDone)))
+                # a survey that waits for a dead host can end seconds after the servers have answered
+                if survey is not None and any(reconfig.time > rfc3339(survey.began) for reconfig in reconfigs):
+                    return None
+                sightings.append(_last_sighting(run, reconfigs))
             if _overrules_earlier_runs(run):
                 break
     latest = max(sightings, key=lambda seen: (seen.members.version, seen.is_successor), default=None)
@@ -74,15 +81,16 @@ def _is_evidence(run: Run) -> bool:
 def _overrules_earlier_runs(run: Run) -> bool:
     """Whether the run has passed the gates, which doubt old disks, or the operator has given up other data for it."""
     plan = run.plan
-    gives_up_data = plan.kind in (PlanKind.HEAL, PlanKind.CREATE) or SILENT_HOSTS in plan.options.accepted
-    if gives_up_data:
+    had_leader = plan.leader >= 0
+    gives_up_silent_hosts = SILENT_HOSTS in plan.options.accepted and not had_leader
+    if gives_up_silent_hosts or plan.kind in (PlanKind.HEAL, PlanKind.CREATE):
         return run.state is State.DONE or run.state in OPEN_STATES
     return run.state is State.DONE and not plan.only_starts and plan.kind not in ALLOWED_ON_OLD_DISKS
 
 
-def _last_sighting(run: Run, events: Iterable[Event]) -> _Sighting:
+def _last_sighting(run: Run, reconfigs: Iterable[_Reconfig]) -> _Sighting:
     plan = run.plan
-    reconfig = max(_committed_reconfigs(events), default=_Reconfig(plan.base.version, step=0))
+    reconfig = max(reconfigs, default=_Reconfig(plan.base.version, step=0))
     if run.state is State.DONE:
         members = plan.final
     else:
@@ -102,5 +110,5 @@ def _committed_reconfigs(events: Iterable[Event]) -> list[_Reconfig]:
             case Acting(from_config=str(version)):
                 sent[event.step] = _Reconfig(int(version, 16), event.step)
             case Answered(answer=ReconfigAnswer.APPLIED) | StepDone() if event.step in sent:
-                committed.append(sent.pop(event.step))
+                committed.append(sent.pop(event.step)._replace(time=event.time))
     return committed

@@ -14,6 +14,11 @@ import msgspec
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.server_reports import config_on_disk, member_at, own_config
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.unread_hosts import (
+    LEFT_NEWER_DATA,
+    unread_members_after,
+    ways_past_later_members,
+)
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.incidents.sides import SplitSide
@@ -75,7 +80,22 @@ def plan_heal(found: HealSurvey, inventory: Inventory, request: HealRequest) -> 
         return _refuse_unknown_configuration(kept, found.sides)
 
     planner = _HealPlanner(found, SideToKeep(kept, kept.members), inventory, request)
-    return planner.refusal or planner.plan()
+    return planner.refusal or _refuse_unread_later_members(found, kept.members, request) or planner.plan()
+
+
+def _refuse_unread_later_members(found: HealSurvey, kept: Members, request: HealRequest) -> Refusal | None:
+    """The choice of a side gives up only the servers that the operator has seen on a side, or has confirmed as off."""
+    decided = {*request.attested, *(name for side in found.sides for name in side.servers)}
+    later = [name for name in unread_members_after(kept, found.health.topology.survey) if name not in decided]
+    if not later:
+        return None
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "there may be another side.",
+        evidence=(f"{', '.join(later)}: {LEFT_NEWER_DATA}",),
+        next=ways_past_later_members(later),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_unknown_configuration(kept: SplitSide, sides: Sequence[SplitSide]) -> Refusal:

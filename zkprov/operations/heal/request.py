@@ -10,7 +10,11 @@ import msgspec
 from zkprov.checks.cluster.silent_leaders import silent_leader_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
-from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts, unread_later_members
+from zkprov.checks.cluster.unread_hosts import (
+    check_later_members_read,
+    suggest_reaching,
+    unread_hosts,
+)
 from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
 from zkprov.checks.copies.copy import may_be_running
 from zkprov.checks.gate_names import Gate
@@ -86,7 +90,7 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
             continue
 
         is_one_side = has_no_incident(health)
-        _check_later_members_read(health)
+        check_later_members_read(health.topology)
         trigger_new_digest(ensemble, health)
         # a server that has just stopped serving may be on another side without a leader; the next survey reads its disk
         no_new_side = servers_without_leader(survey) <= servers_without_leader(earlier)
@@ -108,13 +112,6 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         problem = f"cannot determine whether all servers have the same data: {digests.summary}"
         raise NotHealthyError(problem, place="sides", remedy=digests.next)
     return None
-
-
-def _check_later_members_read(health: Health) -> None:
-    if unread_later_members(health.topology):
-        outside = health.gate(Gate.NO_ROGUE)
-        problem = f"cannot determine whether there is another side: {outside.summary}"
-        raise NotHealthyError(problem, place="sides", remedy=outside.next)
 
 
 def _is_second_leader_unproved(health: Health) -> bool:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.cluster.unread_hosts import (
+    check_later_members_read,
+)
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
@@ -42,6 +45,8 @@ def request_recovery(ensemble: Ensemble, request: RecoverRequest) -> Recovery | 
     if not any(facts.serving for facts in survey.servers):
         known = read_beyond_survey(ensemble, health.topology, request.recorded.servers if request.recorded else ())
     planned = plan_recovery(health, known, ensemble.inventory, request)
+    if planned is None:
+        check_later_members_read(health.topology)
     if not isinstance(planned, Recovery):
         return planned
     check_configurable(ensemble, (planned.host, *planned.others))

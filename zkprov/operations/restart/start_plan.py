@@ -19,6 +19,7 @@ from zkprov.checks.changes.lost_quorum import (
     member_states,
     ways_despite_silence,
     ways_to_quorum,
+    ways_to_repair_zoo_cfg,
 )
 from zkprov.checks.changes.silent_quorum import SILENT_HOSTS, silent_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
@@ -115,6 +116,8 @@ def gate_against_start(health: Health, accepted: Collection[str], name: str = ""
         if gate.is_danger and gate.gate not in harmless:
             return gate
     for gate in health.gates:
+        if gate.next == (REPAIR_ZOO_CFG,):
+            return msgspec.structs.replace(gate, next=ways_to_repair_zoo_cfg(health.topology))
         if REPAIR_ZOO_CFG in gate.next:
             return gate
     proof = one_quorum_for_repair(health.topology, accepted)

@@ -17,7 +17,11 @@ from zkprov.checks.cluster.server_reports import config_on_disk, is_at
 from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
-from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.cluster.unread_hosts import (
+    suggest_reaching,
+    unread_later_members,
+    ways_past_later_members,
+)
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.rivals import suggest_clearing_former
@@ -46,6 +50,7 @@ def status_advice(health: Health, here: RunsHere) -> list[Suggestion]:
     return (
         _about_incidents_and_repair(health, here)
         or _about_standalone_server(health.topology.survey)
+        or _about_old_disks(health)
         or _about_blocking_run(health, here)
         or _about_outage_without_inventory(health, here)
         or _about_silent_and_empty_hosts(health.topology, here)
@@ -71,6 +76,13 @@ def _about_standalone_server(survey: Survey) -> list[Suggestion]:
     if stopped := stopped_standalone(survey):
         return [manual_step(f"start the standalone server on {stopped.name} manually")]
     return []
+
+
+def _about_old_disks(health: Health) -> list[Suggestion]:
+    """Until the later members are read or given up, changes are refused, and so are `resume` and `abort`."""
+    if health.condition is Condition.UNSAFE:
+        return []
+    return list(ways_past_later_members(unread_later_members(health.topology)))
 
 
 def _about_blocking_run(health: Health, here: RunsHere) -> list[Suggestion]:

@@ -11,6 +11,9 @@ from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.unread_hosts import (
+    check_later_members_read,
+)
 from zkprov.checks.health import check_health
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
@@ -64,7 +67,10 @@ def request_repair(
         stranded=stranded,
         known=read_beyond_survey(ensemble, topology) if lost and lacks_quorum(topology) else None,
     )
-    return plan_repair(health, ensemble.inventory, request)
+    planned = plan_repair(health, ensemble.inventory, request)
+    if isinstance(planned, Plan):
+        check_later_members_read(topology_of(survey, planned.base))
+    return planned
 
 
 def super_digest(inventory: Inventory) -> str:

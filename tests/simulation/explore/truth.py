@@ -142,6 +142,9 @@ class Newcomers:
         self._world = world
         self._since: dict[str, tuple[float, float]] = {}
         """Machine → when its data was created, and since when it votes. An image of a disk is no new disk."""
+        for server in world.servers:
+            if not server.config.servers:  # standalone
+                self.note_first_server(server)
         self.note(founders=True)
 
     def note(self, *, founders: bool = False) -> None:

@@ -2,7 +2,9 @@
 
 import pytest
 
+from tests.simulation.parts import Parts
 from tests.simulation.test_unread_hosts import LAYOUTS, paste, scene_of
+from zkprov.engine.journal.last_members import last_members
 from zkprov.model.rules import Rule
 
 IMAGES = "3|spare zk4, zk5|restart zk1|back up zk1, zk2, zk3|wait 1h"
@@ -158,9 +160,11 @@ def test_old_disks_are_doubted_although_they_know_the_unread_member(size, change
 
 def test_a_survey_from_before_a_reconfig_is_not_compared_with_its_members():
     scene = scene_of(f"healthy {IMAGES}|power off zk3|wait 20s")
-    status = scene.play("status", "after 1s: here replace zk3 zk4 --no-backup")
-    assert 4 in scene.world.leaders[0].config.ids
-    assert "newer data" not in status.text
+    before = Parts(scene).ensemble.survey()
+    scene.play("replace zk3 zk4 --no-backup")
+    after = Parts(scene).ensemble.survey()
+    assert last_members(scene.journal, before.ensemble, before) is None
+    assert last_members(scene.journal, after.ensemble, after).voters == {1, 2, 4}
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,8 @@ from typing import Any
 import msgspec
 
 from zkprov.engine.journal import database
-from zkprov.engine.journal.event_kinds import EventBody, RunBegun, RunEnded, StepBegun, StepDone
+from zkprov.engine.journal.event_body import EventBody
+from zkprov.engine.journal.event_kinds import RunBegun, RunEnded, StepBegun, StepDone
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.process_lock import AttemptLocks, ProcessLock
 from zkprov.engine.journal.progress import ProgressSampler

@@ -33,7 +33,7 @@ from zkprov.engine.steps.server_start import StartWatch
 from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
-from zkprov.model.errors import BusyError, InterruptedRun, StaleError
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, manual_step
@@ -53,13 +53,16 @@ class StartRun(QuorumlessRun):
     def check_may_begin(self) -> Result | None:
         """Returns a result if all servers already serve, and None if the run may begin.
 
-        Raises `StaleError` unless the same plan would be made now.
+        Raises `StaleError` unless the same plan would be made now, and `NotHealthyError` if silent hosts may have a leader.
         """
         plan = self.plan
         if all(facts.serving for facts in self.ensemble.probes.ask_all(plan.hosts)):
             return nothing_to_do(plan.id, f"{', '.join(plan.hosts)} already started")
         provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
-        observation = observe_for_restart(self.ensemble, self.ensemble.survey())
+        survey = self.ensemble.survey()
+        if gate := gate_against_files(topology_of(survey), plan):
+            raise NotHealthyError(gate.summary, place=f"plan {plan.id}", remedy=gate.next)
+        observation = observe_for_restart(self.ensemble, survey)
         fresh = request_start(self.ensemble, observation, plan.hosts, plan.options, provenance)
         if not isinstance(fresh, Plan) or fresh.base != plan.base or fresh.restarted != plan.restarted:
             what = "the members or their data have changed since the plan was made"

@@ -305,3 +305,15 @@ def test_followers_that_differ_from_their_leader_are_not_taken_for_equal() -> No
         "heal --keep zk3 --dry-run",
     )
     assert fenced(assert_heals(scene)) == {"zk1", "zk2"}
+
+
+@pytest.mark.parametrize("way", ["lost", "failing"])
+@pytest.mark.parametrize("question", ["identity", "session"])
+@pytest.mark.parametrize("other_side", ["crash zk1", "partition zk1", "outage zk4, zk5, zk6, zk7"])
+def test_a_side_whose_znodes_gave_no_answer_is_not_taken_for_empty(other_side, question, way):
+    past = f"healthy 3|spare zk4, zk5, zk6, zk7|restart zk1|{other_side}|wait 30s"
+    scene = scene_of(f"{past}|withhold {question} of zk1, zk2, zk3 {way}")
+    outcome = scene.play("zkprov heal --yes")
+    assert outcome.exit_code and not scene.acts
+    assert "which the evidence favours" not in outcome.text
+    assert ("side B" in outcome.text) == other_side.startswith("outage")

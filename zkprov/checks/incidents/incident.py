@@ -140,7 +140,7 @@ def describe_side(side: SplitSide) -> Iterator[Evidence]:
     epoch = "" if side.epoch is None else f"epoch {side.epoch}, "
     config = f"; {side.members.config_text}" if side.members is not None and side.members.servers else ""
     yield Evidence(side.leader, f"{epoch}{followed_by(side.leader, side.servers)}{config}")
-    history = side.identity or ("hidden by ACLs" if side.has_closed_znodes else "no permanent znode")
+    history = side.identity or side.why_identity_unread or "no permanent znode"
     yield Evidence(side.leader, f"last zxid {side.zxid:#x}; history: {history}")
 
 

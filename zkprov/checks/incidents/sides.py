@@ -45,7 +45,7 @@ class SplitSide(msgspec.Struct, frozen=True):
     `ids`: as the servers report them
     `members`: the configuration that they use
     `zxid`: the highest that one of them shows
-    `has_closed_znodes`: whether ACLs hide the identity on one of them
+    `why_identity_unread`: set if servers of the side serve, but have not shown whether they have a permanent znode
     `why_data_unknown`: set for a single server that may have the data of any other side
     `lacks_writes`: whether it has continued without committed writes of its own history that another side has
     """
@@ -61,14 +61,14 @@ class SplitSide(msgspec.Struct, frozen=True):
     zxid: int = 0
     identity: HistoryIdentity | None = None
     clients: tuple[SideClient, ...] = ()
-    has_closed_znodes: bool = False
+    why_identity_unread: str = ""
     why_data_unknown: str = ""
     lacks_writes: bool = False
 
     @property
     def is_identity_unread(self) -> bool:
         """Whether it may have permanent znodes although `identity` is None. A side without a leader opens no session."""
-        return self.identity is None and (self.has_closed_znodes or not self.leader)
+        return self.identity is None and (bool(self.why_identity_unread) or not self.leader)
 
     @property
     def is_quorum(self) -> bool:
@@ -271,6 +271,13 @@ def with_left_over(sides: Sequence[SplitSide], servers: Iterable[ServerFacts]) -
     return lettered([*sides, _side(None, servers)])
 
 
+def _why_identity_unread(servers: Sequence[ServerFacts]) -> str:
+    if any(facts.is_identity_hidden for facts in servers):
+        return "hidden by ACLs"
+    outcomes = {facts.identity.outcome for facts in servers if facts.serving}
+    return "not read" if outcomes and outcomes.isdisjoint({FactOutcome.OK, FactOutcome.ABSENT}) else ""
+
+
 def _side(leader: Leader | None, servers: Iterable[ServerFacts]) -> SplitSide:
     by_id = sorted(servers, key=lambda facts: (facts.id is None, facts.id or 0, facts.name))
     leader_name = leader.name if leader else ""
@@ -294,7 +301,7 @@ def _side(leader: Leader | None, servers: Iterable[ServerFacts]) -> SplitSide:
         zxid=max(zxids, default=0),
         identity=identities[0] if identities else None,
         clients=tuple(client for facts in by_id for client in _clients_of(facts)),
-        has_closed_znodes=any(facts.is_identity_hidden for facts in by_id),
+        why_identity_unread=_why_identity_unread(by_id),
     )
 
 

@@ -88,7 +88,7 @@ def has_other_history(copy: Copy, side: SplitSide) -> bool:
         return False
     if theirs is None or own.path != theirs.path:
         is_missing = theirs is None or own.preference < theirs.preference
-        return own.lasting and is_missing and bool(side.leader) and not side.has_closed_znodes
+        return own.lasting and is_missing and bool(side.leader) and not side.why_identity_unread
     may_be_created_again = not own.lasting and max(copy.zxid, own.czxid) < theirs.czxid
     return not may_be_created_again
 

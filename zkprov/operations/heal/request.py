@@ -96,7 +96,8 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         no_new_side = servers_without_leader(survey) <= servers_without_leader(earlier)
         # without its disk, a server that runs and does not serve may be such a side too
         unread = unread_hosts(survey, [facts.name for facts in survey.servers if facts.up and not facts.serving])
-        if is_one_side and no_new_side and not unread and not awaits_digest(health.gates):
+        uncompared = _copies_without_comparison(survey)
+        if is_one_side and no_new_side and not unread and not uncompared and not awaits_digest(health.gates):
             return None
         earlier = survey
 
@@ -107,11 +108,22 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
     if unread:
         problem = f"cannot determine the side of {', '.join(unread)}: no leader there, and the disk was not read"
         raise NotHealthyError(problem, place="sides", remedy=(*suggest_reaching(unread), HEAL_AGAIN))
+    if uncompared:
+        problem = f"cannot determine the side of {', '.join(uncompared)}: no serving server has shown its znodes"
+        raise NotHealthyError(problem, place="sides", remedy=(STATUS, HEAL_AGAIN))
     if awaits_digest(health.gates):
         digests = health.gate(Gate.DIGESTS)
         problem = f"cannot determine whether all servers have the same data: {digests.summary}"
         raise NotHealthyError(problem, place="sides", remedy=digests.next)
     return None
+
+
+def _copies_without_comparison(survey: Survey) -> list[str]:
+    """The servers that have data and do not serve, if all answers about the history of the serving ones were lost."""
+    if not all(facts.identity.is_lost for facts in survey.servers if facts.serving):
+        return []
+    idle = [facts for facts in survey.servers if not facts.serving]
+    return [facts.name for facts in idle if facts.disk.value and facts.disk.value.has_data]
 
 
 def _is_second_leader_unproved(health: Health) -> bool:

@@ -66,8 +66,9 @@ def test_the_advice_keeps_the_newest_data_if_all_servers_are_down(layout, change
     assert_serves(scene, last)
 
 
-def test_a_start_waits_for_a_silent_server_that_the_journal_knows_as_a_later_member():
-    scene = scene_of(f"healthy {IMAGES}|replace zk3 zk4 --no-backup|wait 1h|{ALL_DOWN}|power off zk4")
+@pytest.mark.parametrize("unread", ["power off zk4", "no ssh zk4"])
+def test_a_start_waits_for_an_unread_server_that_the_journal_knows_as_a_later_member(unread):
+    scene = scene_of(f"healthy {IMAGES}|replace zk3 zk4 --no-backup|wait 1h|{ALL_DOWN}|{unread}")
     for command in ("status", "restart --only zk1,zk2,zk3"):
         assert "zk4 may have newer data" in scene.play(command).text
     assert paste(scene, "--accept silent-hosts").exit_code == 0
@@ -91,7 +92,8 @@ def test_a_restore_starts_no_leader_beside_later_members_that_are_out_of_reach(d
 @pytest.mark.parametrize("change", ["replace zk3 zk4", "add zk4 --role observer", "add zk4|restart zk2"])
 def test_no_command_says_yes_to_old_disks_while_a_later_member_is_not_read(layout, unread, change):
     scene = scene_of(f"{layout} {IMAGES}|{change}|wait 1h|{unread}|{OLD_DISKS_SERVE}")
-    for command in ("status", "check", "ok-to-stop zk1", "restart zk1", "sync", "heal --plan"):
+    questions = ("status", "check", "prove", "ok-to-stop zk1", "ok-to-stop zk4", "ok-to-remove zk4")
+    for command in (*questions, "restart zk1", "sync", "heal --plan"):
         outcome = scene.play(f"zkprov {command}")
         assert outcome.exit_code == 4 and "zk4: not read, but the last run" in " ".join(outcome.text.split())
 

@@ -15,6 +15,7 @@ from zkprov.checks.changes.stop_or_remove import (
     in_removal_order,
     why_may_be_up,
 )
+from zkprov.checks.cluster.unread_hosts import LEFT_NEWER_DATA, unread_later_members, ways_past_later_members
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
 from zkprov.checks.gates.start_obstacles import StartVerdict
@@ -68,6 +69,7 @@ def complete_stop(
     risks = risks_of_stop(health.topology, readiness, {leaver.id for leaver in stopped if leaver.id is not None})
     risks += _risks_of_unread(health, [leaver.name for leaver in stopped])
     risks += _risks_of_silent(health, answer.leavers)
+    risks += _risks_of_newer_data(health, answer.leavers)
     risks += _risks_of_unanswered(health) if stopped else []
     gates = _gates_of_change(health) if stopped else []
     if _has_wrong_id(health) and any(gate.gate is Gate.SAME_CONFIG and gate.verdict is Verdict.FAIL for gate in gates):
@@ -138,6 +140,17 @@ def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
     ]
 
 
+def _risks_of_newer_data(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
+    """Old disks do not count their later members, so these seem to be dispensable."""
+    later = unread_later_members(health.topology)
+    names = [leaver.name for leaver in leavers if leaver.name in later]
+    if not names:
+        return []
+    evidence = (f"{', '.join(names)}: {LEFT_NEWER_DATA}",)
+    risk = unanswered_risk(Gate.NO_ROGUE, "the servers may have started from old disks", evidence)
+    return [risk._replace(next=ways_past_later_members(names))]
+
+
 def _risks_of_unanswered(health: Health, removed: Set[int] = frozenset()) -> list[Risk]:
     """The questions of the survey that got no answer, except those to members that are to be `removed`."""
     unneeded = set(map(health.topology.name_of, removed))
@@ -159,6 +172,7 @@ def complete_removal(answer: Leave, health: Health) -> Leave:
             members = members.without(leaver.id)
             risks += risks_of_leaving(health.topology, health.readiness or Readiness(), {leaver.id}, members)
     risks += _risks_of_silent(health, answer.leavers)
+    risks += _risks_of_newer_data(health, answer.leavers)
     risks += _risks_of_unanswered(health, gone) if gone else []
     return _completed(answer, health, _gates_of_change(health, gone) if gone else [], risks, accepted=())
 

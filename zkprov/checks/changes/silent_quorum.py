@@ -62,7 +62,7 @@ def suggest_ending_doubt(silent: SilentQuorum, accepting: str) -> Suggestions:
 def _silent_voters_of(recorded: Members, topology: Topology, live: Members) -> dict[int, str]:
     """Id → name, for the recorded voters that give no answer, if the files contradict the record.
 
-    Empty unless they are a quorum, or a dynamic configuration is older than one of them.
+    If they are no quorum, only the unread members that are later than a dynamic configuration count.
     """
     if live.voters == recorded.voters or live.version > recorded.version:
         return {}
@@ -71,9 +71,10 @@ def _silent_voters_of(recorded: Members, topology: Topology, live: Members) -> d
         for facts in topology.survey.servers
         if facts.shows_no_life and (line := member_at(recorded, facts))
     }
-    later = unread_members_after(live, topology.survey)
-    has_later_member = bool(live.version) and not later.keys().isdisjoint(silent.values())
-    return silent if has_later_member or recorded.quorums.contains_quorum(silent.keys()) else {}
+    if recorded.quorums.contains_quorum(silent.keys()):
+        return silent
+    later = unread_members_after(live, topology.survey) if live.version else {}
+    return {line.id: name for name, line in later.items()}
 
 
 def _silent_majority(topology: Topology) -> list[str]:

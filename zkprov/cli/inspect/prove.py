@@ -131,6 +131,7 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     from zkprov.checks.cluster.electorate import servers_of
     from zkprov.checks.cluster.topology import topology_of
     from zkprov.checks.cluster.unheard import unheard_servers
+    from zkprov.checks.cluster.unread_hosts import LEFT_NEWER_DATA, unread_members_after
     from zkprov.checks.gates.next_start import next_start
     from zkprov.checks.gates.one_quorum import unanswered_disks
     from zkprov.checks.verdict import Verdict
@@ -143,6 +144,8 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     search = _search(without_disproved_confirmations(servers_of(topology)), search_s)
     unheard = [reason for reason in unheard_servers(topology) if survey.disk(reason.server) is None]
     unanswered = tuple(map(str, (*unanswered_disks(topology), *unheard)))
+    if topology.live is not None:
+        unanswered += tuple(f"{name}: {LEFT_NEWER_DATA}" for name in unread_members_after(topology.live, survey))
     if search.proof.safe and unanswered:
         search = search._replace(proof=prove.ProofResult(prove.Verdict.UNKNOWN, reason="a member gave no answer"))
         notes += unanswered

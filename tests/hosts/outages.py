@@ -103,7 +103,7 @@ OUTAGES = {
         "own_disk nr_inodes=200; seq -f $DATA/f%g 200 | xargs touch || true", ".*(inodes|No space)", "rm $DATA/f*"
     ),
     "full disk": Outage(
-        "own_disk size=64m; cat /dev/zero >$DATA/filler || true", "cannot-start: .* is full", "rm $DATA/filler"
+        "own_disk size=64m; cat /dev/zero >$DATA/filler || true", "full-disk: .*/version-2", "rm $DATA/filler"
     ),
 }
 

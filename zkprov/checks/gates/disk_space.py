@@ -97,6 +97,9 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
         what = "could not write" if runs else "has stopped, and could not write"
         ago = f", {write_error.ago_s:.0f} s ago" if write_error.ago_s >= 0 else ""
         texts.append(f"{what}: {write_error.said} ({write_error.log}{ago})")
+        if not full and (exhausted := [space for space in disk.spaces if space.path in disk.without_inodes]):
+            full = exhausted
+            texts.append(f"the disk of {full[0].path} has no free inodes; df -i shows their use")
         if not full:
             free = _describe(spaces) or "free disk space unknown"
             texts.append(f"{free}: space was freed since, or a quota or limit (ulimit -f) is reached")

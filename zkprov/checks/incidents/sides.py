@@ -11,7 +11,7 @@ This module does not decide which side is kept.
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
-from itertools import chain
+from itertools import chain, combinations
 from typing import NamedTuple
 
 import msgspec
@@ -181,6 +181,16 @@ def _by_mismatches(
     differing = [group for group in following if any(differs_from_leader(facts, survey, earlier) for facts in group)]
     agreeing = [group for group in following if group not in differing and any(map(agrees_with_leader, group))]
     return [list(chain(*led, *agreeing)), *differing]
+
+
+def may_have_equal_digests(sides: Sequence[SplitSide], survey: Survey, earlier: Survey | None) -> bool:
+    """Whether two sides without the leader give digests, and only their counts of mismatches have separated them."""
+    with_digests = [facts for facts in survey.servers if facts.hash.value is not None]
+    groups = [[facts for facts in with_digests if facts.name in side.servers] for side in sides if not side.leader]
+    return any(
+        not any(_differ(left, right, earlier) for left in one for right in other)
+        for one, other in combinations(filter(None, groups), 2)
+    )
 
 
 def unknown_data(topology: Topology, sides: Sequence[SplitSide]) -> dict[str, str]:

@@ -22,7 +22,7 @@ from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.incident import Shape
-from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, sides_of, unknown_data
+from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, may_have_equal_digests, sides_of, unknown_data
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
@@ -83,7 +83,7 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
 
         split = _survey_split(ensemble, earlier, health, remembered)
         if split is not None:
-            if not surveys_left or not _has_member_without_digest(split):
+            if not surveys_left or not _needs_next_digest(split, earlier):
                 return split
             cause_next_digest(ensemble, health)
             earlier = survey
@@ -131,8 +131,10 @@ def _is_second_leader_unproved(health: Health) -> bool:
     return len(health.leaders) > 1 and health.gate(Gate.ONE_LEADER).verdict is Verdict.UNKNOWN
 
 
-def _has_member_without_digest(split: HealSurvey) -> bool:
+def _needs_next_digest(split: HealSurvey, earlier: Survey) -> bool:
     """Whether the next digest would show the side of a member, such as one that has just restarted."""
+    if split.told_by == BY_DATA and may_have_equal_digests(split.sides, split.health.topology.survey, earlier):
+        return True
     unknown = {name for side in split.sides if side.why_data_unknown for name in side.servers}
     return any(facts.name in unknown and facts.hash.value is not None for facts in split.health.topology.members)
 

@@ -94,10 +94,8 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         trigger_new_digest(ensemble, health)
         # a server that has just stopped serving may be on another side without a leader; the next survey reads its disk
         no_new_side = servers_without_leader(survey) <= servers_without_leader(earlier)
-        # without its disk, a server that runs and does not serve may be such a side too
-        unread = unread_hosts(survey, [facts.name for facts in survey.servers if facts.up and not facts.serving])
-        uncompared = _copies_without_comparison(survey)
-        if is_one_side and no_new_side and not unread and not uncompared and not awaits_digest(health.gates):
+        unknown_side = _unknown_side_error(survey)
+        if is_one_side and no_new_side and unknown_side is None and not awaits_digest(health.gates):
             return None
         earlier = survey
 
@@ -105,12 +103,8 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         _check_leaders_answer({facts.name for facts in survey.servers}, survey)
         problem = f"there is an incident, but only one side is visible: {health.gate(Gate.NO_INCIDENT).summary}"
         raise NotHealthyError(problem, place="sides", remedy=(STATUS, HEAL_AGAIN))
-    if unread:
-        problem = f"cannot determine the side of {', '.join(unread)}: no leader there, and the disk was not read"
-        raise NotHealthyError(problem, place="sides", remedy=(*suggest_reaching(unread), HEAL_AGAIN))
-    if uncompared:
-        problem = f"cannot determine the side of {', '.join(uncompared)}: no serving server has shown its znodes"
-        raise NotHealthyError(problem, place="sides", remedy=(STATUS, HEAL_AGAIN))
+    if unknown_side is not None:
+        raise unknown_side
     if awaits_digest(health.gates):
         digests = health.gate(Gate.DIGESTS)
         problem = f"cannot determine whether all servers have the same data: {digests.summary}"
@@ -118,12 +112,18 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
     return None
 
 
-def _copies_without_comparison(survey: Survey) -> list[str]:
-    """The servers that have data and do not serve, if all answers about the history of the serving ones were lost."""
-    if not all(facts.identity.is_lost for facts in survey.servers if facts.serving):
-        return []
+def _unknown_side_error(survey: Survey) -> NotHealthyError | None:
+    """The error for servers that do not serve, and whose data cannot be compared with that of the others."""
     idle = [facts for facts in survey.servers if not facts.serving]
-    return [facts.name for facts in idle if facts.disk.value and facts.disk.value.has_data]
+    if unread := unread_hosts(survey, [facts.name for facts in idle if facts.up]):
+        problem = f"cannot determine the side of {', '.join(unread)}: no leader there, and the disk was not read"
+        return NotHealthyError(problem, place="sides", remedy=(*suggest_reaching(unread), HEAL_AGAIN))
+
+    with_data = [facts.name for facts in idle if facts.disk.value and facts.disk.value.has_data]
+    if with_data and all(facts.identity.is_lost for facts in survey.servers if facts.serving):
+        problem = f"cannot determine the side of {', '.join(with_data)}: no serving server has shown its znodes"
+        return NotHealthyError(problem, place="sides", remedy=(STATUS, HEAL_AGAIN))
+    return None
 
 
 def _is_second_leader_unproved(health: Health) -> bool:

@@ -16,9 +16,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.cluster.unread_hosts import (
-    check_later_members_read,
-)
+from zkprov.checks.cluster.unread_hosts import check_later_members_read
 from zkprov.checks.health import Condition, check_health
 from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error

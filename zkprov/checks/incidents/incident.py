@@ -9,9 +9,7 @@ import msgspec
 
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import followed_by
-from zkprov.checks.incidents.lost_history import (
-    LastHealthy,
-)
+from zkprov.checks.incidents.lost_history import LastHealthy
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, RESTART, broker_evidence
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Evidence, GateResult, Unanswered

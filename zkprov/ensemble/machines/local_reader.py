@@ -22,15 +22,7 @@ from zkprov.hosts.local.server import NO_JMX_LOGGING, flags_for, flags_in_lines
 from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.errors import NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.host.certificates import Stores
-from zkprov.model.host.disk_facts import (
-    Disk,
-    DiskSpace,
-    FullDiskWrite,
-    Peer,
-    ProcessFacts,
-    Sockets,
-    run_in_fence,
-)
+from zkprov.model.host.disk_facts import Disk, DiskSpace, FullDiskWrite, Peer, ProcessFacts, Sockets, run_in_fence
 from zkprov.model.host.start_facts import Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome

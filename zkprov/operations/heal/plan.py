@@ -14,11 +14,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.server_reports import config_on_disk, member_at, own_config
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.cluster.unread_hosts import (
-    LEFT_NEWER_DATA,
-    unread_members_after,
-    ways_past_later_members,
-)
+from zkprov.checks.cluster.unread_hosts import LEFT_NEWER_DATA, unread_members_after, ways_past_later_members
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.incidents.sides import SplitSide

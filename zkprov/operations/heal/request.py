@@ -10,11 +10,7 @@ import msgspec
 from zkprov.checks.cluster.silent_leaders import silent_leader_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
-from zkprov.checks.cluster.unread_hosts import (
-    check_later_members_read,
-    suggest_reaching,
-    unread_hosts,
-)
+from zkprov.checks.cluster.unread_hosts import check_later_members_read, suggest_reaching, unread_hosts
 from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
 from zkprov.checks.copies.copy import may_be_running
 from zkprov.checks.gate_names import Gate

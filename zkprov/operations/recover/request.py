@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.cluster.unread_hosts import (
-    check_later_members_read,
-)
+from zkprov.checks.cluster.unread_hosts import check_later_members_read
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble

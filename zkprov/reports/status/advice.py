@@ -17,11 +17,7 @@ from zkprov.checks.cluster.server_reports import config_on_disk, is_at
 from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
-from zkprov.checks.cluster.unread_hosts import (
-    suggest_reaching,
-    unread_later_members,
-    ways_past_later_members,
-)
+from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_later_members, ways_past_later_members
 from zkprov.checks.copies.returned import void_confirmations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.rivals import suggest_clearing_former

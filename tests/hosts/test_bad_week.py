@@ -124,7 +124,7 @@ def split_off_member(week: Week) -> None:
         systemctl start {week.layout.unit}
     """)
     week.await_status(3, "UNSAFE", "heal --plan")
-    week.zkprov("heal", "--plan").expect(0, "fence side")
+    week.zkprov("heal", "--plan").expect(2, "favours no side", "heal --keep zk1,zk2")
     week.change_members("heal", "--keep", "zk1").expect(0, "{1,2,3}")
 
 

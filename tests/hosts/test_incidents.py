@@ -70,7 +70,7 @@ def fail_at_one_backup(incident: Incident, command: tuple[str, ...]) -> None:
         if machine != broken:
             names = machine.shell("ls -A /var/lib/zookeeper.backups 2>/dev/null || true").split()
             assert set(names) <= {".lock", GIVEN_UP}, "what was copied elsewhere is no backup, and is gone"
-    incident.zkprov("resume").expect(0, "nothing to resume")
+    incident.zkprov("resume").expect(3, "no run was found")
     broken.shell("rm /var/lib/zookeeper.backups")
 
 

@@ -66,7 +66,7 @@ def test_the_advice_keeps_the_newest_data_if_all_servers_are_down(layout, change
     assert_serves(scene, last)
 
 
-@pytest.mark.parametrize("unread", ["power off zk4", "no ssh zk4"])
+@pytest.mark.parametrize("unread", ["power off zk4", "no ssh zk4", "withhold host of zk4 failing"])
 def test_a_start_waits_for_an_unread_server_that_the_journal_knows_as_a_later_member(unread):
     scene = scene_of(f"healthy {IMAGES}|replace zk3 zk4 --no-backup|wait 1h|{ALL_DOWN}|{unread}")
     for command in ("status", "restart --only zk1,zk2,zk3"):

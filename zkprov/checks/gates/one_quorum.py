@@ -11,6 +11,7 @@ from zkprov.checks.cluster.electorate import configs_of, servers_of, shows_no_co
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.cluster.unread_hosts import LEFT_NEWER_DATA, unread_members_after
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.rendered_config import joiner_config
@@ -53,7 +54,7 @@ def one_quorum(
 
     proof = prove.prove(servers)
     if proof.safe:
-        return _result_of_safe_proof(topology, proof, excused)
+        return _result_of_safe_proof(topology, proof, purpose, excused)
 
     evidence = tuple(Evidence("", line) for line in proof.witness.lines()) if proof.witness else ()
     if proof.verdict is prove.Verdict.UNSAFE:
@@ -88,7 +89,9 @@ def one_quorum_for_repair(
     return msgspec.structs.replace(gate, next=(*gate.next, waiver)) if gate.unanswered else gate
 
 
-def _result_of_safe_proof(topology: Topology, proof: prove.ProofResult, excused: Set[int]) -> GateResult:
+def _result_of_safe_proof(
+    topology: Topology, proof: prove.ProofResult, purpose: Purpose, excused: Set[int]
+) -> GateResult:
     """A pass, unless a server runs that the proof does not cover, or a member's disk gave no answer."""
     names = [facts.name for facts in _seeking_votes(topology)]
     seeking = [Undecided(name, "runs without a leader, and its configuration is unknown") for name in names]
@@ -97,11 +100,18 @@ def _result_of_safe_proof(topology: Topology, proof: prove.ProofResult, excused:
     return gate_result(
         Gate.ONE_QUORUM,
         failed=[],
-        unknown=[*seeking, *unanswered_disks(topology, excused)],
+        unknown=[*seeking, *unanswered_disks(topology, excused), *_unread_later_disks(topology, purpose)],
         passed=f"proved for {servers} and {proof.lists} {noun}",
         sources=SOURCES,
         if_unknown=manual_step(f"give zkprov read access to the disk of {listed(names)}, or stop the server"),
     )
+
+
+def _unread_later_disks(topology: Topology, purpose: Purpose) -> list[Unanswered]:
+    """While a member serves, `no_rogue` reports these. A start asks `silent_quorum`, which the operator can overrule."""
+    if purpose is not Purpose.LOOK or topology.live is None or any(facts.serving for facts in topology.members):
+        return []
+    return [Unanswered(name, LEFT_NEWER_DATA) for name in unread_members_after(topology.live, topology.survey)]
 
 
 def unanswered_disks(topology: Topology, excused: Set[int] = frozenset()) -> list[Unanswered]:

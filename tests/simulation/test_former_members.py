@@ -71,6 +71,13 @@ def test_a_start_waits_for_an_unread_server_that_the_journal_knows_as_a_later_me
     scene = scene_of(f"healthy {IMAGES}|replace zk3 zk4 --no-backup|wait 1h|{ALL_DOWN}|{unread}")
     for command in ("status", "restart --only zk1,zk2,zk3"):
         assert "zk4 may have newer data" in scene.play(command).text
+        assert scene.last.exit_code == 4
+
+
+@pytest.mark.parametrize("unread", ["power off zk4", "no ssh zk4"])
+def test_the_operator_can_start_old_disks_without_an_unread_later_member(unread):
+    scene = scene_of(f"healthy {IMAGES}|replace zk3 zk4 --no-backup|wait 1h|{ALL_DOWN}|{unread}")
+    scene.play("restart --only zk1,zk2,zk3")
     assert paste(scene, "--accept silent-hosts").exit_code == 0
     assert scene.play("status").exit_code == 0
 

@@ -43,6 +43,22 @@ def test_a_backup_is_verified_in_a_container_and_restored(make_site: MakeSite, t
     site.check_healthy()
 
 
+def test_a_lost_quorum_is_rebuilt_from_the_last_disk(make_site: MakeSite) -> None:
+    site = make_site([Compose, PodmanUnit, Compose])
+    with client(site.host("zk1")) as session:
+        session.create("/before")
+    for name in ("zk2", "zk3"):
+        site.layouts[name].stop()
+        site.machines[name].shell(f"rm -r {HOME}/data/version-2 {HOME}/datalog/version-2")
+
+    wiped = ("--wiped", "zk2=disk", "--wiped", "zk3=disk")
+    site.zkprov("recover", *wiped, *QUICK, *SHORT_PERIOD, "--wait", timeout_s=600).expect(0)
+    assert modes(site) == ["follower", "follower", "leader"]
+    with client(site.host("zk3")) as session:
+        assert session.exists("/before")
+    site.check_healthy()
+
+
 def bootstrap(site: Site) -> None:
     site.write_inventory(zkprov_release=NEW)("bootstrap", *QUICK).expect(4, "set quorumListenOnAllIPs: true")
     assert not any(site.starts().values())

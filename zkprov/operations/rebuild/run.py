@@ -226,6 +226,7 @@ class RebuildRun(FirstServerRun):
     def _load(self, copy: BackupCopy, files: dict[str, str]) -> None:
         first = self.first
         self.raise_if_interrupted()
+        first.fence.take(self.holder)
         if first.data.has_folders():
             where = self._clear(first, f"unfinished-{self.attempt}")
             self.say(f"{first.name}: files of an earlier attempt were moved to {where}")

@@ -13,7 +13,9 @@ OTHERWISE = ("upgrade", "upgrade-static", "downgrade", "sync-release", "revert")
 REFUSED = ("replace-data", "replace-data-static", "replace-disk-static")
 
 
-@pytest.mark.parametrize("change", [one for one in CHANGES if one.name not in OTHERWISE], ids=lambda change: change.name)
+@pytest.mark.parametrize(
+    "change", [one for one in CHANGES if one.name not in OTHERWISE], ids=lambda change: change.name
+)
 def test_a_change_in_containers_ends_as_on_other_hosts(change):
     layout, *situation = change.before
     played = play_checked((layout, "in containers", *situation, change.command))

@@ -58,7 +58,6 @@ class _SimulatedSsh:
     def play(self, playbook: str, host: str, variables: Mapping[str, Any], files: object) -> PlayResult:
         holder = FenceHolder(variables["zkprov_run"], variables["zkprov_attempt"])
         if playbook == "reach":
-            self._read(lambda _: None)
             return PlayResult(1)
         if playbook == "reboot":
             self._act("reboot", host_state.order_reboot, self._world, holder, variables["zkprov_boot"])

@@ -57,6 +57,7 @@ GENERAL = re.compile(
 HARMLESS = re.compile(
     r"Exiting JVM|Error: (?:Could not create the Java|A fatal exception)|.*changes proposed in reconfig"
     r"|(?:Connection broken|Interrupted while|Send worker|Interrupting SendWorker)"
+    r"|Exception while submitting quorum connection request"  # a reconfig has ended the former election
     r"|Missing AuthenticationProvider for super|Problem starting AdminServer|.*ZooKeeperServer not running"
     r"|(?:invalid snapshot .*/|Unable to open file )snapshot\.0\b"  # the vote barrier
 )

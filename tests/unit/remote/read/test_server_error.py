@@ -59,6 +59,8 @@ java.io.EOFException: null
 {NOW},214 [myid:] - WARN  {PEER} - Exception when following the leader
 java.lang.Exception: changes proposed in reconfig
 {NOW},263 [myid:] - WARN  {PEER} - Restarting Leader Election
+{NOW},264 [myid:] - ERROR {PEER} - Exception while submitting quorum connection request
+java.util.concurrent.RejectedExecutionException: Task QuorumConnectionReqThread rejected from ThreadPoolExecutor[Terminated]
 """
 
 

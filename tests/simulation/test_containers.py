@@ -9,7 +9,7 @@ from tests.simulation.explore.checked_play import play_checked
 
 # scenarios/containers.txt has the changes that need an edit of the Compose file, and containers have no unit to revert
 OTHERWISE = ("upgrade", "upgrade-static", "downgrade", "sync-release", "revert")
-# zkprov cannot keep the emptied server of a container from voting
+# `--same-host` empties no container, and refills no container of a static ensemble
 REFUSED = ("replace-data", "replace-data-static", "replace-disk-static")
 
 

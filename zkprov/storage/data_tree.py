@@ -78,6 +78,16 @@ class Znode(msgspec.Struct, frozen=True, gc=False):
     def ephemeral(self) -> bool:
         return is_ephemeral(self.owner)
 
+    @property
+    def is_unread(self) -> bool:
+        """Whether the session may not read it. Its children are then unknown too."""
+        return self.sum == UNREAD
+
+    @property
+    def has_stat(self) -> bool:
+        """Since 3.9.2, a session that may not read a znode does not get its stat either."""
+        return not self.is_unread or self.czxid != 0
+
 
 class Tree:
     """All znodes by path. Paths are bytes, and the root's is empty.

@@ -26,6 +26,7 @@ class Why(StrEnum):
     DELETED_THERE = "deleted only there"
     NOT_KEPT = "not on the kept side"  # unknown whether it ever was there
     DELETED_KEPT = "deleted on the kept side"
+    MAYBE_DELETED_KEPT = "perhaps deleted on the kept side"  # neither its logs nor its znodes exclude that
     CREATED_BOTH = "created on both sides"
     CHANGED_BOTH = "changed on both sides"
     DIFFERS = "different on the kept side"  # unknown since when
@@ -33,7 +34,7 @@ class Why(StrEnum):
     @property
     def conflict(self) -> bool:
         """Whether an operator must decide which of the two versions is right."""
-        return self in (Why.DELETED_KEPT, Why.CREATED_BOTH, Why.CHANGED_BOTH, Why.DIFFERS)
+        return self not in (Why.CREATED_THERE, Why.CHANGED_THERE, Why.DELETED_THERE, Why.NOT_KEPT)
 
 
 class Fate(StrEnum):

@@ -21,9 +21,10 @@ from zkprov.model.text.shell import shell_command
 from zkprov.storage.data_tree import sum_of
 from zkprov.system.file_locks import try_lock
 
-FORMAT = 2
+FORMAT = 3
+"""Unlike format 2, it may have `Why.MAYBE_DELETED_KEPT`."""
 BLAKE2_FORMAT = 1
-"""Its hashes are BLAKE2, which a machine in FIPS mode lacks. Format 2 has SHA-256."""
+"""Its hashes are BLAKE2, which a machine in FIPS mode lacks. Later formats have SHA-256."""
 APPLICATION = 0x7A6B646C
 """`zkdl`, as SQLite's application id."""
 SCHEMA = """

@@ -5,6 +5,7 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
 from typing import NamedTuple
 
 import msgspec
@@ -12,7 +13,7 @@ import msgspec
 from zkprov.model.repair.dead_letter import Kind, Why
 from zkprov.storage.damage import DamagedData
 from zkprov.storage.data_tree import CONFIG, Tree, Znode
-from zkprov.storage.transactions import DIGEST, RECONFIG, Transaction, head_of, transaction
+from zkprov.storage.transactions import DIGEST, RECONFIG, Change, Transaction, head_of, transaction
 from zkprov.storage.tree_diff import is_own_path
 
 Body = tuple[int, bytes]
@@ -27,6 +28,7 @@ class Divergence(msgspec.Struct, frozen=True):
     `how`: the reason, in words
     `merged`: whether they have a common history again after that
     `clash`: a transaction that only the losing log has, if the logs have no common one before it; otherwise 0
+    `compared_all`: whether the kept log has each transaction of the losing log up to `zxid`
     """
 
     zxid: int
@@ -34,6 +36,7 @@ class Divergence(msgspec.Struct, frozen=True):
     how: str
     merged: bool = False
     clash: int = 0
+    compared_all: bool = False
 
 
 def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequence[int] = ()) -> Divergence:
@@ -51,6 +54,7 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequen
 
     common = 0
     different = 0
+    first_skipped = 0
     previous_kept = 0
     while of_losing is not None and of_kept is not None:
         losing_zxid, losing_body = of_losing
@@ -59,6 +63,7 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequen
             if _follows_directly(previous_kept, kept_zxid, kept_snapshots):
                 different = losing_zxid
                 break
+            first_skipped = first_skipped or losing_zxid
             of_losing = next(losing_log, None)
         elif losing_zxid > kept_zxid:
             previous_kept = kept_zxid
@@ -73,12 +78,14 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequen
             break
 
     if common:
-        how = f"both logs have the same transactions up to {common:#x}, then different ones"
-        return Divergence(common, sure=True, how=how)
+        how = f"both logs have the same transactions up to {common:#x}"
+        if different:
+            how += ", then different ones"
+        return Divergence(common, sure=True, how=how, compared_all=not 0 < first_skipped < common)
     if not all(first_zxids):
         return Divergence(0, sure=False, how="one side has no log")
     if different and all(map(_begins_ensemble, first_zxids)):
-        return Divergence(0, sure=True, how="both logs begin with a new ensemble")
+        return Divergence(0, sure=True, how="both logs begin with a new ensemble", compared_all=True)
     return Divergence(0, sure=False, how="the logs have no transaction in common", clash=different)
 
 
@@ -117,31 +124,17 @@ def same_transaction(one: bytes, other: bytes) -> bool:
 def by_trees(losing: Iterable[Body], losing_tree: Tree | None, kept: Tree, logged_clash: int = 0) -> Divergence:
     """Where the histories diverge, by the znodes of the kept side.
 
-    A znode that a transaction of the losing side wrote, at the same zxid and millisecond, is common.
-    The histories do not diverge before the last common one. But if the kept history lacks an earlier
-    transaction, they diverge before that. Later common ones come from after a merge.
-    Another time in /zookeeper/config shows nothing: each server writes its own after an election.
+    The histories do not diverge before the last common transaction. But if the kept history lacks an earlier
+    one, they diverge before that. Later common ones come from after a merge.
 
     `losing`: the log of the losing side, which is read to its end
     `losing_tree`: the tree that this log continues
     `logged_clash`: see `Divergence.clash`
     """
-    common: list[int] = []
-    kept_zxids = kept.zxids()
-    last_kept = max(kept_zxids, default=0)
-    clash = 0
-    if losing_tree is not None:
-        common, clash = _common_transactions(losing_tree, kept, kept_zxids)
+    common, lacking = _traces(losing, losing_tree, kept)
     if logged_clash:
-        clash = min(clash or logged_clash, logged_clash)
-    for zxid, body in losing:
-        if _contains(kept_zxids, zxid):
-            if _wrote_kept_znode(body, kept):
-                common.append(zxid)
-            elif not _is_kept_reconfig(body, kept):
-                clash = min(clash or zxid, zxid)
-        elif zxid < (clash or last_kept) and _left_no_trace(body, kept):
-            clash = zxid
+        lacking.append(logged_clash)
+    clash = min(lacking, default=0)
 
     if clash and any(zxid > clash for zxid in common):
         last = max((zxid for zxid in common if zxid < clash), default=0)
@@ -151,6 +144,52 @@ def by_trees(losing: Iterable[Body], losing_tree: Tree | None, kept: Tree, logge
     if last:
         return Divergence(last, sure=False, how=f"by the common znodes, not before {last:#x}")
     return Divergence(0, sure=False, how="no znode of the kept side was written by a transaction of the losing side")
+
+
+def separate_parts(losing: Iterable[Body], final: Tree, kept: Tree) -> list[range]:
+    """The zxids of a losing history that are not in the kept one, as far as the kept znodes prove that.
+
+    A part lies between two transactions that the kept history lacks, and has no common one. What precedes it may be
+    from before the split, and what follows it from after a merge.
+
+    `final`: the tree at the end of the log `losing`
+    """
+    common, lacking = _traces(losing, final, kept)
+    lacking.extend(_writes_without_trace(final, kept))
+    ordered_common = sorted(common)
+
+    parts = []
+    for _, run in groupby(sorted(lacking), key=lambda zxid: bisect_left(ordered_common, zxid)):
+        zxids = list(run)
+        parts.append(range(zxids[0], zxids[-1] + 1))
+    return parts
+
+
+class _Traces(NamedTuple):
+    """The zxids of losing transactions that the kept history has too, and of those that it lacks. Others are unknown."""
+
+    common: array[int]
+    lacking: array[int]
+
+
+def _traces(losing: Iterable[Body], losing_tree: Tree | None, kept: Tree) -> _Traces:
+    """A transaction is common if it wrote a kept znode, at the same zxid and millisecond.
+
+    Another time in /zookeeper/config shows nothing: each server writes its own after an election.
+    """
+    traces = _Traces(common=array("q"), lacking=array("q"))
+    kept_zxids = kept.zxids()
+    if losing_tree is not None:
+        _add_traces_of_tree(traces, losing_tree, kept, kept_zxids)
+    for zxid, body in losing:
+        if not _contains(kept_zxids, zxid):
+            if _left_no_trace(body, kept):
+                traces.lacking.append(zxid)
+        elif _wrote_kept_znode(body, kept):
+            traces.common.append(zxid)
+        elif not _is_kept_reconfig(body, kept):
+            traces.lacking.append(zxid)
+    return traces
 
 
 def _contains(sorted_zxids: array[int], zxid: int) -> bool:
@@ -167,9 +206,8 @@ def _has_same_last_write(one: Znode, other: Znode) -> bool:
     return one.mzxid == other.mzxid and one.mtime == other.mtime
 
 
-def _common_transactions(losing: Tree, kept: Tree, kept_zxids: array[int]) -> tuple[list[int], int]:
-    """The transactions with the same znode in both trees, and the first zxid with different ones; 0 if there is none."""
-    common: list[int] = []
+def _add_traces_of_tree(traces: _Traces, losing: Tree, kept: Tree, kept_zxids: array[int]) -> None:
+    """Add the transactions with the same znode in both trees, and the zxids that have different times in them."""
     losing_times: dict[int, int] = {}
     for path in losing:
         losing_node = losing.get(path)
@@ -177,24 +215,30 @@ def _common_transactions(losing: Tree, kept: Tree, kept_zxids: array[int]) -> tu
         if losing_node is None:
             continue
         if kept_node and _has_same_last_write(losing_node, kept_node):
-            common.append(losing_node.mzxid)
+            traces.common.append(losing_node.mzxid)
             continue
         if path == CONFIG:
             continue
         writes = _transactions_of(losing_node)
         losing_times |= {zxid: time for zxid, time in writes if zxid and _contains(kept_zxids, zxid)}
-    return common, _first_clash(kept, losing_times)
-
-
-def _first_clash(kept: Tree, losing_times: dict[int, int]) -> int:
-    """The first zxid that has another time in the kept tree than on the losing side; 0 if there is none."""
     if not losing_times:
-        return 0
-    clashes = []
+        return
     for path in kept:
         if node := kept.get(path):
-            clashes += [zxid for zxid, time in _transactions_of(node) if losing_times.get(zxid, time) != time]
-    return min(clashes, default=0)
+            traces.lacking.extend(zxid for zxid, time in _transactions_of(node) if losing_times.get(zxid, time) != time)
+
+
+def _writes_without_trace(losing: Tree, kept: Tree) -> Iterator[int]:
+    """The zxids of the writes in a losing tree that would have changed an older kept znode."""
+    for path in losing:
+        node = losing.get(path)
+        if node is None or is_own_path(path):
+            continue
+        if lacks_creation(kept, path, node.czxid):
+            yield node.czxid
+        kept_node = kept.get(path)
+        if kept_node is not None and kept_node.has_stat and kept_node.mzxid < node.mzxid:
+            yield node.mzxid
 
 
 def _wrote_kept_znode(body: bytes, kept: Tree) -> bool:
@@ -216,16 +260,31 @@ def _left_no_trace(body: bytes, kept: Tree) -> bool:
         txn = transaction(body)
     except DamagedData:
         return False
-    for change in txn.changes:
-        node = kept.get(change.path)
-        if node is None:
-            parent_path, _, _ = change.path.rpartition(b"/")
-            parent = kept.get(parent_path)
-            if change.kind == "create" and parent is not None and parent.pzxid < txn.zxid:
-                return True
-        elif change.kind == "set" and node.mzxid < txn.zxid:
-            return True
-    return lacks_deletion(kept, txn)
+    return any(_lacks_write(kept, change, txn.zxid) for change in txn.changes) or lacks_deletion_or_acl(kept, txn)
+
+
+def _lacks_write(kept: Tree, change: Change, zxid: int) -> bool:
+    if change.kind == "create":
+        return lacks_creation(kept, change.path, zxid)
+    node = kept.get(change.path)
+    return change.kind == "set" and node is not None and node.has_stat and node.mzxid < zxid
+
+
+def lacks_creation(kept: Tree, path: bytes, zxid: int) -> bool:
+    """Whether the kept tree has had no znode `path` since `zxid`. Each creation and deletion raises the parent's pzxid."""
+    if path in kept:
+        return False
+    ancestor = nearest_ancestor(kept, path)
+    return ancestor is not None and not ancestor.is_unread and ancestor.pzxid < zxid
+
+
+def nearest_ancestor(tree: Tree, path: bytes) -> Znode | None:
+    """The lowest znode above `path` that the tree has."""
+    while path:
+        path, _, _ = path.rpartition(b"/")
+        if node := tree.get(path):
+            return node
+    return None
 
 
 def _is_kept_reconfig(body: bytes, kept: Tree) -> bool:
@@ -260,10 +319,15 @@ def contradicts(before: Tree, after: Tree, parted: int, upto: int) -> bool:
     return False
 
 
-def lacks_deletion(after: Tree, txn: Transaction) -> bool:
-    """Whether a later tree still has a znode that this transaction deleted."""
-    nodes = (after.get(change.path) for change in txn.changes if change.kind == "delete")
-    return any(node is not None and not node.ephemeral and node.czxid < txn.zxid for node in nodes)
+def lacks_deletion_or_acl(after: Tree, txn: Transaction) -> bool:
+    """Whether a later tree still has a znode that this transaction deleted, or an ACL that it replaced."""
+    for change in txn.changes:
+        node = after.get(change.path) if change.kind in ("delete", "acl") else None
+        if node is None or not node.has_stat or node.ephemeral or node.czxid >= txn.zxid:
+            continue
+        if change.kind == "delete" or node.aversion < change.version:
+            return True
+    return False
 
 
 class ZnodeBefore(NamedTuple):

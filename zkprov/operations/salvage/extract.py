@@ -16,6 +16,7 @@ from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import DataFiles, StartingTree, logs_continue_snapshot
 from zkprov.observe.host.server_logs import CutByLeader
+from zkprov.operations.salvage.deletions import KeptDeletions
 from zkprov.operations.salvage.divergence import Ephemerals, ZnodeBefore, epoch_of, took_effect, why_not_kept
 from zkprov.operations.salvage.rejoining import own_histories
 from zkprov.operations.salvage.switched_history import (
@@ -27,7 +28,7 @@ from zkprov.operations.salvage.switched_history import (
     cover_of,
     find_cuts,
     find_divergence,
-    last_deletions,
+    ignore_flaw,
     mzxid_of,
     nodes_missing_from_logs,
     present_history,
@@ -43,22 +44,21 @@ from zkprov.storage.tree_diff import is_own_path, text_of
 
 _KINDS = {kind.value: kind for kind in Kind}
 """Faster than `Kind(text)`, which matters with millions of writes."""
-_NOTE_WITHOUT_KEPT_LOGS = (
-    "znodes alone cannot show every write from before a merge; if these servers have joined the kept side, "
-    "add its logs with --kept-disk DIR"
-)
+_NOTE_ON_KEPT_LOGS = "to decide that, add a disk of the kept side whose logs reach back to the split: --kept-disk DIR"
 
 
 class KeptSide(msgspec.Struct, frozen=True):
     """The kept side, from a folder or a running ensemble.
 
     `files`: None for a running ensemble
+    `running`: a copy of a running member's data. Unlike `files`, it is not searched for stranded writes
     `unread`: paths that zkprov may not read
     """
 
     name: str
     tree: Tree
     files: DataFiles | None = None
+    running: DataFiles | None = None
     unread: tuple[str, ...] = ()
     flaws: tuple[str, ...] = ()
 
@@ -136,11 +136,10 @@ class Extraction:
 
         say("reading the last zxid of each disk, and which disks switched to another history")
         self._choose_main_disk()
-        unreported = Flaws()  # the command that reads the kept side reports its flaws
-        kept_switches = [
-            switched_histories(files, cover_of(files, unreported), unreported) for files in self._kept_disks
-        ]
+        kept_switches = [_switches_of_kept(files) for files in self._kept_disks]
         self._kept_now = tuple(map(present_history, self._kept_disks, kept_switches))
+        if kept.running:
+            self._kept_now += (present_history(kept.running, _switches_of_kept(kept.running)),)
         losing = LosingDisk(self.main, self.covered, switched_histories(self.main, self.covered, self.flaws))
 
         say("comparing the histories")
@@ -154,7 +153,7 @@ class Extraction:
         self._unlogged = tuple(unlogged_parts(self.cut_off, (*self.side, *self.beside), given_up))
 
         say("reading the losing side")
-        self._kept_deletions = last_deletions(self._kept_now, self.parting.zxid)
+        self._kept_deletions = KeptDeletions(kept.tree, self._kept_now, self.parting.zxid)
         self.notes += [_note_without_log(files.name) for files in self.side if not files.logs]
         self._read_losing_side()
 
@@ -315,10 +314,12 @@ class Extraction:
     def letters(self) -> Iterator[DeadLetter]:
         """All stranded writes in order. `counts` and `flaws` are complete only after the last one."""
         self._say("writing what the kept side does not have")
+        maybe_deleted = 0
         for number, letter in enumerate(self._unnumbered_letters(), 1):
+            maybe_deleted += letter.why is Why.MAYBE_DELETED_KEPT
             yield msgspec.structs.replace(letter, number=number)
-        if not self.counts.letters and not self.parting.sure and not self._kept_disks:
-            self.notes.append(_NOTE_WITHOUT_KEPT_LOGS)
+        unexplained = list(self._kept_deletions.unexplained(self.tree, self._own.split))
+        self.notes += _notes_on_unknown_deletions(maybe_deleted, unexplained)
 
     def _unnumbered_letters(self) -> Iterator[DeadLetter]:
         """The writes of the logs, with those of the snapshot at its zxid. Those of other snapshots come last."""
@@ -444,8 +445,8 @@ class Extraction:
         if why is None:
             counts.same += 1
             return None
-        if kept is None and self._was_deleted_on_kept_side(write.path, source):
-            why = Why.DELETED_KEPT
+        if kept is None and not why.conflict:
+            why = self._deletion_on_kept_side(write, source) or why
 
         counts.letters += 1
         if write.ephemeral:
@@ -472,18 +473,30 @@ class Extraction:
             last=final_sum,
         )
 
-    def _was_deleted_on_kept_side(self, path: bytes, source: _WriteSource) -> bool:
-        """Whether the kept logs delete the znode after the history of this write has left them."""
-        if source.common:
-            return False
-        split = self.parting.zxid if source.former else self._own.split
-        return self._kept_deletions.get(path, 0) > split
+    def _deletion_on_kept_side(self, write: _Write, source: _WriteSource) -> Why | None:
+        """Whether the kept side has deleted the znode after the history of this write left it; None if it has not."""
+        former = source.former
+        split = self.parting.zxid if former else self._own.split
+        if not source.common and self._kept_deletions.last_of(write.path) > split:
+            return Why.DELETED_KEPT
+        if write.ephemeral or source.doubt:
+            return None  # it is not replayed anyway
+
+        history = former.files if former else self.main
+        tree = former.tree if former else self.tree
+        final = tree.get(write.path)
+        created = final.czxid if final else source.zxid
+        if created <= split:
+            return Why.DELETED_KEPT
+        if self._kept_deletions.may_be_unknown(write.path, created, history, tree):
+            return Why.MAYBE_DELETED_KEPT
+        return None
 
     def _compare_with_kept(
         self, write: _Write, source: _WriteSource, kept: Znode | None
     ) -> tuple[bytes | None, Why | None]:
         """The hash of the znode's final data, and why the kept side lacks the write; None if it does not."""
-        if source.common and took_effect(write.kind, source.zxid, kept, self._kept_deletions.get(write.path, 0)):
+        if source.common and took_effect(write.kind, source.zxid, kept, self._kept_deletions.last_of(write.path)):
             return None, None
 
         if source.former is not None:
@@ -526,6 +539,11 @@ class Extraction:
         if self.members.quorums.contains_quorum(may_have_it):
             return ""
         return f"on {len(disks_with_it)} of {len(server_ids)} disks: no quorum of that side can have logged it"
+
+
+def _switches_of_kept(files: DataFiles) -> tuple[SwitchedHistory, ...]:
+    """The command that reads the kept side reports its flaws."""
+    return switched_histories(files, cover_of(files, ignore_flaw), ignore_flaw)
 
 
 def _newest_snapshot(files: DataFiles) -> int:
@@ -593,3 +611,18 @@ def _members_in(tree: Tree) -> Members | None:
 def _note_without_log(name: str) -> str:
     remedy = "if its dataLogDir is another folder, name both: DATADIR:LOGDIR"
     return f"{name} has no transaction log, so only the content of its snapshots is known ({remedy})"
+
+
+def _notes_on_unknown_deletions(maybe_deleted: int, unexplained: Sequence[bytes]) -> list[str]:
+    """`maybe_deleted`: how many writes are conflicts for that reason. `unexplained`: see `KeptDeletions`."""
+    notes = []
+    if maybe_deleted:
+        notes.append(
+            f"writes that are not replayed, because the kept side may have deleted their znodes: {maybe_deleted}"
+        )
+    if unexplained:
+        notes.append(
+            f"older znodes that the kept side lacks: {len(unexplained)}, such as {text_of(unexplained[0])}; "
+            "they count as deleted there and are not saved, but may be stranded if the sides have merged"
+        )
+    return [*notes, _NOTE_ON_KEPT_LOGS] if notes else []

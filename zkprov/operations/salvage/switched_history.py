@@ -30,7 +30,7 @@ from zkprov.operations.salvage.divergence import (
     by_logs,
     by_trees,
     contradicts,
-    lacks_deletion,
+    lacks_deletion_or_acl,
     same_transaction,
 )
 from zkprov.storage.damage import Flaw
@@ -40,7 +40,7 @@ from zkprov.storage.transactions import Transaction
 from zkprov.storage.tree_diff import is_own_path
 
 _LOG_HEADER_SIZE = 16
-_AFTER_ALL_ZXIDS = 1 << 63
+AFTER_ALL_ZXIDS = 1 << 63
 END = 0x42
 """The last byte of each transaction in a log. After the last transaction, ZooKeeper has written at least 4 kB of zeros."""
 
@@ -117,7 +117,8 @@ def _history_before(own_files: DataFiles, received: Tree, snapshot: int, flawed:
 def _is_contradicted(history: SwitchedHistory, received: Tree, flawed: Flawed) -> bool:
     if contradicts(history.tree, received, history.parted, history.files.upto):
         return True
-    return any(lacks_deletion(received, txn) for txn in data_dir.transactions(history.files, flawed, history.parted))
+    since_split = data_dir.transactions(history.files, flawed, history.parted)
+    return any(lacks_deletion_or_acl(received, txn) for txn in since_split)
 
 
 def present_history(files: DataFiles, former: tuple[SwitchedHistory, ...]) -> DataFiles:
@@ -185,7 +186,7 @@ def find_divergence(losing: LosingDisk, kept: Tree, kept_logs: Sequence[DataFile
         if not divergence.sure:
             clash = clash or divergence.clash
             continue
-        if _first_zxid(files) <= log_begin and data_dir.logs_begin_with_ensemble(main):
+        if divergence.compared_all and data_dir.logs_begin_with_ensemble(main):
             return divergence
         break
 
@@ -239,7 +240,7 @@ def _tree_that_log_continues(files: DataFiles, log_begin: int, flawed: Flawed) -
 def _first_zxid(files: DataFiles) -> int:
     for zxid, _ in data_dir.bodies(files, ignore_flaw):
         return zxid
-    return _AFTER_ALL_ZXIDS
+    return AFTER_ALL_ZXIDS
 
 
 def ignore_flaw(_: Flaw) -> None:
@@ -450,14 +451,3 @@ def _possibly_stranded(same_zxid: list[FoundTransaction]) -> Iterator[FoundTrans
         found.other = len(same_zxid) > 1
         if found.side or (found.former and not found.kept):
             yield found
-
-
-def last_deletions(logs: Sequence[DataFiles], beyond: int) -> dict[bytes, int]:
-    """Path → zxid of its last deletion in these logs."""
-    deletions: dict[bytes, int] = {}
-    for files in logs:
-        for txn in data_dir.transactions(files, ignore_flaw, beyond):
-            deleted = [change.path for change in txn.changes if change.kind == "delete"]
-            for path in (*deleted, *txn.closed):
-                deletions[path] = max(deletions.get(path, 0), txn.zxid)
-    return deletions

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import gzip
+import sqlite3
 import subprocess
 import sys
 from pathlib import Path
@@ -25,7 +27,15 @@ def old_file(path: Path) -> Path:
     return path
 
 
-def test_an_old_file_is_replayed_like_a_new_one(tmp_path: Path) -> None:
+def file_of_format_2(path: Path) -> Path:
+    """Format 3 has only added a reason, which `STORY` lacks."""
+    with contextlib.closing(sqlite3.connect(made(path, STORY))) as db:
+        db.execute("PRAGMA user_version=2")
+    return path
+
+
+@pytest.mark.parametrize("make", [old_file, file_of_format_2])
+def test_an_old_file_is_replayed_like_a_new_one(tmp_path: Path, make) -> None:
     def outcomes(first: Path, copy: Path) -> list[object]:
         client = FakeClient()
         expected = apply(client, first, dry_run=True)
@@ -35,7 +45,7 @@ def test_an_old_file_is_replayed_like_a_new_one(tmp_path: Path) -> None:
         # the copy finds the final data in place, by its stored hashes
         return [expected, apply(client, first), apply(client, copy), client.state()]
 
-    old = outcomes(old_file(tmp_path / "a"), old_file(tmp_path / "b"))
+    old = outcomes(make(tmp_path / "a"), make(tmp_path / "b"))
     assert old == outcomes(made(tmp_path / "c", STORY), made(tmp_path / "d", STORY))
 
 

@@ -51,11 +51,11 @@ def cut(folder: Path, own: Sequence[bytes], since: Sequence[bytes], **more: Any)
     return find(disk)
 
 
-def kept_side(folder: Path) -> KeptSide:
-    """As it is read live: without logs."""
-    later = bodies(zk.delete("/c"), zk.create("/k", b"k"), first=E3 + 2, session=0x30)
+def kept_side(folder: Path, *, logs: bool = False) -> KeptSide:
+    """As it is read live. `logs`: with those of a running member."""
+    later = bodies(zk.opened(), zk.delete("/c"), zk.create("/k", b"k"), first=E3 + 1, session=0x30)
     files = find(zk.disk(folder, [*COMMON, *later, *SINCE], nodes=ROOT))
-    return msgspec.structs.replace(kept_of(files), files=None)
+    return msgspec.structs.replace(kept_of(files), files=None, running=files if logs else None)
 
 
 def letters_of(side: Sequence[DataFiles], kept: KeptSide, *beside: DataFiles) -> tuple[Extraction, list[DeadLetter]]:
@@ -76,13 +76,16 @@ def test_a_server_that_only_lagged_has_not_switched_history(tmp_path: Path, own:
     assert not switched_histories(files, cover_of(files, lambda _: None), lambda _: None)
 
 
-def test_a_losing_disk_that_switched_history_shows_the_split_in_its_own_log(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("logs", "why"), [(True, Why.NOT_KEPT), (False, Why.MAYBE_DELETED_KEPT)])
+def test_a_losing_disk_that_switched_history_shows_the_split_in_its_own_log(
+    tmp_path: Path, logs: bool, why: Why
+) -> None:
     """What both have since is no sign that they never parted."""
-    made, letters = letters_of([took_over(tmp_path / "lost", [*COMMON, *LOST[:4]])], kept_side(tmp_path / "kept"))
-    assert made.parting.zxid == P and "switched to another history" in made.parting.how
-    assert ("create", "/new", b"n", Why.NOT_KEPT) in told(letters) and ("set", "/a", b"lost", Why.DIFFERS) in told(
-        letters
+    made, letters = letters_of(
+        [took_over(tmp_path / "lost", [*COMMON, *LOST[:4]])], kept_side(tmp_path / "kept", logs=logs)
     )
+    assert made.parting.zxid == P and ("both logs" if logs else "switched to another history") in made.parting.how
+    assert ("create", "/new", b"n", why) in told(letters) and ("set", "/a", b"lost", Why.DIFFERS) in told(letters)
 
 
 def test_writes_of_a_kept_server_from_before_its_switch_are_stranded(tmp_path: Path) -> None:
@@ -185,14 +188,15 @@ def test_an_empty_snapshot_is_not_the_base_of_a_log_that_continues_another(tmp_p
     assert made.parting.zxid == P and [x.path for x in letters] == ["/a", "/new", "/new/x", "/new/x"]
 
 
-def test_a_logged_write_that_its_own_tree_lacks_is_stranded(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("logs", "why"), [(True, Why.NOT_KEPT), (False, Why.MAYBE_DELETED_KEPT)])
+def test_a_logged_write_that_its_own_tree_lacks_is_stranded(tmp_path: Path, logs: bool, why: Why) -> None:
     """Never taken for something that came and went: here the first epoch lacks, and with it the parent."""
     deep = bodies(
         zk.create("/far/x", b"1"), zk.put("/far/y", b"2", 1), zk.multi(zk.create("/t"), zk.delete("/t")), first=E2 + 1
     )
     lost = find(zk.disk(tmp_path / "lost", deep, nodes=ROOT))
-    _, letters = letters_of([lost], kept_side(tmp_path / "kept"))
-    assert told(letters) == [("create", "/far/x", b"1", Why.NOT_KEPT), ("set", "/far/y", b"2", Why.NOT_KEPT)]
+    _, letters = letters_of([lost], kept_side(tmp_path / "kept", logs=logs))
+    assert told(letters) == [("create", "/far/x", b"1", why), ("set", "/far/y", b"2", why)]
 
 
 # -- what was cut off

@@ -61,18 +61,16 @@ def write_and_elect(lab: Lab, kept: list[InventoryHost]) -> None:
 
 
 def join_and_salvage(lab: Lab, ahead: InventoryHost, kept: InventoryHost, home: Path) -> list[tuple[str, set[str]]]:
-    """What `salvage` says and finds, compared with the running servers and with a kept disk."""
+    """What `salvage` says and finds, compared with the running servers, their znodes alone, and a kept disk."""
     start([ahead])
     with client(ahead) as session:
         session.create("/after")
     kill(lab, ahead.id)
 
     results = []
-    for number, options in enumerate(((), ("--kept", folders_of(kept)))):
-        file = home / f"stranded-{number}"
-        done = Zkprov(lab, home / "runs")("salvage", "from", folders_of(ahead), *options, "--out", str(file)).expect(0)
-        with DeadLetterFile(file) as letters:
-            results.append((done.said, {letter.path for letter, _ in letters.letters()}))
+    for number, options in enumerate(((), ("--connect", str(kept.client)), ("--kept", folders_of(kept)))):
+        said, found = salvage(lab, ahead, home / f"stranded-{number}", *options)
+        results.append((said, set(found)))
     return results
 
 
@@ -126,21 +124,17 @@ def test_a_later_split_is_not_dated_back_to_the_merge(make_lab: MakeLab, tmp_pat
     with client(*kept) as session:
         session.delete("/deleted")
 
-    for number, options in enumerate(((), ("--kept", folders_of(behind)))):
-        file = tmp_path / f"stranded-{number}"
-        command = ("salvage", "from", folders_of(ahead), *options, "--out", str(file))
-        Zkprov(lab, tmp_path / "runs")(*command).expect(0)
-        with DeadLetterFile(file) as letters:
-            found = {letter.path: letter.why for letter, _ in letters.letters() if "lost-" not in letter.path}
+    for number, options in enumerate(((), ("--connect", str(behind.client)), ("--kept", folders_of(behind)))):
+        _, letters = salvage(lab, ahead, tmp_path / f"stranded-{number}", *options)
+        found = {path: why for path, why in letters.items() if "lost-" not in path}
         assert found == {"/deleted": Why.DELETED_KEPT, "/changed": Why.CHANGED_THERE}
 
 
-def test_writes_are_found_if_the_kept_side_gave_their_zxids_to_sessions(make_lab: MakeLab, tmp_path: Path) -> None:
-    """Both sides begin the same epoch. The joining server then gets only the later transactions, and keeps its own."""
-    lab = make_lab(3)
+def split_in_one_epoch(lab: Lab, write_common, write_lost) -> tuple[InventoryHost, list[InventoryHost]]:
+    """The server that has the lost writes, which is down, and the others. Both sides begin the same epoch."""
     ahead, *kept = lab.founders
     with client(ahead) as session:
-        session.create("/common/value", makepath=True)
+        write_common(session)
     for host in kept:
         with client(host) as session:
             session.sync("/")
@@ -151,16 +145,144 @@ def test_writes_are_found_if_the_kept_side_gave_their_zxids_to_sessions(make_lab
 
     start([ahead, restored])
     with client(ahead) as session:
-        session.set("/common/value", b"lost")
-        session.create("/common/new")
+        write_lost(session)
     kill(lab, ahead.id)
     kill(lab, restored.id)
     copy_data(lab, behind, restored)
     start(kept)
+    return ahead, kept
+
+
+def salvage(lab: Lab, losing: InventoryHost, file: Path, *options: str) -> tuple[str, dict[str, Why]]:
+    command = ("salvage", "from", folders_of(losing), *options, "--out", str(file))
+    done = Zkprov(lab, file.parent / "runs")(*command, inventory="--connect" not in options).expect(0)
+    assert not list(file.parent.glob("*.kept-*")), "the copy of the running member is deleted"
+    with DeadLetterFile(file) as letters:
+        return " ".join(done.said.split()), {letter.path: letter.why for letter, _ in letters.letters()}
+
+
+def test_a_znode_that_the_kept_side_has_deleted_does_not_return(make_lab: MakeLab, tmp_path: Path) -> None:
+    """Its creation was the last common write, so no kept znode shows that it was common."""
+    lab = make_lab(3)
+    ahead, kept = split_in_one_epoch(
+        lab,
+        write_common=lambda session: session.create("/queue/done", makepath=True),
+        write_lost=lambda session: session.create("/queue/lost"),
+    )
+    with client(*kept) as session:
+        session.delete("/queue/done")
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    connect = ("--connect", str(kept[0].client))
+
+    said, without_logs = salvage(lab, ahead, tmp_path / "connected", *connect)
+    assert without_logs["/queue/done"] is Why.MAYBE_DELETED_KEPT
+    assert "--kept-disk DIR" in said
+
+    for name, options in {"advised": (*connect, "--kept-disk", folders_of(kept[0])), "default": ()}.items():
+        said, found = salvage(lab, ahead, tmp_path / name, *options)
+        assert found == {"/queue/lost": Why.CREATED_THERE}
+        assert "--kept-disk" not in said
+        assert "warning" not in said
+
+    copy_data(lab, kept[0], ahead)
+    start([ahead])
+    apply = ("salvage", "apply", "--only", "/", "--yes")
+    zkprov(*apply, str(tmp_path / "connected")).expect(3, "perhaps deleted")
+    zkprov(*apply, str(tmp_path / "default")).expect(0)
+    with client(*kept) as session:
+        session.sync("/")
+        assert session.get_children("/queue") == ["lost"]
+
+
+def test_a_creation_is_found_although_its_parent_changed_after_the_merge(make_lab: MakeLab, tmp_path: Path) -> None:
+    """The losing server still serves, so the kept side must be read from another one."""
+    lab = make_lab(3)
+    ahead, kept = split_in_one_epoch(
+        lab,
+        write_common=lambda session: session.create("/queue"),
+        write_lost=lambda session: session.create("/queue/lost"),
+    )
+    for _ in range(5):
+        with client(*kept):
+            pass
+    start([ahead])
+    with client(ahead) as session:
+        session.create("/queue/after")
+
+    _, found = salvage(lab, ahead, tmp_path / "default")
+    said, without_logs = salvage(lab, ahead, tmp_path / "connected", "--connect", str(kept[0].client))
+
+    assert found == {"/queue/lost": Why.CREATED_THERE}
+    assert not without_logs
+    assert "such as /queue/lost" in said
+
+
+def test_the_member_with_the_oldest_logs_is_read(make_lab: MakeLab, tmp_path: Path) -> None:
+    lab = make_lab(3)
+    ahead, (purged, whole) = split_in_one_epoch(
+        lab,
+        write_common=lambda session: session.create("/queue/done", makepath=True),
+        write_lost=lambda session: session.create("/queue/lost"),
+    )
+    with client(whole) as session:
+        session.delete("/queue/done")
+    with client(purged) as session:
+        session.sync("/")
+    kill(lab, purged.id)
+    old_logs = list(Path(purged.data_log_dir, "version-2").glob("log.*"))
+    start([purged])
+    with client(purged) as session:
+        session.create("/queue/later")
+    for log in old_logs:
+        log.unlink()
+
+    _, found = salvage(lab, ahead, tmp_path / "stranded")
+
+    assert found == {"/queue/lost": Why.CREATED_THERE}
+
+
+def test_the_logs_of_another_member_are_read_if_one_fails(make_lab: MakeLab, tmp_path: Path) -> None:
+    lab = make_lab(3)
+    ahead, kept, lost = lose_writes(lab)
+    first, second = kept
+
+    def move_logs(host: InventoryHost) -> None:
+        for log in Path(host.data_log_dir, "version-2").glob("log.*"):
+            log.rename(log.with_name(f"moved-{log.name}"))
+
+    with client(*kept) as session:
+        session.create("/kept")
+    myid = Path(first.data_dir, "myid")
+    myid.write_text("9\n")
+    said, _ = salvage(lab, ahead, tmp_path / "foreign")
+    assert f"has the data of server 9, not of server {first.id}" in said
+    myid.write_text(f"{first.id}\n")
+
+    move_logs(first)
+    said, found = salvage(lab, ahead, tmp_path / "one")
+    assert f"cannot read the logs of {first.name}" in said
+    assert "both logs have the same transactions" in said
+    assert found == dict.fromkeys(lost, Why.CREATED_THERE)
+
+    move_logs(second)
+    said, found = salvage(lab, ahead, tmp_path / "none")
+    assert "no log of a running member was read" in said
+    assert set(found) == set(lost)
+
+
+def test_writes_are_found_if_the_kept_side_gave_their_zxids_to_sessions(make_lab: MakeLab, tmp_path: Path) -> None:
+    """The joining server then gets only the later transactions, and keeps its own."""
+
+    def write_lost(session) -> None:
+        session.set("/common/value", b"lost")
+        session.create("/common/new")
+
+    lab = make_lab(3)
+    ahead, kept = split_in_one_epoch(lab, lambda session: session.create("/common/value", makepath=True), write_lost)
     for _ in range(5):
         with client(*kept):
             pass
 
-    for said, found in join_and_salvage(lab, ahead, behind, tmp_path):
+    for said, found in join_and_salvage(lab, ahead, kept[0], tmp_path):
         assert found == {"/common/value", "/common/new"}
         assert "its own log differs" not in said, "no snapshot was sent"

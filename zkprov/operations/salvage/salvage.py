@@ -25,15 +25,13 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.hosts import data_copy
 from zkprov.hosts.acts.backup import DiskFile
 from zkprov.hosts.host import Host
-from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
+from zkprov.model.errors import BadInput, InterruptedRun
 from zkprov.model.repair.dead_letter import SETTLED, Fate, Origin
-from zkprov.model.suggestion import STATUS
 from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.data_dir import DataFiles, find
 from zkprov.observe.host.server_logs import cut_by_leaders
-from zkprov.observe.live_tree import read_tree
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile, write
-from zkprov.operations.salvage.extract import Extraction, KeptSide, kept_of
+from zkprov.operations.salvage.extract import Extraction, KeptSide
 from zkprov.operations.salvage.replay import ReplayedLetter, Replayer, safe_to_write
 
 MOST_SHOWN = 1000
@@ -126,29 +124,6 @@ def _origin_of(extraction: Extraction, who: str) -> Origin:
         beside=tuple(files.name for files in extraction.beside),
         **msgspec.structs.asdict(extraction.counts),
     )
-
-
-def kept_folder(folder: Path, *, logs: bool) -> KeptSide:
-    """The kept side from a folder. Raises `BadInput`, with `logs` also if it has none: common writes would look stranded."""
-    files = find(folder)
-    if logs and not files.logs:
-        problem = "it has no transaction log, so the current content of the kept side is unknown"
-        remedy = "if its dataLogDir is another folder, name both: --kept DATADIR:LOGDIR"
-        raise BadInput(problem, place=files.name, remedy=remedy)
-    return kept_of(files)
-
-
-def kept_live(ensemble: Ensemble) -> KeptSide:
-    """The kept side from a running member. Raises `NotHealthyError` if none serves, `BadInput` if its tree is too large."""
-    endpoints = endpoints_of(ensemble.survey(clients=False))
-    if not endpoints:
-        raise NotHealthyError("no member of the kept side serves", place=ensemble.inventory.ensemble, remedy=STATUS)
-    client = ensemble.clients.connect(endpoints)
-    try:
-        tree, unread = read_tree(client, acls=ensemble.credentials.has_identity)
-    finally:
-        ensemble.servers.disconnect(client)
-    return KeptSide(ensemble.inventory.ensemble, tree, unread=tuple(unread))
 
 
 _DISK_ON_HOST = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]*):(/[^:]*)(?::(/[^:]*))?")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -24,6 +26,7 @@ from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.operations.salvage.extract import KeptSide
+    from zkprov.operations.salvage.salvage import SalvageDisks
 
 
 _say = partial(say, err=True)
@@ -100,7 +103,7 @@ def from_(args: SalvageFromArguments) -> None:
     of several servers if you have them.
 
     For a folder on a host of the inventory, write HOST:DATADIR or HOST:DATADIR:LOGDIR. zkprov copies it to FILE.disks/
-    first. Neither side is changed.
+    first. With an inventory, it also reads the logs of one running member. Neither side is changed.
     """
     from zkprov.engine.run.suggestions import suggestions_for
     from zkprov.ensemble.operator import operator_name
@@ -123,8 +126,7 @@ def from_(args: SalvageFromArguments) -> None:
     if (run or copies) and args.kept is not None:
         # the inventory was only for the copied disks, which are compared with the folder
         target = target._replace(selection=InventoryOptions())
-    kept_side = _read_kept_side(args.kept, target, logs=True)
-    with working("looking for stranded writes"):
+    with _kept_side_with_logs(args.kept, target, disks, paths.out) as kept_side, working("looking for stranded writes"):
         operator = operator_name(args.made_by)
         extraction = start_extraction(disks, kept_side, args.server_logs, _say)
         origin = write_stranded(extraction, paths.out, operator)
@@ -214,15 +216,43 @@ def _record_as_salvaged(paths: _SalvagePaths) -> None:
         )
 
 
+@contextmanager
+def _kept_side_with_logs(
+    folder: Path | None, target: TargetOptions, disks: SalvageDisks, out: Path
+) -> Iterator[KeptSide]:
+    """The data in the folder, or without one that of the running ensemble. A member's logs need an inventory."""
+    from msgspec.structs import replace
+
+    from zkprov.operations.salvage.kept_side import RunningSide, scratch_beside
+    from zkprov.reports.run.progress import showing_progress
+    from zkprov.terminal.line import working
+
+    if folder is not None:
+        yield _read_kept_side(folder, target, logs=True)
+        return
+
+    losing_ids = {disk.myid for disk in disks.lost if disk.myid is not None}
+    with scratch_beside(out) as scratch:
+        with ensemble_of(target) as ensemble:
+            with working("reading the kept side"):
+                _say(f"reading {ensemble.inventory.ensemble}")
+                running = RunningSide(ensemble, losing_ids)
+                kept_side = running.read_znodes()
+            if not target.connect:
+                with showing_progress("listing the files") as meters:
+                    kept_side = replace(kept_side, running=running.copy_disk(scratch, _say, meters))
+        yield kept_side
+
+
 def _read_kept_side(folder: Path | None, target: TargetOptions, *, logs: bool = False) -> KeptSide:
     """The data in the folder, or without one that of the running ensemble."""
-    from zkprov.operations.salvage.salvage import kept_folder, kept_live
+    from zkprov.operations.salvage.kept_side import RunningSide, kept_folder
     from zkprov.terminal.line import working
 
     if folder is None:
         with ensemble_of(target) as ensemble, working("reading the kept side"):
             _say(f"reading {ensemble.inventory.ensemble}")
-            return kept_live(ensemble)
+            return RunningSide(ensemble).read_znodes()
 
     if target.connect or target.selection.inventory or target.selection.ensemble:
         raise click.UsageError("for the kept side, use only one of a folder, --connect, and -i with -E")

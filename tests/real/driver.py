@@ -22,7 +22,7 @@ from typing import Any, Protocol
 import pytest
 import yaml
 from kazoo.client import KazooClient
-from kazoo.exceptions import KazooException
+from kazoo.exceptions import KazooException, NoNodeError
 
 from tests.pace import paced, patient
 from zkprov.inventory.super_user import hashed
@@ -264,8 +264,15 @@ def tree(session: KazooClient, root: str = "/") -> dict[str, tuple[Any, ...]]:
     rest = [root]
     while rest:
         path = rest.pop()
-        found[path] = session.get(path)
-        rest += [f"{path.rstrip('/')}/{child}" for child in session.get_children(path)]
+        try:
+            znode = session.get(path)
+            children = session.get_children(path)
+        except NoNodeError:
+            if path == root:
+                raise
+            continue  # the session of a stopped writer may expire at any moment
+        found[path] = znode
+        rest += [f"{path.rstrip('/')}/{child}" for child in children]
     return found
 
 

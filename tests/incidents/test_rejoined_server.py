@@ -217,6 +217,31 @@ def test_a_creation_is_found_although_its_parent_changed_after_the_merge(make_la
     assert "such as /queue/lost" in said
 
 
+def test_members_with_different_data_are_named(make_lab: MakeLab, tmp_path: Path) -> None:
+    """The losing disk has no id, so zkprov cannot leave out its server."""
+    lab = make_lab(3)
+    ahead, kept = split_in_one_epoch(
+        lab,
+        write_common=lambda session: session.create("/queue"),
+        write_lost=lambda session: session.create("/queue/lost"),
+    )
+    for _ in range(5):
+        with client(*kept):
+            pass
+    start([ahead])
+    with client(ahead) as session:
+        for _ in range(300):
+            session.set("/queue", b"")
+
+    said, found = salvage(lab, ahead, tmp_path / "known")
+    assert "serve different data" not in said
+    assert found == {"/queue/lost": Why.CREATED_THERE}
+
+    Path(ahead.data_dir, "myid").unlink()
+    said, _ = salvage(lab, ahead, tmp_path / "unknown")
+    assert "serve different data" in said
+
+
 def test_the_member_with_the_oldest_logs_is_read(make_lab: MakeLab, tmp_path: Path) -> None:
     lab = make_lab(3)
     ahead, (purged, whole) = split_in_one_epoch(

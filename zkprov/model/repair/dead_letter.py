@@ -19,7 +19,7 @@ class Kind(StrEnum):
 
 
 class Why(StrEnum):
-    """Why the kept side lacks a stranded write. All changes of one znode have the same value."""
+    """Why the kept side lacks a stranded write."""
 
     CREATED_THERE = "created only there"
     CHANGED_THERE = "changed only there"

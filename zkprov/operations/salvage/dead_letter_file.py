@@ -22,7 +22,7 @@ from zkprov.storage.data_tree import sum_of
 from zkprov.system.file_locks import try_lock
 
 FORMAT = 3
-"""Unlike format 2, it may have `Why.MAYBE_DELETED_KEPT`."""
+"""The format that zkprov writes. The reason `Why.MAYBE_DELETED_KEPT` needs at least format 3."""
 BLAKE2_FORMAT = 1
 """Its hashes are BLAKE2, which a machine in FIPS mode lacks. Later formats have SHA-256."""
 APPLICATION = 0x7A6B646C

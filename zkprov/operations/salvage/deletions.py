@@ -5,11 +5,18 @@ A znode that only the losing side has was created there, or deleted on the kept 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator, Sequence
 
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import Cover, DataFiles
-from zkprov.operations.salvage.divergence import Body, lacks_creation, nearest_ancestor, separate_parts
+from zkprov.operations.salvage.divergence import (
+    Body,
+    lacks_creation,
+    nearest_ancestor,
+    same_transaction,
+    separate_parts,
+)
 from zkprov.operations.salvage.switched_history import AFTER_ALL_ZXIDS, cover_of, ignore_flaw, received_snapshots
 from zkprov.storage.data_tree import Tree
 from zkprov.storage.tree_diff import is_own_path
@@ -41,6 +48,13 @@ class KeptDeletions:
                 self._add_deletions_since(final)
                 self._complete.append(range(_unbroken_since(files, cover), cover.last + 1))
 
+    def add_fence(self, backup: DataFiles, losing: DataFiles) -> None:
+        """`losing` was fenced just after this backup of the kept side. Unless they had merged, nothing later is common."""
+        for zxid, body in deque(data_dir.bodies(backup, ignore_flaw), maxlen=1):
+            _, losing_body = next(data_dir.bodies(losing, ignore_flaw, zxid - 1), (0, b""))
+            if not same_transaction(body, losing_body):
+                self._complete.append(range(zxid + 1, AFTER_ALL_ZXIDS))
+
     def _read_log(self, files: DataFiles, split: int) -> None:
         for txn in data_dir.transactions(files, ignore_flaw, split):
             deleted = [change.path for change in txn.changes if change.kind == "delete"]
@@ -65,7 +79,7 @@ class KeptDeletions:
         """The znode was deleted at this zxid, or later; 0 if no deletion is known."""
         return self._last.get(path, 0)
 
-    def may_be_unknown(self, path: bytes, created: int, losing: DataFiles, final: Tree) -> bool:
+    def may_have_deleted(self, path: bytes, created: int, losing: DataFiles, final: Tree) -> bool:
         """Whether the kept side may have had this znode, and deleted it, although `last_of` does not show that.
 
         `created`: the zxid of its creation in the history `losing`, which ends with the tree `final`
@@ -78,7 +92,7 @@ class KeptDeletions:
             self._separate[losing] = separate_parts(_log_since_last_snapshot(losing), final, self._kept)
         return not any(created in zxids for zxids in self._separate[losing])
 
-    def unexplained(self, losing: Tree, split: int) -> Iterator[bytes]:
+    def missing_without_deletion(self, losing: Tree, split: int) -> Iterator[bytes]:
         """The znodes from before the split that the kept side lacks, although no deletion is known."""
         for path in losing:
             if not self._is_missing(path) or is_own_path(path):
@@ -105,6 +119,9 @@ def _log_since_last_snapshot(files: DataFiles) -> Iterator[Body]:
 def _unbroken_since(files: DataFiles, cover: Cover) -> int:
     """The zxid from which the logs have each transaction up to their end."""
     first, _ = cover.stretches[-1]
+    preceding = max((zxid for zxid, _ in files.snapshots if zxid < first), default=0)
+    if preceding and cover.reaches(preceding, cover.last):
+        first = preceding + 1
     after_snapshots = [zxid + 1 for zxid, _ in received_snapshots(files, cover)]
     return max([first, *after_snapshots])
 

@@ -29,6 +29,7 @@ class Divergence(msgspec.Struct, frozen=True):
     `merged`: whether they have a common history again after that
     `clash`: a transaction that only the losing log has, if the logs have no common one before it; otherwise 0
     `compared_all`: whether the kept log has each transaction of the losing log up to `zxid`
+    `log_breaks_off`: whether the kept log has a gap after `zxid`, or ends there. They may then diverge later
     """
 
     zxid: int
@@ -37,6 +38,7 @@ class Divergence(msgspec.Struct, frozen=True):
     merged: bool = False
     clash: int = 0
     compared_all: bool = False
+    log_breaks_off: bool = False
 
 
 def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequence[int] = ()) -> Divergence:
@@ -55,6 +57,7 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequen
     common = 0
     different = 0
     first_skipped = 0
+    breaks_off = False
     previous_kept = 0
     while of_losing is not None and of_kept is not None:
         losing_zxid, losing_body = of_losing
@@ -73,6 +76,7 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequen
             previous_kept = kept_zxid
             of_losing = next(losing_log, None)
             of_kept = next(kept_log, None)
+            breaks_off = of_kept is None or not _is_next(common, of_kept[0], kept_snapshots)
         else:
             different = losing_zxid
             break
@@ -81,12 +85,29 @@ def by_logs(losing: Iterable[Body], kept: Iterable[Body], kept_snapshots: Sequen
         how = f"both logs have the same transactions up to {common:#x}"
         if different:
             how += ", then different ones"
-        return Divergence(common, sure=True, how=how, compared_all=not 0 < first_skipped < common)
+        compared_all = not 0 < first_skipped < common
+        return Divergence(common, sure=True, how=how, compared_all=compared_all, log_breaks_off=breaks_off)
     if not all(first_zxids):
         return Divergence(0, sure=False, how="one side has no log")
     if different and all(map(_begins_ensemble, first_zxids)):
         return Divergence(0, sure=True, how="both logs begin with a new ensemble", compared_all=True)
     return Divergence(0, sure=False, how="the logs have no transaction in common", clash=different)
+
+
+def best_of(logged: Sequence[Divergence]) -> Divergence:
+    """The result of several kept logs: the first split that one of them shows, otherwise the last common transaction."""
+    sure = [divergence for divergence in logged if divergence.sure]
+    exact = [divergence for divergence in sure if not divergence.log_breaks_off]
+    if exact:
+        best = min(exact, key=lambda divergence: divergence.zxid)
+    else:
+        best = max(sure, key=lambda divergence: divergence.zxid, default=Divergence(0, sure=False, how=""))
+    clash = min((divergence.clash for divergence in logged if divergence.clash), default=0)
+    return msgspec.structs.replace(best, clash=clash)
+
+
+def _is_next(previous: int, zxid: int, snapshots: Sequence[int]) -> bool:
+    return zxid == previous + 1 or _follows_directly(previous, zxid, snapshots)
 
 
 def _follows_directly(previous: int, zxid: int, snapshots: Sequence[int]) -> bool:
@@ -121,7 +142,9 @@ def same_transaction(one: bytes, other: bytes) -> bool:
     return one == other or one[:-size] == other[:-size] or one[:-size] == other or one == other[:-size]
 
 
-def by_trees(losing: Iterable[Body], losing_tree: Tree | None, kept: Tree, logged_clash: int = 0) -> Divergence:
+def by_trees(
+    losing: Iterable[Body], losing_tree: Tree | None, kept: Tree, logged: Divergence | None = None
+) -> Divergence:
     """Where the histories diverge, by the znodes of the kept side.
 
     The histories do not diverge before the last common transaction. But if the kept history lacks an earlier
@@ -129,11 +152,13 @@ def by_trees(losing: Iterable[Body], losing_tree: Tree | None, kept: Tree, logge
 
     `losing`: the log of the losing side, which is read to its end
     `losing_tree`: the tree that this log continues
-    `logged_clash`: see `Divergence.clash`
+    `logged`: what the kept logs show
     """
     common, lacking = _traces(losing, losing_tree, kept)
-    if logged_clash:
-        lacking.append(logged_clash)
+    if logged is not None:
+        common.append(logged.zxid)
+        if logged.clash:
+            lacking.append(logged.clash)
     clash = min(lacking, default=0)
 
     if clash and any(zxid > clash for zxid in common):

@@ -44,7 +44,9 @@ from zkprov.storage.tree_diff import is_own_path, text_of
 
 _KINDS = {kind.value: kind for kind in Kind}
 """Faster than `Kind(text)`, which matters with millions of writes."""
-_NOTE_ON_KEPT_LOGS = "to decide that, add a disk of the kept side whose logs reach back to the split: --kept-disk DIR"
+_NOTE_ON_KEPT_LOGS = (
+    "the kept side's logs since the split are incomplete; if a member or a backup has more of them, add --kept-disk DIR"
+)
 
 
 class KeptSide(msgspec.Struct, frozen=True):
@@ -52,6 +54,7 @@ class KeptSide(msgspec.Struct, frozen=True):
 
     `files`: None for a running ensemble
     `running`: a copy of a running member's data. Unlike `files`, it is not searched for stranded writes
+    `final_backups`: those that were made just before the losing side was fenced
     `unread`: paths that zkprov may not read
     """
 
@@ -59,8 +62,10 @@ class KeptSide(msgspec.Struct, frozen=True):
     tree: Tree
     files: DataFiles | None = None
     running: DataFiles | None = None
+    final_backups: tuple[DataFiles, ...] = ()
     unread: tuple[str, ...] = ()
     flaws: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 class Counts(msgspec.Struct):
@@ -154,6 +159,8 @@ class Extraction:
 
         say("reading the losing side")
         self._kept_deletions = KeptDeletions(kept.tree, self._kept_now, self.parting.zxid)
+        for backup in kept.final_backups:
+            self._kept_deletions.add_fence(backup, self.main)
         self.notes += [_note_without_log(files.name) for files in self.side if not files.logs]
         self._read_losing_side()
 
@@ -318,7 +325,7 @@ class Extraction:
         for number, letter in enumerate(self._unnumbered_letters(), 1):
             maybe_deleted += letter.why is Why.MAYBE_DELETED_KEPT
             yield msgspec.structs.replace(letter, number=number)
-        unexplained = list(self._kept_deletions.unexplained(self.tree, self._own.split))
+        unexplained = list(self._kept_deletions.missing_without_deletion(self.tree, self._own.split))
         self.notes += _notes_on_unknown_deletions(maybe_deleted, unexplained)
 
     def _unnumbered_letters(self) -> Iterator[DeadLetter]:
@@ -485,10 +492,13 @@ class Extraction:
         history = former.files if former else self.main
         tree = former.tree if former else self.tree
         final = tree.get(write.path)
-        created = final.czxid if final else source.zxid
-        if created <= split:
+        # The log may create the znode several times. A replay must not end between them.
+        creations = {final.czxid} if final else set()
+        if final is None or write.kind is Kind.CREATE:
+            creations.add(source.zxid)
+        if min(creations) <= split:
             return Why.DELETED_KEPT
-        if self._kept_deletions.may_be_unknown(write.path, created, history, tree):
+        if any(self._kept_deletions.may_have_deleted(write.path, zxid, history, tree) for zxid in creations):
             return Why.MAYBE_DELETED_KEPT
         return None
 
@@ -542,7 +552,7 @@ class Extraction:
 
 
 def _switches_of_kept(files: DataFiles) -> tuple[SwitchedHistory, ...]:
-    """The command that reads the kept side reports its flaws."""
+    """The former histories of a kept disk. Its flaws are not those of the losing side, so they are not reported."""
     return switched_histories(files, cover_of(files, ignore_flaw), ignore_flaw)
 
 
@@ -614,7 +624,7 @@ def _note_without_log(name: str) -> str:
 
 
 def _notes_on_unknown_deletions(maybe_deleted: int, unexplained: Sequence[bytes]) -> list[str]:
-    """`maybe_deleted`: how many writes are conflicts for that reason. `unexplained`: see `KeptDeletions`."""
+    """`maybe_deleted`: how many writes are conflicts for that reason. `unexplained`: znodes that are missing there."""
     notes = []
     if maybe_deleted:
         notes.append(

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import tempfile
-from collections.abc import Callable, Iterator, Set
+from collections.abc import Callable, Iterator, Sequence, Set
+from itertools import combinations
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.digest_comparison import Agreement, compare_digests
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
@@ -18,6 +20,7 @@ from zkprov.hosts import data_copy
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import STATUS
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.observe.host.data_dir import LOG, DataFiles, find
 from zkprov.observe.live_tree import read_tree
 from zkprov.operations.salvage.extract import KeptSide, kept_of
@@ -55,6 +58,7 @@ class RunningSide:
         self._endpoints = endpoints_of(survey, losing_ids) or endpoints_of(survey)
         if not self._endpoints:
             raise NotHealthyError("no member of the kept side serves", place=ensemble.inventory.ensemble, remedy=STATUS)
+        self._members = [facts for facts in self._topology.members if facts.serving and facts.client in self._endpoints]
 
     def read_znodes(self) -> KeptSide:
         """Raises `BadInput` if there are too many, `NotHealthyError` if the members do not answer."""
@@ -64,16 +68,15 @@ class RunningSide:
             tree, unread = read_tree(client, acls=ensemble.credentials.has_identity)
         finally:
             ensemble.servers.disconnect(client)
-        return KeptSide(ensemble.inventory.ensemble, tree, unread=tuple(unread))
+        return KeptSide(ensemble.inventory.ensemble, tree, unread=tuple(unread), notes=_notes_on_digests(self._members))
 
     def copy_disk(self, into: Path, say: Callable[[str], None], meters: Meters = UNREAD) -> DataFiles | None:
         """Copy the data of the member with the oldest logs. None if no member's can be read, which `say` reports.
 
         Call this after `read_znodes`, so that the logs have each deletion that the znodes show.
         """
-        members = [facts for facts in self._topology.members if facts.serving and facts.client in self._endpoints]
         disks = []
-        for facts in members:
+        for facts in self._members:
             host = self._ensemble.inventory.host(facts.name)
             if host is not None and not host.is_pod:
                 with _warning_if_unread(host.name, say):
@@ -94,6 +97,16 @@ class RunningSide:
         if not first_zxids:
             raise BadInput(f"{host.data_log_dir} has no transaction log")
         return _MemberDisk(HostDisk(host.name, host.data_dir, log_dir), server_id, min(first_zxids))
+
+
+def _notes_on_digests(members: Sequence[ServerFacts]) -> tuple[str, ...]:
+    """A note if two members have different data. Then one of them may serve the stranded writes."""
+    for one, other in combinations(members, 2):
+        comparison = compare_digests(one, other)
+        if comparison is not None and comparison.agreement is Agreement.DIFFERENT:
+            problem = f"{one.name} and {other.name} serve different data, so writes may be missed"
+            return (f"{problem}; name the disks of all losing servers, or a kept server's data with --kept DIR",)
+    return ()
 
 
 def _files_of(member: _MemberDisk, copy: Path) -> DataFiles:

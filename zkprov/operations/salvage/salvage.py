@@ -72,22 +72,22 @@ def find_disks(
 
     lost = [files_in(folder) for folder in dict.fromkeys(sources)]
     kept = [files_in(folder) for folder in dict.fromkeys(beside)]
-    _check_one_disk_for_each_server([*lost, *kept])
+    _check_one_disk_for_each_losing_server(lost, kept)
     return SalvageDisks(lost, kept)
 
 
-def _check_one_disk_for_each_server(disks: Sequence[DataFiles]) -> None:
-    names: dict[int, str] = {}
-    for disk in disks:
-        if disk.myid is None:
-            continue
+def _check_one_disk_for_each_losing_server(lost: Sequence[DataFiles], kept: Sequence[DataFiles]) -> None:
+    """A kept server may have several, such as backups with different logs."""
+    names: dict[int | None, str] = {}
+    for disk in (*lost, *kept):
         if disk.myid in names:
             raise BadInput(
                 f"{names[disk.myid]} and {disk.name} are both data of server {disk.myid}",
                 place="FROM",
                 remedy="name only one of them: as FROM for the losing side, with --kept-disk for the kept side",
             )
-        names[disk.myid] = disk.name
+        if disk.myid is not None and disk in lost:
+            names[disk.myid] = disk.name
 
 
 def write_stranded(extraction: Extraction, out: Path, who: str) -> Origin:
@@ -96,17 +96,26 @@ def write_stranded(extraction: Extraction, out: Path, who: str) -> Origin:
 
 
 def start_extraction(
-    disks: SalvageDisks, kept: KeptSide, server_logs: Sequence[Path], say: Callable[[str], None]
+    disks: SalvageDisks,
+    kept: KeptSide,
+    server_logs: Sequence[Path],
+    say: Callable[[str], None],
+    of_heal: Sequence[Path] = (),
 ) -> Extraction:
-    """Compare the histories. `server_logs`: text logs in which leaders report truncations. Raises as `Extraction`."""
+    """Compare the histories. `server_logs`: text logs in which leaders report truncations. Raises as `Extraction`.
+
+    `of_heal`: the kept disks that are backups of the repair
+    """
     cuts = [cut for log in server_logs for cut in cut_by_leaders(log)]
+    final_backups = tuple(files for files in disks.kept if Path(files.name) in of_heal)
+    kept = msgspec.structs.replace(kept, final_backups=final_backups)
     return Extraction(disks.lost, kept, say, beside=disks.kept, cuts=cuts)
 
 
 def _origin_of(extraction: Extraction, who: str) -> Origin:
     """Call this after the last write was extracted."""
     kept = extraction.kept
-    notes = list(extraction.notes)
+    notes = [*kept.notes, *extraction.notes]
     if kept.unread:
         notes.append(f"{len(kept.unread)} znodes of the kept side cannot be read, so they are treated as different")
     return Origin(

@@ -14,6 +14,7 @@ from __future__ import annotations
 import heapq
 import os
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,6 +28,7 @@ from zkprov.observe.host.data_dir import Cover, CoverRecorder, DataFiles, Flawed
 from zkprov.operations.salvage.divergence import (
     Body,
     Divergence,
+    best_of,
     by_logs,
     by_trees,
     contradicts,
@@ -170,7 +172,7 @@ class LosingDisk(NamedTuple):
 
 
 def find_divergence(losing: LosingDisk, kept: Tree, kept_logs: Sequence[DataFiles], flawed: Flawed) -> Divergence:
-    """Where the history of a losing disk diverges from the kept one: by the longest kept log, otherwise by the kept tree.
+    """Where the history of a losing disk diverges from the kept one: by the kept logs, and by the kept tree.
 
     After a merge, both have common transactions again. These do not show that the histories were equal before.
     """
@@ -178,21 +180,16 @@ def find_divergence(losing: LosingDisk, kept: Tree, kept_logs: Sequence[DataFile
     stretches = losing.cover.stretches
     log_begin = stretches[0][0] if stretches else 0
 
-    divergence = Divergence(0, sure=False, how="")
-    clash = 0
-    for files in sorted(kept_logs, key=_first_zxid):
-        snapshots = [zxid for zxid, _ in files.snapshots]
-        divergence = by_logs(data_dir.bodies(main, flawed), data_dir.bodies(files, ignore_flaw), snapshots)
-        if not divergence.sure:
-            clash = clash or divergence.clash
-            continue
-        if divergence.compared_all and data_dir.logs_begin_with_ensemble(main):
-            return divergence
-        break
-
-    of_trees = _divergence_by_trees(main, log_begin, kept, clash, flawed)
-    if not divergence.sure or (of_trees.merged and of_trees.zxid < divergence.zxid):
+    logged = best_of([_divergence_by_log(main, files, flawed) for files in kept_logs])
+    of_trees = _divergence_by_trees(main, log_begin, kept, logged, flawed)
+    shows_earlier_split = of_trees.merged and of_trees.zxid < logged.zxid
+    shows_later_split = logged.log_breaks_off and of_trees.zxid > logged.zxid
+    if not logged.sure or shows_earlier_split or shows_later_split:
         divergence = of_trees
+    elif logged.compared_all and data_dir.logs_begin_with_ensemble(main):
+        return logged
+    else:
+        divergence = logged
 
     if _was_truncated_before_its_logs(losing):
         before_merge = by_trees((), _tree_that_log_continues(main, log_begin, flawed), kept)
@@ -216,9 +213,17 @@ def _was_truncated_before_its_logs(losing: LosingDisk) -> bool:
     return first == last and _ends_without_zeros(oldest_log)
 
 
-def _divergence_by_trees(main: DataFiles, log_begin: int, kept: Tree, clash: int, flawed: Flawed) -> Divergence:
+def _divergence_by_log(main: DataFiles, kept: DataFiles, flawed: Flawed) -> Divergence:
+    snapshots = [zxid for zxid, _ in kept.snapshots]
+    return by_logs(data_dir.bodies(main, flawed), data_dir.bodies(kept, ignore_flaw), snapshots)
+
+
+def _divergence_by_trees(main: DataFiles, log_begin: int, kept: Tree, logged: Divergence, flawed: Flawed) -> Divergence:
     base = _tree_that_log_continues(main, log_begin, flawed)
-    divergence = by_trees(data_dir.bodies(main, flawed), base, kept, clash)
+    log = data_dir.bodies(main, flawed)
+    if logged.sure and not logged.log_breaks_off:
+        log = takewhile(lambda body: body[0] <= logged.zxid, log)  # only an earlier split is left to find
+    divergence = by_trees(log, base, kept, logged)
     if not divergence.zxid and data_dir.logs_begin_with_ensemble(main):
         return msgspec.structs.replace(divergence, how=f"{divergence.how}: treated as without a common history")
     return divergence

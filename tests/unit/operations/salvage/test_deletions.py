@@ -17,8 +17,10 @@ from tests.support import zookeeper_files as zk
 from tests.unit.operations.salvage.test_extract import COMMON, E1, E2, E3, ROOT, P, bodies
 from tests.unit.operations.salvage.test_rejoining import disk, is_replayed, kept_side
 from tests.unit.operations.salvage.test_switched_history import STOOD, letters_of
+from zkprov.model.errors import BadInput
 from zkprov.model.repair.dead_letter import Kind, Why
 from zkprov.operations.salvage.extract import KeptSide, kept_of
+from zkprov.operations.salvage.salvage import SalvageDisks, find_disks, start_extraction
 from zkprov.storage.data_tree import NO_ACL, STAT, Tree
 
 PATHS = ("/a", "/b", "/c", "/a/x", "/a/y", "/b/x")
@@ -146,6 +148,7 @@ def check(sides, made, letters, seed):
     deleted = {path for path, stat in only_there.items() if (path, stat["ctime"]) in kept.created}
     recreated = {x.path for x in letters if x.kind in (Kind.CREATE, Kind.STOOD) and is_replayed(x)}
     assert not recreated & deleted, seed
+    assert not {(x.path, x.time) for x in letters if x.kind is Kind.CREATE and is_replayed(x)} & kept.created, seed
 
     stranded = set(only_there) - deleted - kept.deleted
     is_noted = any("may be stranded" in note for note in made.notes)
@@ -185,6 +188,103 @@ def test_generated_splits_that_end_with_a_snapshot(tmp_path: Path, epochs: str, 
         made, letters = salvage(folder, chance, files, kept, kept_logs)
 
         check(sides, made, letters, seed)
+
+
+def play(server, first, *writes):
+    for number, write in enumerate(writes):
+        kind, _, path = write.partition(" ")
+        server.apply(kind, path, first + number, time=len(server.log) + (first >> 22))
+
+
+def replayed(folder, losing, kept, running=None, backup=None):
+    """The writes that `apply` would replay. `backup`: that of `heal`."""
+    tree = kept_of(kept.whole_disk(folder / "kept")).tree
+    tree.zxid = 0
+    disks = SalvageDisks(lost=[losing.whole_disk(folder / "losing")], kept=[backup] if backup else [])
+    of_heal = [Path(files.name) for files in disks.kept]
+    made = start_extraction(disks, KeptSide("kept", tree, running=running), (), lambda _: None, of_heal)
+    return [f"{x.kind} {x.path}" for x in made.letters() if is_replayed(x)]
+
+
+LOST_WRITES = ["set /a", "delete /b", "create /c"]
+
+
+def sides_after_lost_writes():
+    kept = Server()
+    play(kept, E1 + 1, "session", "create /a", "create /b", "set /a", "create /mark")
+    losing = copy.deepcopy(kept)
+    play(losing, E2 + 1, *LOST_WRITES)
+    play(kept, E2 + 1, "session", "session", "session")
+    return Sides(losing, kept)
+
+
+@pytest.mark.parametrize("member", ["purged", "lagged", "of the losing side"])
+def test_logs_that_lack_the_split_do_not_hide_it(tmp_path: Path, member: str) -> None:
+    """Since the merge, the sides have only opened sessions, which no znode shows."""
+    losing, kept = sides_after_lost_writes()
+    for server in (losing, kept):
+        play(server, E2 + 4, "session", "session")
+    snapshot = {E2 + 3: kept.trees[-3]}
+    if member == "of the losing side":
+        running = losing.whole_disk(tmp_path / "member")
+    elif member == "purged":
+        running = disk(tmp_path / "member", [kept.log[-2:]], snapshot)
+    else:
+        running = disk(tmp_path / "member", [kept.log[:2], kept.log[-2:]], {0: ROOT, **snapshot})
+
+    assert replayed(tmp_path, losing, kept, running) == LOST_WRITES
+
+
+@pytest.mark.parametrize("with_backup", [False, True])
+def test_a_gap_in_a_kept_log_is_not_the_split(tmp_path: Path, with_backup: bool) -> None:
+    losing, kept = sides_after_lost_writes()
+    running = disk(tmp_path / "member", [kept.log[:2], kept.log[-1:]], {0: ROOT, E2 + 2: kept.trees[-2]})
+    backup = kept.whole_disk(tmp_path / "backup") if with_backup else None
+
+    assert replayed(tmp_path, losing, kept, running, backup) == LOST_WRITES
+
+
+@pytest.mark.parametrize("evidence", ["the backup of heal", "a restored member"])
+def test_creations_are_replayed_although_their_parent_has_changed_since(tmp_path: Path, evidence: str) -> None:
+    kept = Server()
+    play(kept, E1 + 1, "create /a", "create /mark")
+    losing = copy.deepcopy(kept)
+    play(losing, E2 + 1, "create /a/x", "create /a/y")
+    running = None
+    backup = None
+    if evidence == "the backup of heal":
+        play(kept, E1 + 3, "session")
+        backup = kept.whole_disk(tmp_path / "backup")
+    play(kept, E3 + 1, "create /a/later")
+    if evidence == "a restored member":
+        running = disk(tmp_path / "member", [kept.log[-1:]], {E1 + 2: kept.trees[1]})
+
+    assert replayed(tmp_path, losing, kept, running, backup) == ["create /a/x", "create /a/y"]
+
+
+def test_after_the_backup_of_merged_sides_a_creation_may_be_common(tmp_path: Path) -> None:
+    losing, kept = sides_after_lost_writes()
+    for server in (losing, kept):
+        play(server, E2 + 4, "session")
+    backup = kept.whole_disk(tmp_path / "backup")
+    for server in (losing, kept):
+        play(server, E2 + 5, "create /job")
+    play(kept, E3 + 1, "delete /job")
+
+    assert replayed(tmp_path, losing, kept, backup=backup) == LOST_WRITES
+
+
+def test_a_kept_server_may_have_several_disks(tmp_path: Path) -> None:
+    """The note advises a further disk, and `heal` has a backup of each kept server already."""
+    for name, myid in {"lost": 4, "lost too": 4, "backup": 1, "older": 1}.items():
+        disk(tmp_path / name, [COMMON], {0: ROOT}, myid=myid)
+    kept = [tmp_path / "backup", tmp_path / "older"]
+
+    assert len(find_disks([tmp_path / "lost"], tmp_path / "out", kept).kept) == 2
+    with pytest.raises(BadInput, match="both data of server 4"):
+        find_disks([tmp_path / "lost"], tmp_path / "out", [tmp_path / "lost too"])
+    with pytest.raises(BadInput, match="both data of server 4"):
+        find_disks([tmp_path / "lost", tmp_path / "lost too"], tmp_path / "out")
 
 
 def test_without_kept_logs_only_a_creation_between_stranded_writes_is_replayed(tmp_path: Path) -> None:

@@ -128,7 +128,7 @@ def from_(args: SalvageFromArguments) -> None:
         target = target._replace(selection=InventoryOptions())
     with _kept_side_with_logs(args.kept, target, disks, paths.out) as kept_side, working("looking for stranded writes"):
         operator = operator_name(args.made_by)
-        extraction = start_extraction(disks, kept_side, args.server_logs, _say)
+        extraction = start_extraction(disks, kept_side, args.server_logs, _say, of_heal=paths.of_heal)
         origin = write_stranded(extraction, paths.out, operator)
 
     _record_as_salvaged(paths)
@@ -137,11 +137,15 @@ def from_(args: SalvageFromArguments) -> None:
 
 
 class _SalvagePaths(NamedTuple):
-    """The data folders of the losing side, those of the kept side from before the repair, and the file to write."""
+    """The data folders of the losing side, those of the kept side from before the repair, and the file to write.
+
+    `of_heal`: those of `kept` that are backups of the repair
+    """
 
     lost: tuple[Path, ...]
     kept: tuple[Path, ...]
     out: Path
+    of_heal: tuple[Path, ...] = ()
 
 
 def _typed_paths(args: SalvageFromArguments) -> _SalvagePaths:
@@ -165,7 +169,7 @@ def _paths_of_run(run: str, args: SalvageFromArguments) -> _SalvagePaths:
 
     lost = tuple(Path(disk.source) for disk in moved.side.disks)
     kept = tuple(Path(disk.source) for disk in moved.kept)
-    return _SalvagePaths(lost=lost, kept=kept + args.kept_disks, out=args.out or Path(moved.side.file))
+    return _SalvagePaths(lost=lost, kept=kept + args.kept_disks, out=args.out or Path(moved.side.file), of_heal=kept)
 
 
 def _copy_from_hosts(paths: _SalvagePaths, target: TargetOptions) -> dict[Path, Path]:

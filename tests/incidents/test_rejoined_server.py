@@ -194,9 +194,8 @@ def test_a_znode_that_the_kept_side_has_deleted_does_not_return(make_lab: MakeLa
         assert session.get_children("/queue") == ["lost"]
 
 
-def test_a_creation_is_found_although_its_parent_changed_after_the_merge(make_lab: MakeLab, tmp_path: Path) -> None:
-    """The losing server still serves, so the kept side must be read from another one."""
-    lab = make_lab(3)
+def merge_with_a_lost_creation(lab: Lab) -> tuple[InventoryHost, list[InventoryHost]]:
+    """The server that still serves /queue/lost, and the others."""
     ahead, kept = split_in_one_epoch(
         lab,
         write_common=lambda session: session.create("/queue"),
@@ -206,6 +205,22 @@ def test_a_creation_is_found_although_its_parent_changed_after_the_merge(make_la
         with client(*kept):
             pass
     start([ahead])
+    return ahead, kept
+
+
+def test_a_disk_is_not_compared_with_its_own_server(make_lab: MakeLab, tmp_path: Path) -> None:
+    """A session picks one of its servers at random."""
+    lab = make_lab(3)
+    ahead, _ = merge_with_a_lost_creation(lab)
+
+    for _ in range(10):
+        Zkprov(lab, tmp_path / "runs")("salvage", "compare", folders_of(ahead)).expect(4, "/queue/lost")
+
+
+def test_a_creation_is_found_although_its_parent_changed_after_the_merge(make_lab: MakeLab, tmp_path: Path) -> None:
+    """The losing server still serves, so the kept side must be read from another one."""
+    lab = make_lab(3)
+    ahead, kept = merge_with_a_lost_creation(lab)
     with client(ahead) as session:
         session.create("/queue/after")
 
@@ -220,15 +235,7 @@ def test_a_creation_is_found_although_its_parent_changed_after_the_merge(make_la
 def test_members_with_different_data_are_named(make_lab: MakeLab, tmp_path: Path) -> None:
     """The losing disk has no id, so zkprov cannot leave out its server."""
     lab = make_lab(3)
-    ahead, kept = split_in_one_epoch(
-        lab,
-        write_common=lambda session: session.create("/queue"),
-        write_lost=lambda session: session.create("/queue/lost"),
-    )
-    for _ in range(5):
-        with client(*kept):
-            pass
-    start([ahead])
+    ahead, _ = merge_with_a_lost_creation(lab)
     with client(ahead) as session:
         for _ in range(300):
             session.set("/queue", b"")

@@ -104,8 +104,8 @@ def _notes_on_digests(members: Sequence[ServerFacts]) -> tuple[str, ...]:
     for one, other in combinations(members, 2):
         comparison = compare_digests(one, other)
         if comparison is not None and comparison.agreement is Agreement.DIFFERENT:
-            problem = f"{one.name} and {other.name} serve different data, so writes may be missed"
-            return (f"{problem}; name the disks of all losing servers, or a kept server's data with --kept DIR",)
+            problem = f"{one.name} and {other.name} serve different data, so stranded writes may be missed"
+            return (f"{problem}; compare with the data folder of a kept server instead",)
     return ()
 
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -25,8 +24,8 @@ from zkprov.model.text.shell import shell_command
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
+    from zkprov.observe.host.data_dir import DataFiles
     from zkprov.operations.salvage.extract import KeptSide
-    from zkprov.operations.salvage.salvage import SalvageDisks
 
 
 _say = partial(say, err=True)
@@ -108,6 +107,7 @@ def from_(args: SalvageFromArguments) -> None:
     from zkprov.engine.run.suggestions import suggestions_for
     from zkprov.ensemble.operator import operator_name
     from zkprov.operations.heal.set_aside_disks import run_named
+    from zkprov.operations.salvage.kept_side import scratch_beside
     from zkprov.operations.salvage.salvage import check_can_be_created, find_disks, start_extraction, write_stranded
     from zkprov.reports.salvage import SalvageDocument, show_salvaged
     from zkprov.terminal.line import working
@@ -126,10 +126,12 @@ def from_(args: SalvageFromArguments) -> None:
     if (run or copies) and args.kept is not None:
         # the inventory was only for the copied disks, which are compared with the folder
         target = target._replace(selection=InventoryOptions())
-    with _kept_side_with_logs(args.kept, target, disks, paths.out) as kept_side, working("looking for stranded writes"):
-        operator = operator_name(args.made_by)
-        extraction = start_extraction(disks, kept_side, args.server_logs, _say, of_heal=paths.of_heal)
-        origin = write_stranded(extraction, paths.out, operator)
+    with scratch_beside(paths.out) as scratch:
+        kept_side = _read_kept_side(args.kept, target, disks.lost, scratch)
+        with working("looking for stranded writes"):
+            operator = operator_name(args.made_by)
+            extraction = start_extraction(disks, kept_side, args.server_logs, _say, of_heal=paths.of_heal)
+            origin = write_stranded(extraction, paths.out, operator)
 
     _record_as_salvaged(paths)
     document = SalvageDocument("from", str(paths.out), origin)
@@ -220,49 +222,36 @@ def _record_as_salvaged(paths: _SalvagePaths) -> None:
         )
 
 
-@contextmanager
-def _kept_side_with_logs(
-    folder: Path | None, target: TargetOptions, disks: SalvageDisks, out: Path
-) -> Iterator[KeptSide]:
-    """The data in the folder, or without one that of the running ensemble. A member's logs need an inventory."""
+def _read_kept_side(
+    folder: Path | None, target: TargetOptions, lost: Sequence[DataFiles], scratch: Path | None = None
+) -> KeptSide:
+    """The data in the folder, or without one that of the running ensemble.
+
+    `lost`: the disks that it is compared with
+    `scratch`: a folder for the copy of a running member's data; None if no logs are needed
+    """
     from msgspec.structs import replace
 
-    from zkprov.operations.salvage.kept_side import RunningSide, scratch_beside
+    from zkprov.operations.salvage.kept_side import RunningSide, kept_folder
     from zkprov.reports.run.progress import showing_progress
     from zkprov.terminal.line import working
 
     if folder is not None:
-        yield _read_kept_side(folder, target, logs=True)
-        return
+        if target.connect or target.selection.inventory or target.selection.ensemble:
+            raise click.UsageError("for the kept side, use only one of a folder, --connect, and -i with -E")
+        _say(f"reading {folder}")
+        with working("reading the kept side"):
+            return kept_folder(folder, logs=scratch is not None)
 
-    losing_ids = {disk.myid for disk in disks.lost if disk.myid is not None}
-    with scratch_beside(out) as scratch:
-        with ensemble_of(target) as ensemble:
-            with working("reading the kept side"):
-                _say(f"reading {ensemble.inventory.ensemble}")
-                running = RunningSide(ensemble, losing_ids)
-                kept_side = running.read_znodes()
-            if not target.connect:
-                with showing_progress("listing the files") as meters:
-                    kept_side = replace(kept_side, running=running.copy_disk(scratch, _say, meters))
-        yield kept_side
-
-
-def _read_kept_side(folder: Path | None, target: TargetOptions, *, logs: bool = False) -> KeptSide:
-    """The data in the folder, or without one that of the running ensemble."""
-    from zkprov.operations.salvage.kept_side import RunningSide, kept_folder
-    from zkprov.terminal.line import working
-
-    if folder is None:
-        with ensemble_of(target) as ensemble, working("reading the kept side"):
+    with ensemble_of(target) as ensemble:
+        with working("reading the kept side"):
             _say(f"reading {ensemble.inventory.ensemble}")
-            return RunningSide(ensemble).read_znodes()
-
-    if target.connect or target.selection.inventory or target.selection.ensemble:
-        raise click.UsageError("for the kept side, use only one of a folder, --connect, and -i with -E")
-    _say(f"reading {folder}")
-    with working("reading the kept side"):
-        return kept_folder(folder, logs=logs)
+            running = RunningSide(ensemble, losing_ids={disk.myid for disk in lost if disk.myid is not None})
+            kept_side = running.read_znodes()
+        if scratch is None or target.connect:
+            return kept_side
+        with showing_progress("listing the files") as meters:
+            return replace(kept_side, running=running.copy_disk(scratch, _say, meters))
 
 
 class SalvageCompareArguments(NamedTuple):
@@ -293,7 +282,7 @@ def compare(args: SalvageCompareArguments) -> None:
 
     files = find(args.here)
     flaws = Flaws()
-    kept = _read_kept_side(args.there, args.target)
+    kept = _read_kept_side(args.there, args.target, [files])
     _say(f"reading {files.name}")
     with working("reading the data"):
         tree = load(files, flaws)
@@ -301,7 +290,7 @@ def compare(args: SalvageCompareArguments) -> None:
     here = ComparedTree(files.name, len(tree), tree.zxid)
     there = ComparedTree(kept.name, len(kept.tree), kept.tree.zxid)
     unread = (f"{path}: zkprov may not read it, so it counts as different" for path in kept.unread)
-    notes = (*flaws.lines(), *kept.flaws, *unread)
+    notes = (*flaws.lines(), *kept.flaws, *kept.notes, *unread)
     document = comparison_document(here, there, differences(tree, kept.tree), limit=args.limit, flaws=notes)
     print_document(document, args.output, show_differences)
     exit_with(ExitCode.DONE if document.same else ExitCode.NOT_HEALTHY)

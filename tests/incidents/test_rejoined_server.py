@@ -228,8 +228,8 @@ def test_a_creation_is_found_although_its_parent_changed_after_the_merge(make_la
     said, without_logs = salvage(lab, ahead, tmp_path / "connected", "--connect", str(kept[0].client))
 
     assert found == {"/queue/lost": Why.CREATED_THERE}
-    assert not without_logs
-    assert "such as /queue/lost" in said
+    assert without_logs == {"/queue/lost": Why.MAYBE_DELETED_KEPT}
+    assert "--kept-disk DIR" in said
 
 
 def test_members_with_different_data_are_named(make_lab: MakeLab, tmp_path: Path) -> None:

@@ -338,6 +338,14 @@ def starting_tree(
     return StartingTree(Tree.founded(), 0) if fits(0) and logs_begin_with_ensemble(files) else None
 
 
+def written_data(files: DataFiles, start: StartingTree, flawed: Flawed) -> Iterator[tuple[bytes, bytes | None]]:
+    """The path and data of each znode in the snapshot of `start`, and then of each write in the logs after it."""
+    if start.path:
+        yield from ((node.path, node.data) for node, _ in nodes_of(start.path))
+    for txn in transactions(files, flawed, start.zxid):
+        yield from ((change.path, change.data) for change in txn.changes if change.kind in ("create", "set"))
+
+
 def load(files: DataFiles, flawed: Flawed) -> Tree:
     """The tree as ZooKeeper would load it from this disk. Raises `BadInput` if there
     is nothing intact to start from.

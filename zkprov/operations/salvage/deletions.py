@@ -18,7 +18,7 @@ from zkprov.operations.salvage.divergence import (
     separate_parts,
 )
 from zkprov.operations.salvage.switched_history import AFTER_ALL_ZXIDS, cover_of, ignore_flaw, received_snapshots
-from zkprov.storage.data_tree import Tree
+from zkprov.storage.data_tree import Tree, Znode
 from zkprov.storage.tree_diff import is_own_path
 
 
@@ -92,7 +92,7 @@ class KeptDeletions:
             self._separate[losing] = separate_parts(_log_since_last_snapshot(losing), final, self._kept)
         return not any(created in zxids for zxids in self._separate[losing])
 
-    def missing_without_deletion(self, losing: Tree, split: int) -> Iterator[bytes]:
+    def missing_without_deletion(self, losing: Tree, split: int) -> Iterator[tuple[bytes, Znode]]:
         """The znodes from before the split that the kept side lacks, although no deletion is known."""
         for path in losing:
             if not self._is_missing(path) or is_own_path(path):
@@ -101,7 +101,7 @@ class KeptDeletions:
             if node is None or node.ephemeral or node.mzxid > split:
                 continue
             if self.last_of(path) < node.czxid:
-                yield path
+                yield path, node
 
 
 def _last_change(tree: Tree) -> int:

@@ -45,7 +45,8 @@ from zkprov.storage.tree_diff import is_own_path, text_of
 _KINDS = {kind.value: kind for kind in Kind}
 """Faster than `Kind(text)`, which matters with millions of writes."""
 _NOTE_ON_KEPT_LOGS = (
-    "the kept side's logs since the split are incomplete; if a member or a backup has more of them, add --kept-disk DIR"
+    "some writes are conflicts only because the kept side may have deleted their znodes; "
+    "if a member or a backup has more of its logs since the split, add --kept-disk DIR"
 )
 
 
@@ -321,12 +322,12 @@ class Extraction:
     def letters(self) -> Iterator[DeadLetter]:
         """All stranded writes in order. `counts` and `flaws` are complete only after the last one."""
         self._say("writing what the kept side does not have")
-        maybe_deleted = 0
-        for number, letter in enumerate(self._unnumbered_letters(), 1):
-            maybe_deleted += letter.why is Why.MAYBE_DELETED_KEPT
+        has_unknown_deletions = False
+        for number, letter in enumerate(self._with_older_znodes(self._unnumbered_letters()), 1):
+            has_unknown_deletions |= letter.why is Why.MAYBE_DELETED_KEPT
             yield msgspec.structs.replace(letter, number=number)
-        unexplained = list(self._kept_deletions.missing_without_deletion(self.tree, self._own.split))
-        self.notes += _notes_on_unknown_deletions(maybe_deleted, unexplained)
+        if has_unknown_deletions:
+            self.notes.append(_NOTE_ON_KEPT_LOGS)
 
     def _unnumbered_letters(self) -> Iterator[DeadLetter]:
         """The writes of the logs, with those of the snapshot at its zxid. Those of other snapshots come last."""
@@ -361,6 +362,39 @@ class Extraction:
                 continue
             if letter := self._letter_of_node(node, acl or OPEN, doubt):
                 yield letter
+
+    def _with_older_znodes(self, letters: Iterator[DeadLetter]) -> Iterator[DeadLetter]:
+        """`letters`, and then the other znodes that the kept side lacks, unless it is known to have deleted them.
+
+        They seem older than the split, but a merge can hide an earlier one. They are then stranded.
+        """
+        older = self._kept_deletions.missing_without_deletion(self.tree, self._own.split)
+        missing = {text_of(path): node for path, node in older}
+        for letter in letters:
+            if letter.path in missing and missing[letter.path].mzxid == letter.zxid:
+                del missing[letter.path]
+            yield letter
+        if missing:
+            yield from self._letters_of_znodes(missing)
+
+    def _letters_of_znodes(self, missing: dict[str, Znode]) -> Iterator[DeadLetter]:
+        """A conflict for each of these znodes of the losing side. The tree has only the hash of their data."""
+        for path, data in data_dir.written_data(self.main, self.based, self.flaws):
+            node = missing.get(text_of(path))
+            if node is None or node.sum != sum_of(data):
+                continue
+            del missing[text_of(path)]
+            source = _WriteSource(session=0, zxid=node.mzxid, time=node.mtime, disks=1, doubt="", on_main=True)
+            write = _Write(
+                kind=Kind.STOOD,
+                path=path,
+                ephemeral=False,
+                data=data,
+                version=node.version,
+                acl=node.acl or OPEN,
+                owner=node.owner,
+            )
+            yield self._counted_letter(write, source, part=0, why=Why.MAYBE_DELETED_KEPT, final_sum=node.sum)
 
     def _letter_of_node(self, node: Node, acl: bytes, doubt: str = "") -> DeadLetter | None:
         _, mzxid, _, mtime, version, _, _, owner, _ = STAT.unpack(node.stat)
@@ -454,7 +488,13 @@ class Extraction:
             return None
         if kept is None and not why.conflict:
             why = self._deletion_on_kept_side(write, source) or why
+        return self._counted_letter(write, source, part, why, final_sum)
 
+    def _counted_letter(
+        self, write: _Write, source: _WriteSource, part: int, why: Why, final_sum: bytes | None
+    ) -> DeadLetter:
+        counts = self.counts
+        kept = self.kept.tree.get(write.path)
         counts.letters += 1
         if write.ephemeral:
             counts.ephemeral += 1
@@ -621,18 +661,3 @@ def _members_in(tree: Tree) -> Members | None:
 def _note_without_log(name: str) -> str:
     remedy = "if its dataLogDir is another folder, name both: DATADIR:LOGDIR"
     return f"{name} has no transaction log, so only the content of its snapshots is known ({remedy})"
-
-
-def _notes_on_unknown_deletions(maybe_deleted: int, unexplained: Sequence[bytes]) -> list[str]:
-    """`maybe_deleted`: how many writes are conflicts for that reason. `unexplained`: znodes that are missing there."""
-    notes = []
-    if maybe_deleted:
-        notes.append(
-            f"writes that are not replayed, because the kept side may have deleted their znodes: {maybe_deleted}"
-        )
-    if unexplained:
-        notes.append(
-            f"older znodes that the kept side lacks: {len(unexplained)}, such as {text_of(unexplained[0])}; "
-            "they count as deleted there and are not saved, but may be stranded if the sides have merged"
-        )
-    return [*notes, _NOTE_ON_KEPT_LOGS] if notes else []

@@ -1,4 +1,4 @@
-"""A replay brings back no znode that the kept side has deleted, and no creation is left out silently.
+"""A replay brings back no znode that the kept side has deleted, and each stranded creation is saved.
 
 The histories are generated. A small model of a server says what is true, whatever the disks still show.
 """
@@ -141,7 +141,7 @@ def salvage(folder, chance, losing_disk, kept, kept_logs):
     return letters_of([losing_disk], KeptSide("kept", tree, running=running), *beside)
 
 
-def check(sides, made, letters, seed):
+def check(sides, letters, seed):
     """Returns the znodes that only the losing side ever had, and those that a replay creates."""
     losing, kept = sides
     only_there = {path: stat for path, stat in losing.nodes.items() if path not in kept.nodes}
@@ -151,8 +151,8 @@ def check(sides, made, letters, seed):
     assert not {(x.path, x.time) for x in letters if x.kind is Kind.CREATE and is_replayed(x)} & kept.created, seed
 
     stranded = set(only_there) - deleted - kept.deleted
-    is_noted = any("may be stranded" in note for note in made.notes)
-    assert stranded <= {letter.path for letter in letters} or is_noted, seed
+    saved = {(letter.path, letter.data) for letter in letters}
+    assert {(path, str(only_there[path]["mtime"]).encode()) for path in stranded} <= saved, seed
     return stranded, recreated
 
 
@@ -168,7 +168,7 @@ def test_generated_splits(tmp_path: Path, epochs: str, losing_disk: str, kept_lo
 
         made, letters = salvage(folder, chance, files, kept, kept_logs)
 
-        stranded, recreated = check(sides, made, letters, seed)
+        stranded, recreated = check(sides, letters, seed)
         if kept_logs == "whole" and epochs != "merged":
             assert not any("--kept-disk" in note for note in made.notes), seed
         if kept_logs == losing_disk == "whole":
@@ -185,9 +185,9 @@ def test_generated_splits_that_end_with_a_snapshot(tmp_path: Path, epochs: str, 
         snapshots = {0: ROOT, zxid_of(kept.log[-3]): kept.trees[-3]}
         files = disk(folder / "losing", [losing.log, kept.log[-2:-1]], snapshots)
 
-        made, letters = salvage(folder, chance, files, kept, kept_logs)
+        _, letters = salvage(folder, chance, files, kept, kept_logs)
 
-        check(sides, made, letters, seed)
+        check(sides, letters, seed)
 
 
 def play(server, first, *writes):

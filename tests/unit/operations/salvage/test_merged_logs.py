@@ -9,6 +9,7 @@ import pytest
 
 from tests.support import zookeeper_files as zk
 from tests.unit.operations.salvage.test_extract import COMMON, E3, ROOT, P, bodies
+from tests.unit.operations.salvage.test_rejoining import created
 from tests.unit.operations.salvage.test_switched_history import STOOD, letters_of
 from zkprov.observe.host.data_dir import find
 from zkprov.operations.salvage.extract import kept_of
@@ -83,6 +84,8 @@ def test_a_kept_server_that_lagged_shows_no_split(tmp_path: Path, snapshots: tup
     """It got the writes that its log lacks in a snapshot."""
     losing = merged(tmp_path / "losing", [*COMMON, *OWN], {0: ROOT})
     trees = {zxid: [*STOOD, *OWN_ZNODES] if zxid else ROOT for zxid in snapshots}
+    if E3 + 1 in trees:
+        trees[E3 + 1].append(created("/after", E3 + 1, b"m"))
 
     made, letters = letters_of([losing], kept_of(merged(tmp_path / "kept", COMMON, trees)))
 

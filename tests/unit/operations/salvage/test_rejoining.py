@@ -67,10 +67,10 @@ def kept_side(folder, logs, nodes, *, live):
     return msgspec.structs.replace(kept, files=None) if live else kept
 
 
-def created(path, zxid):
+def created(path, zxid, data=b""):
     """The znode as a transaction of `bodies` creates it."""
     time = 1_700_000_000_000 + (zxid & 0xFFFFFFFF)
-    return zk.node(path, b"", czxid=zxid, mzxid=zxid, ctime=time, mtime=time)
+    return zk.node(path, data, czxid=zxid, mzxid=zxid, ctime=time, mtime=time)
 
 
 def is_replayed(letter):
@@ -183,9 +183,9 @@ def test_a_creation_that_the_znodes_cannot_show_is_found_in_the_kept_logs(tmp_pa
     kept_disk = disk(tmp_path / "kept", [[*bodies(zk.opened(), first=E2 + 1), *shared]], {P: STOOD})
     live = msgspec.structs.replace(kept_of(kept_disk), files=None)
 
-    alone, nothing = letters_of([losing], live)
+    alone, in_doubt = letters_of([losing], live)
     advised, letters = letters_of([losing], live, kept_disk)
 
-    assert not nothing
+    assert [(x.path, x.data, x.why) for x in in_doubt] == [("/e", b"old", Why.MAYBE_DELETED_KEPT)]
     assert "--kept-disk" in alone.notes[-1]
     assert ([letter.path for letter in letters], advised.notes) == (["/e"], [])

@@ -29,6 +29,8 @@ THEIRS = [
     zk.node("/k", b"k", czxid=E3 + 3, mzxid=E3 + 3, ctime=1_700_000_000_003, mtime=1_700_000_000_003),
 ]  # fmt: skip
 SINCE = bodies(zk.create("/after", b"m"), first=E3 + 4, session=0x40)
+C_IN_DOUBT = ("stood", "/c", b"0", Why.MAYBE_DELETED_KEPT)
+"""The kept side has deleted it, which only its logs show."""
 
 
 def took_over(
@@ -95,7 +97,8 @@ def test_writes_of_a_kept_server_from_before_its_switch_are_stranded(tmp_path: P
     kept = kept_side(tmp_path / "kept")
     _, alone = letters_of([lost], kept)
     made, letters = letters_of([lost], kept, beside)
-    assert [x.path for x in alone] == ["/a", "/new"] and made.parting.zxid == P
+    assert [x.path for x in alone] == ["/a", "/new", "/c"] and made.parting.zxid == P
+    assert told(alone)[-1] == C_IN_DOUBT
     assert [(x.kind, x.path, x.disks, x.doubt) for x in letters[:4]] == [
         (Kind.SET, "/a", 2, ""), (Kind.CREATE, "/new", 2, ""), (Kind.CREATE, "/new/x", 1, ""), (Kind.SET, "/new/x", 1, ""),
     ]  # fmt: skip
@@ -110,7 +113,8 @@ def test_a_history_that_only_kept_servers_had_is_never_mixed_with_another(tmp_pa
     )
     made, letters = letters_of([lost], kept_side(tmp_path / "kept"), took_over(tmp_path / "beside", [*COMMON, *other]))
     found = {x.path: x for x in letters}
-    assert set(found) == {"/a", "/new", "/other", "/other/x"} and not found["/new"].doubt
+    assert set(found) == {"/a", "/new", "/other", "/other/x", "/c"} and not found["/new"].doubt
+    assert told([found["/c"]]) == [C_IN_DOUBT]
     assert "from a separate history" in found["/other"].doubt and made.counts.transactions == 5
 
 
@@ -185,7 +189,8 @@ def test_an_empty_snapshot_is_not_the_base_of_a_log_that_continues_another(tmp_p
         "/new/x",
     ]
     made, letters = letters_of([find(lost)], msgspec.structs.replace(kept, files=None))
-    assert made.parting.zxid == P and [x.path for x in letters] == ["/a", "/new", "/new/x", "/new/x"]
+    assert made.parting.zxid == P and [x.path for x in letters] == ["/a", "/new", "/new/x", "/new/x", "/c"]
+    assert told(letters)[-1] == C_IN_DOUBT
 
 
 @pytest.mark.parametrize(("logs", "why"), [(True, Why.NOT_KEPT), (False, Why.MAYBE_DELETED_KEPT)])
@@ -240,7 +245,8 @@ def test_truncated_writes_are_read_from_a_snapshot(tmp_path: Path, at: int, why:
     made, letters = letters_of([find(Path(lost.name))], msgspec.structs.replace(
         kept_of(find(zk.disk(tmp_path / "kept", [*COMMON, *KEPT, *both], nodes=ROOT))), files=None
     ))  # fmt: skip
-    (stood,) = [x for x in letters if x.kind is Kind.STOOD]
+    stood, in_doubt = [x for x in letters if x.kind is Kind.STOOD]
+    assert told([in_doubt]) == [C_IN_DOUBT]
     assert (stood.path, stood.data, stood.zxid, stood.why) == ("/gone", b"g", E2 + 5, why)
     assert ("truncated" in stood.doubt) is doubt
     assert made.cut_off[0].after == E2 + 3

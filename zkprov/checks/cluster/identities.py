@@ -42,9 +42,11 @@ def with_identities(survey: Survey, hosts: Sequence[InventoryHost]) -> Survey:
     """The survey in which each matched host or address has `listed_as`, and its member has no second entry."""
     unknown = [(host, facts) for host in hosts if (facts := survey.by_name(host.name)) and not _says_who_it_is(facts)]
     addresses = [facts for facts in survey.from_connect if not _says_who_it_is(facts)]
-    live = live_config_of(survey) if unknown or addresses else None
-    if live is None:
+    if not unknown and not addresses:
         return survey
+    live = live_config_of(survey) or Members(())
+    # another configuration may name them, and its lines may have no client port by which to find them
+    outside = {host.name: host.server_address for host, _ in unknown if not any(map(host.is_server, live.servers))}
 
     matcher = _Matcher(survey, live, hosts)
     candidates = {host.name: matcher.candidates(host, facts) for host, facts in unknown}
@@ -57,6 +59,8 @@ def with_identities(survey: Survey, hosts: Sequence[InventoryHost]) -> Survey:
         stands_for = _line_of_unasked(facts, live)
         if line := matched.get(facts.name):
             servers.append(replace(facts, listed_as=line.address, expected_id=line.id))
+        elif facts.name in outside:
+            servers.append(replace(facts, listed_as=outside[facts.name]))
         elif stands_for is None:
             servers.append(facts)
         elif stands_for not in matched.values():

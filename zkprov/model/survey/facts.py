@@ -316,7 +316,8 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `has_container`: whether the inventory says that it runs in a container or a pod
     `has_local_line`: whether its static configuration names it by an address that others cannot use, such as 0.0.0.0
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
-    `listed_as`: the address of its server line, for a host or an address whose server does not say who it is
+    `listed_as`: the address of its server line, for a host or an address whose server does not say who it is.
+        If the live configuration has no line for such a host, the address in the inventory
     `may_vote_unseen`: whether it gives zkprov no answer, but another host may reach its election port. Asked only before a start
     `backups`: those on its host. Asked only while there is no quorum
     """

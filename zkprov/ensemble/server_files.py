@@ -58,7 +58,7 @@ def render_member(  # noqa: PLR0913 - the arguments of `render_joiner`
     version once it leads, and members without that setting could not rejoin after a restart.
     """
     files = _render(ensemble, survey, name, _Wanted(server, live.at_version(0), release))
-    return files if live.version else as_static(files, live, ensemble.inventory_host(name))
+    return files if live.version else as_static(files, live)
 
 
 def _render(ensemble: Ensemble, survey: Survey, name: str, wanted: _Wanted) -> dict[str, str]:
@@ -120,18 +120,11 @@ def with_super_user(inventory: Inventory, host: InventoryHost) -> InventoryHost:
     return msgspec.structs.replace(host, settings={**super_settings(inventory), **host.settings})
 
 
-def as_static(files: Mapping[str, str], members: Members, host: InventoryHost) -> dict[str, str]:
+def as_static(files: Mapping[str, str], members: Members) -> dict[str, str]:
     """The same files, with the configuration in zoo.cfg and nowhere else."""
     left_out = ("dynamicConfigFile", "reconfigEnabled")
     lines = [line for line in files["zoo.cfg"].splitlines() if line.partition("=")[0].strip() not in left_out]
-
-    if host.client_part is not None:
-        lines.append(f"clientPort={host.listening_port}")
-        if host.client_host:
-            lines.append(f"clientPortAddress={host.client_host}")
-
-    without_client_parts = tuple(msgspec.structs.replace(server, client=None) for server in members.servers)
-    lines += msgspec.structs.replace(members, servers=without_client_parts).lines
+    lines += members.lines
 
     other_files = {name: content for name, content in files.items() if not name.startswith("zoo.cfg")}
     return {**other_files, "zoo.cfg": "".join(f"{line}\n" for line in lines)}

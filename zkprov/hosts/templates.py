@@ -28,7 +28,6 @@ from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import TooLarge
 from zkprov.model.release.release import Release
-from zkprov.model.security.tls_mode import TlsMode
 from zkprov.resources import resource_folder
 
 if TYPE_CHECKING:
@@ -156,17 +155,20 @@ def _variables(
 
 def _client_settings(host: InventoryHost, server: Server, live: Disk | None) -> dict[str, str]:
     """The client port in zoo.cfg; empty if the server's line in the configuration has it, or if there is none."""
+    listed = host.client_part
+    port = str(listed.port) if listed else None
+    address = listed.host if listed else None
     if live is not None and live.start_config is not None:
         server = live.start_config.members.get(server.id) or server
         port = live.settings.get("clientPort")
-    else:
-        port = None if host.posture is TlsMode.TLS_ONLY else str(host.listening_port)
+        if address is None or address != live.settings.get("clientPortAddress"):
+            address = host.client_host  # a change of the TLS mode does not close a member's plain port
     if server.client or port is None:
         return {}
 
     settings = {"clientPort": port}
-    if host.client_host:
-        settings["clientPortAddress"] = host.client_host
+    if address:
+        settings["clientPortAddress"] = address
     return settings
 
 

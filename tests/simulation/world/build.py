@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from hashlib import sha256
 
@@ -166,11 +166,17 @@ def install(machine: Machine, config: Members, *, static: bool = False) -> None:
     machine.releases = tuple(sorted({*machine.releases, machine.release}))
 
 
+def as_written_manually(files: Mapping[str, str], config: Members, host: InventoryHost) -> dict[str, str]:
+    """The files with a static configuration as most people write it: the client port has a line of its own."""
+    files = as_static(files, config.without_clients())
+    return {**files, "zoo.cfg": f"{files['zoo.cfg']}clientPort={host.listening_port}\n"}
+
+
 @lru_cache(maxsize=512)
 def _rendered(number: int, release: str, config: Members, static: bool) -> Sequence[tuple[str, str]]:
     host = inventory_host(number, release)
     files = render_host(host, config, release=Release.parse(release))
     if static:
-        files = as_static(files, config, host)
+        files = as_written_manually(files, config, host)
         files["zoo.cfg"] = files["zoo.cfg"].replace("db.autocreate=false\n", "")
     return tuple(files.items())

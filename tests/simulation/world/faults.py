@@ -10,14 +10,13 @@ from math import inf
 from msgspec.structs import replace
 
 from tests.simulation.edges.host_data import set_aside
-from tests.simulation.world.build import config_of, install
+from tests.simulation.world.build import as_written_manually, config_of, install
 from tests.simulation.world.links import look_for_leader
 from tests.simulation.world.machine import SYNC_S, Data, Machine, Phase
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import WRITES_PER_S, Mishap, World
-from zkprov.ensemble.server_files import as_static
 from zkprov.hosts.paths import paths_to_move_aside
 from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.host import disk_mark
@@ -392,7 +391,7 @@ def overwrite(world: World, machine: Machine) -> None:
     config = live_config(world)
     host = machine.host
     if config is not None and host.zoo_cfg in machine.files:
-        files = as_static({"zoo.cfg": machine.files[host.zoo_cfg]}, config.at_version(0), host)
+        files = as_written_manually({"zoo.cfg": machine.files[host.zoo_cfg]}, config.at_version(0), host)
         machine.files[host.zoo_cfg] = files["zoo.cfg"]
         world.react()
 

@@ -18,6 +18,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.security.tls_mode import TlsMode
 
 NOW = Release(3, 9, 5)
 HOST = InventoryHost("zk4", "zk4.example", id=4, settings={"tickTime": "500", "ssl.keyStore.password": "hunter2"})
@@ -66,6 +67,32 @@ def test_a_joiner_starts_with_the_running_configuration_plus_itself() -> None:
     assert WISH.voters == LIVE.voters
     assert WISH.observers == {4}
     assert WISH.version == 0
+
+
+@pytest.mark.parametrize(
+    ("posture", "client_host", "port", "address"),
+    [
+        (TlsMode.PLAIN, None, "2181", None),
+        (TlsMode.OPTIONAL, "10.0.0.4", "2181", "10.0.0.4"),
+        (TlsMode.TLS, None, "2181", "127.0.0.1"),
+        (TlsMode.TLS, "10.0.0.4", "2181", "127.0.0.1"),
+        (TlsMode.TLS_ONLY, None, None, None),
+    ],
+)
+def test_without_a_port_in_its_line_a_server_listens_where_the_line_would_say(posture, client_host, port, address):
+    host = msgspec.structs.replace(HOST, posture=posture, client_host=client_host, key_store="/k", trust_store="/t")
+    wish = WISH.without_clients()
+    files = render_host(host, wish, release=NOW)
+    settings = parse_zoo_cfg(files["zoo.cfg"], "zoo.cfg").settings
+    assert (settings.get("clientPort"), settings.get("clientPortAddress")) == (port, address)
+    assert judged(files, host, wish) == ()
+
+    disk = Disk(my_id=4, settings=dict(settings), start_config=ConfigOnDisk(wish, "zoo.cfg.dynamic"))
+    assert render_host(host, wish, release=NOW, live=disk)["zoo.cfg"] == files["zoo.cfg"], "as a member too"
+    if address:
+        on_all_addresses = files["zoo.cfg"].replace(f"clientPortAddress={address}\n", "")
+        (violation,) = judged(files | {"zoo.cfg": on_all_addresses}, host, wish)
+        assert violation.reason == f"clientPortAddress must be {address}"
 
 
 def test_an_inventory_may_repeat_the_value_of_a_rule() -> None:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Role, Server
+from zkprov.model.cluster.server import WILDCARDS, Role, Server
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES, HIGHEST_WITH_TTL, has_extended_types
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.config.jaas import NAME as JAAS
@@ -24,7 +24,6 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.sasl import CLIENTS, FIPS, QUORUM, SUPER_USER
-from zkprov.model.security.tls_mode import TlsMode
 
 SASL_SETTINGS = frozenset({*QUORUM, *CLIENTS, SUPER_USER, FIPS})
 ZOO_CFG = "zoo.cfg"
@@ -292,14 +291,14 @@ def _check_client_port(cfg: ZooCfg, host: InventoryHost, own: Server | None, liv
         if live is None and kept.client.port != host.listening_port:
             yield Violation(Rule.FILES, DYNAMIC, f"the client port must be {host.listening_port}, as in the inventory")
         return
+    listed = host.client_part
+    wanted = str(listed.port) if listed else None
     if live is not None:
         wanted = live.settings.get("clientPort")
-    elif host.posture is TlsMode.TLS_ONLY:
-        wanted = None
-    else:
-        wanted = str(host.listening_port)
     if port != wanted:
         yield Violation(Rule.FILES, place, f"clientPort must be {wanted or 'unset'}, not {port or 'unset'}")
+    elif live is None and listed and listed.host not in (None, *WILDCARDS, cfg.settings.get("clientPortAddress")):
+        yield Violation(Rule.FILES, place, f"clientPortAddress must be {listed.host}")
 
 
 def _check_jvm_flags(text: str) -> Iterator[Violation]:

@@ -199,9 +199,10 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
 
         Most static configurations do not have them.
         """
-        return self._without_clients().same_list(other._without_clients())
+        return self.without_clients().same_list(other.without_clients())
 
-    def _without_clients(self) -> Members:
+    def without_clients(self) -> Members:
+        """The same configuration, with no client port in any line."""
         servers = tuple(msgspec.structs.replace(server, client=None) for server in self.servers)
         return msgspec.structs.replace(self, servers=servers)
 

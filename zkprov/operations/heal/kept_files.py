@@ -43,14 +43,15 @@ def as_corrected(facts: ServerFacts, members: Members) -> ServerFacts:
 
 
 def with_members(zoo_cfg: str, members: Members) -> str:
-    """The file with these members. Present server lines are kept; new ones have no client address."""
+    """The file with these members. Present server lines are kept. New ones have a client port only if a present one has."""
     # `splitlines` would also split at bytes within the characters of a comment
     former = zoo_cfg.replace("\r\n", "\n").removesuffix("\n").split("\n")
     present = {_key_of(line): line for line in former if MEMBER_LINE.match(line)}
     lines = [line for line in former if not MEMBER_LINE.match(line)]
 
-    servers = tuple(msgspec.structs.replace(server, client=None) for server in members.servers)
-    for line in msgspec.structs.replace(members, servers=servers).lines:
+    has_client_ports = any(";" in line for line in present.values())
+    written = members if has_client_ports else members.without_clients()
+    for line in written.lines:
         is_server = line.startswith("server.")
         lines.append(present.get(_key_of(line), line) if is_server else line)
     return "".join(f"{line}\n" for line in lines)

@@ -105,19 +105,25 @@ def test_writing_members_into_zoo_cfg_changes_nothing_else() -> None:
     assert with_members("tickTime=500\n", members(()).with_server(lone)).splitlines()[1].startswith("server.3=c:1:2")
 
 
+@pytest.mark.parametrize("client_part", ["", ";2181"])
+def test_a_new_line_in_zoo_cfg_has_a_client_port_if_the_others_have(client_part: str) -> None:
+    written = with_members(f"server.1=a:1:2{client_part}\n", members((1, 2), version=0))
+    assert [";" in line for line in written.splitlines()] == [bool(client_part)] * 2
+
+
 def test_a_returning_server_gets_a_static_configuration_in_zoo_cfg() -> None:
-    host = inventory(1).hosts[0]
     files = {
         "zoo.cfg": "reconfigEnabled=true\ndb.autocreate=false\ndynamicConfigFile=/c/zoo.cfg.dynamic.0\n",
         "zoo.cfg.dynamic.0": "x",
         "myid": "1",
     }
-    made = as_static(files, members((1, 2, 3), version=0), host)
+    static = members((1, 2, 3), version=0)
+    made = as_static(files, static)
     assert set(made) == {"zoo.cfg", "myid"}
     lines = made["zoo.cfg"].splitlines()
-    assert "db.autocreate=false" in lines and "clientPort=2181" in lines
+    assert "db.autocreate=false" in lines
     assert not any(x.startswith(("reconfigEnabled", "dynamicConfigFile")) for x in lines)
-    assert sum(x.startswith("server.") for x in lines) == 3
+    assert [x for x in lines if x.startswith("server.")] == list(static.lines), "with their client ports"
 
 
 # -- whose history a disk holds

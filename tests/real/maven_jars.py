@@ -6,6 +6,7 @@ import contextlib
 import fcntl
 import hashlib
 import json
+import subprocess
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -14,11 +15,15 @@ import requests
 from jgo.maven import MavenContext
 
 from tests.debian import Missing
+from tests.pace import patient
 from zkprov.lab.download import CheckedResolver, NoSuchFile
+from zkprov.lab.provision import java
 from zkprov.system.user_folders import cache_home
 
 SMALL_JVM = ("-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 _REPEATS = 3
+_COMPILER = "org.eclipse.jdt:ecj:3.42.0"
+"""The Java of the lab has none."""
 
 
 def classpath_of(name: str, wanted: Sequence[str], *, complete: bool = False) -> str:
@@ -43,6 +48,13 @@ def classpath_of(name: str, wanted: Sequence[str], *, complete: bool = False) ->
             jars = {str(path.relative_to(repository)): _digest(path) for path in paths}
             known.write_text(json.dumps(jars))
     return ":".join(str(repository / jar) for jar in jars)
+
+
+def compile_java(source: Path, classpath: str, folder: Path) -> None:
+    """Writes the classes of `source` into `folder`."""
+    compiler = classpath_of("ecj-3.42.0", [_COMPILER], complete=True)
+    options = ("-source", "11", "-target", "11", "-nowarn", "-cp", classpath, "-d", str(folder))
+    subprocess.run([java(), "-jar", compiler, *options, str(source)], check=True, timeout=patient(60))
 
 
 def _digest(path: Path) -> str:

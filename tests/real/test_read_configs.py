@@ -12,7 +12,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.pace import patient
-from zkprov.lab.download import CheckedResolver
+from tests.real.maven_jars import compile_java
 from zkprov.lab.provision import java, provision
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import read_members
@@ -22,12 +22,9 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.observe.host.disk import read_host
-from zkprov.system.user_folders import cache_home
 
 pytestmark = pytest.mark.real
 RELEASES = ("3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.7")
-COMPILER = ("org.eclipse.jdt", "ecj", "3.42.0")
-"""The Java of the lab has none."""
 GENERATED = 5000 if os.environ.get("ZKPROV_WHOLE") else 250
 
 
@@ -50,15 +47,8 @@ Read = Callable[[str, Path], dict[str, Reading]]
 @pytest.fixture(scope="module")
 def zookeeper(software: None, tmp_path_factory: pytest.TempPathFactory) -> Read:
     """`zookeeper(release, folder)`: what that release makes of the zoo.cfg in each folder of `folder`, by one process for all."""
-    from jgo.maven import MavenContext
-
     home = tmp_path_factory.mktemp("reader")
-    context = MavenContext(repo_cache=cache_home() / "maven", resolver=CheckedResolver(lambda _file, _size: None))
-    group, name, version = COMPILER
-    compiler = context.project(group, name).at_version(version).artifact().resolve()
-    source = Path(__file__).with_name("ReadConfigs.java")
-    target = ("-source", "11", "-target", "11", "-nowarn", "-cp", provision(RELEASES[0]).classpath, "-d", str(home))
-    subprocess.run([java(), "-jar", str(compiler), *target, str(source)], check=True, timeout=patient(60))
+    compile_java(Path(__file__).with_name("ReadConfigs.java"), provision(RELEASES[0]).classpath, home)
     (home / "logback.xml").write_text('<configuration><root level="OFF"/></configuration>')
     (home / "names").write_text("10.0.0.1 zk1\n10.0.0.2 zk2\n10.0.0.3 zk3\n127.0.0.1 localhost\n")
 

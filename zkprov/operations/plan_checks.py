@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.client_ports import mixed_lines_warning
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.digests import NOT_COMPARED
@@ -190,6 +191,7 @@ def annotate_plan(
     inventory = with_backup_folders(ensemble, observation.survey) if makes_backup(plan) else ensemble.inventory
     plan = with_host_changes(plan, inventory, observation.survey, without_unit)
     plan = with_even_voters_warning(plan)
+    plan = _with_mixed_lines_warning(observation.topology, plan)
     plan = with_release_notes(plan)
     of_joiners = _differences_of_joiners(ensemble, observation, plan)
     plan = msgspec.structs.replace(plan, differences=(*plan.differences, *of_joiners))
@@ -197,6 +199,15 @@ def annotate_plan(
     over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
     plan = with_summary(plan, _present_in(observation.survey, plan), Experience(measured or {}, over_ssh=over_ssh))
     return check_hooks(playbooks, plan) if playbooks else plan
+
+
+def _with_mixed_lines_warning(topology: Topology, plan: Plan) -> Plan:
+    """A stop or a removal can cut Curator's clients off while the server lines are mixed."""
+    warning = mixed_lines_warning(topology)
+    adds_ports = any(moved.to.only_adds_client_port(moved.server) for moved in plan.moved)
+    if not warning or adds_ports or not plan.steps:
+        return plan
+    return plan.with_warnings(f"{warning}; zkprov check shows how to correct that")
 
 
 def _differences_of_joiners(ensemble: Ensemble, observation: Observation, plan: Plan) -> Sequence[Difference]:

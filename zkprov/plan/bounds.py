@@ -230,7 +230,8 @@ def _matches_inventory(joiner: Joiner, inventory: Inventory) -> bool:
     if host is None:
         return False
     server = joiner.server
-    return server == Server(id=server.id, addresses=host.server_addresses, role=server.role, client=host.client_part)
+    client = host.client_part if server.client else None  # otherwise its zoo.cfg gets the port of the inventory
+    return server == Server(id=server.id, addresses=host.server_addresses, role=server.role, client=client)
 
 
 def _misplaced_members(plan: Plan, topology: Topology) -> Iterator[str]:

@@ -196,6 +196,9 @@ def _restart_title(step: Step) -> str:
 
 def _move_title(step: Step) -> str:
     moved = step.after.get(step.server)
+    former = step.before.get(step.server)
+    if moved and former and moved.only_adds_client_port(former):
+        return f"add the client port of {_server_name(step)} to its server line"
     place = moved.place if moved else "?"
     return f"move {_server_name(step)} to {place}"
 

@@ -99,7 +99,7 @@ _ON_OWN_LAYOUT = (
     ),
 )
 _ON_OTHER_LAYOUTS = {
-    "adopted": ("remove-dead", "replace", "replace-disk", "restart", "start", "sync-dead", "recover", "restore"),
+    "adopted": ("add", "remove-dead", "replace", "replace-disk", "restart", "start", "sync-dead", "recover", "restore"),
     "static": ("replace-disk", "replace-data", "restart", "start", "upgrade"),
 }
 

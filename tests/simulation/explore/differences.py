@@ -31,7 +31,7 @@ def _of_machine(machine: Machine, config: Members) -> Iterator[str]:
         return
     if line.role is not host.role:
         yield f"is {line.role}"
-    if line.addresses != host.server_addresses or line.client is None or line.client.port != host.client_port:
+    if line.addresses != host.server_addresses or (line.client and line.client.port != host.client_port):
         yield "has another address"
     if machine.server is None or not machine.server.serves:
         yield "does not serve"

@@ -71,6 +71,7 @@ class Promise(StrEnum):
     NO_SECOND_LEADER_LEFT = "success beside a second leader"
     RESTORED_DATA = "the data is not that of the backup"
     NEWCOMERS = "newcomers are a quorum"
+    CLIENT_PORTS = "only some server lines have a client port"
     QUORUM_KEPT = "the quorum is lost"
     SPARE_KEPT = "no failure is tolerated any more"
     NO_FALSE_ALARM = "false alarm"
@@ -396,6 +397,13 @@ class CheckedStage(SimulatedStage):
             return Promise.ONE_QUORUM
         if after.is_split and not before.is_split:
             return Promise.ONE_LEADER
+        if (
+            act == "reconfig"
+            and before.config
+            and _has_mixed_lines(after.config)
+            and not _has_mixed_lines(before.config)
+        ):
+            return Promise.CLIENT_PORTS
         is_loss_unseen = self._surveys_at_loss == self.world.surveys
         if purpose == "heal" and self._ends_kept_quorum(before, after) and not is_loss_unseen:
             return Promise.QUORUM_KEPT
@@ -528,6 +536,11 @@ class CheckedStage(SimulatedStage):
         # zkprov has no address for a host that the inventory lacks
         held = [name for name in held if name not in world.unlisted]
         _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
+
+
+def _has_mixed_lines(config: Members | None) -> bool:
+    """Curator would then know only the servers whose lines have a client port."""
+    return config is not None and len({server.client is None for server in config.servers}) > 1
 
 
 def _kind_of(words: Sequence[str]) -> str:

@@ -12,6 +12,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.server_files import render_joiner
 from zkprov.hosts.own_files import same_own_files
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
 from zkprov.model.suggestion import STATUS, Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import Survey
@@ -62,11 +63,19 @@ def check_unchanged(ensemble: Ensemble, plan: Plan, traits: Traits, survey: Surv
         raise _outdated_error(plan, traits, f"the members are {live} (config {live.version_hex}), but {made_for}")
 
     _check_same_history(plan, survey)
+    if _mixes_server_lines(plan, live):
+        raise _outdated_error(plan, traits, "only the new server lines have a client port; Curator would know no other")
     if differences := other_releases(plan, topology):
         raise _outdated_error(plan, traits, "; ".join(differences))
     if edited := ", ".join(_hosts_with_edited_zoo_cfg(plan, topology, survey)):
         problem = f"zoo.cfg of {edited} has changed since the plan was made"
         raise _outdated_error(plan, traits, problem, manual_step("find out who changed it"))
+
+
+def _mixes_server_lines(plan: Plan, live: Members) -> bool:
+    """Whether the plan gives a joiner the first line with a client port, as the plans of zkprov 1.14 and older do."""
+    joiners = [plan.joiner(step.server) for step in plan.steps if step.kind is StepKind.START]
+    return any(joiner.server.client for joiner in joiners) and not any(server.client for server in live.servers)
 
 
 def _hosts_with_edited_zoo_cfg(plan: Plan, topology: Topology, survey: Survey) -> list[str]:

@@ -167,6 +167,10 @@ class Server(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
             secure=_canonical_client(self.secure),
         )
 
+    def only_adds_client_port(self, former: Server) -> bool:
+        """Whether this line is `former` with the client port that its zoo.cfg had. For clients, nothing moves."""
+        return self.client is not None and msgspec.structs.replace(self.canonical, client=None) == former.canonical
+
     def same_place(self, other: Server) -> bool:
         """Whether both lines have a common address.
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.cluster.client_ports import client_part_of_joiner
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gates.own_disk import how_to_find_server
@@ -225,7 +226,7 @@ def _line_of_joiner(inventory: Inventory, topology: Topology, live: Members, hos
     if server_id is None:
         used_ids = ids_seen(topology, host).keys()
         server_id = free_id(live, ledger_of(topology.survey), inventory, set(), used_ids)
-    return Server(server_id, host.server_addresses, client=host.client_part)
+    return Server(server_id, host.server_addresses, client=client_part_of_joiner(host, topology))
 
 
 def unit_for(ensemble: Ensemble, host: InventoryHost, there: Installed) -> str:

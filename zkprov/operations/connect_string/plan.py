@@ -138,6 +138,10 @@ def client_addresses_differ(before: Members, after: Members) -> bool:
     def addresses(members: Members) -> set[tuple[str, ClientAddress | None, ClientAddress | None]]:
         return {(server.address.host, server.client, server.secure) for server in members.servers}
 
+    for server in after.servers:
+        former = before.get(server.id)
+        if former is not None and server.only_adds_client_port(former):
+            before = before.with_server(server)
     return addresses(before) != addresses(after)
 
 

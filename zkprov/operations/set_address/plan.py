@@ -62,11 +62,19 @@ class SetAddressRequest(Request, frozen=True):
         return f"zkprov set-address {self.host}"
 
 
-def wanted_line(server: Server, host: InventoryHost, disk: Disk | None) -> Server:
-    """The member's line with the address in the inventory. A client port that is in zoo.cfg stays there."""
-    port_stays_in_zoo_cfg = _static_client_port(server, disk) == str(host.listening_port)
-    client = None if port_stays_in_zoo_cfg else host.client_part
-    return Server(id=server.id, addresses=_wanted_addresses(server, host), role=server.role, client=client)
+def wanted_line(server: Server, host: InventoryHost, disk: Disk | None, *, takes_client_port: bool = False) -> Server:
+    """The member's line with the address in the inventory.
+
+    `takes_client_port`: see `lines_take_client_port`. Without it, a client port that is in zoo.cfg stays there.
+    """
+    line = Server(id=server.id, addresses=_wanted_addresses(server, host), role=server.role)
+    if disk is None or _static_client_port(server, disk) != str(host.listening_port):
+        return msgspec.structs.replace(line, client=host.client_part)
+    # a move can be undone, but the addition of a client port cannot; so one step never does both
+    if takes_client_port and line.canonical == server.canonical:
+        listens_at = ClientAddress(host.listening_port, disk.settings.get("clientPortAddress") or None)
+        return msgspec.structs.replace(line, client=listens_at)
+    return line
 
 
 def _wanted_addresses(server: Server, host: InventoryHost) -> tuple[ServerAddress, ...]:
@@ -112,11 +120,20 @@ def append_move(draft: Draft, moved: Moved) -> Refusal | None:
 
     proofs = prove_move(topology, draft.members, moved.to)
     step = draft.next_step(StepKind.MOVE, moved.server.id, moved.host, draft.members.with_server(moved.to), proofs)
-    draft.append(step, undo=f"{moved.host} gets its former address back" if moved.up else "")
+    draft.append(step, undo=f"{moved.host} gets its former address back" if can_move_back(moved) else "")
     draft.settle()
     draft.moved.append(moved)
     draft.notes += _move_notes(moved)
     return refuse_two_quorums(draft.steps)
+
+
+def can_move_back(moved: Moved) -> bool:
+    """Whether an undo gives the member its former line.
+
+    A member that was down could not serve at its former address. Once a line has the client port, ZooKeeper deletes
+    `clientPort` from zoo.cfg. With its former line, the server would then start without a client port.
+    """
+    return moved.up and not moved.to.only_adds_client_port(moved.server)
 
 
 def changes_quorum_address(moved: Moved) -> bool:
@@ -130,6 +147,8 @@ def _changes_line(moved: Moved) -> bool:
 
 def _new_client_endpoint(moved: Moved) -> HostPort | None:
     """Where clients reach the member afterwards; None if they can reach it there already."""
+    if moved.to.only_adds_client_port(moved.server):
+        return None
     endpoint = client_of(moved.to)
     return None if endpoint in moved.server.client_endpoints else endpoint
 
@@ -152,11 +171,12 @@ def _refuse_new_line(
     topology: Topology, live: Members, moved: Moved, host: InventoryHost | None, command: str
 ) -> Refusal | None:
     """Refuse a line that ZooKeeper or zkprov cannot change to, whatever the state of the ensemble."""
+    static_port = _static_client_port(moved.server, topology.survey.disk(moved.host))
     return (
         _refuse_ambiguous_address(moved, host, command)
         or refuse_several_addresses(moved.host, moved.to, topology)
-        or _refuse_static_client_port(moved, topology.survey.disk(moved.host))
-        or _refuse_tls_change(moved)
+        or _refuse_static_client_port(moved, static_port)
+        or _refuse_tls_change(moved, static_port)
         or _refuse_overlapping_client_address(moved, command)
         or _refuse_losing_access(moved, host)
         or _refuse_taken_address(moved, live)
@@ -183,9 +203,8 @@ def _refuse_ambiguous_address(moved: Moved, host: InventoryHost | None, command:
     )
 
 
-def _refuse_static_client_port(moved: Moved, disk: Disk | None) -> Refusal | None:
-    port = _static_client_port(moved.server, disk)
-    if moved.to.client is None or not port:
+def _refuse_static_client_port(moved: Moved, port: str) -> Refusal | None:
+    if moved.to.client is None or port in ("", str(moved.to.client.port)):
         return None
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
@@ -200,10 +219,10 @@ def _refuse_static_client_port(moved: Moved, disk: Disk | None) -> Refusal | Non
     )
 
 
-def _refuse_tls_change(moved: Moved) -> Refusal | None:
+def _refuse_tls_change(moved: Moved, static_port: str) -> Refusal | None:
     has_plain_port = moved.server.client is not None
     gets_plain_port = moved.to.client is not None
-    if has_plain_port == gets_plain_port:
+    if static_port or has_plain_port == gets_plain_port:
         return None
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
@@ -244,7 +263,7 @@ def _both_lines(moved: Moved) -> tuple[str, ...]:
 
 def _refuse_losing_access(moved: Moved, host: InventoryHost | None) -> Refusal | None:
     """Refuse a running member that zkprov can reach at only one of its two addresses."""
-    if not moved.up or host is None:
+    if not moved.up or host is None or moved.to.only_adds_client_port(moved.server):
         return None
     present = host.at(moved.server)
     new = host.at(moved.to)

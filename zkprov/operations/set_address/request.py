@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.cluster.client_ports import lines_take_client_port
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
@@ -45,7 +46,8 @@ def request_set_address(
 
     observation = observe(ensemble, judge)
     survey = observation.survey
-    to = wanted_line(_member_on_disk(survey, host), host, survey.disk(host.name))
+    takes_port = lines_take_client_port(observation.topology)
+    to = wanted_line(_member_on_disk(survey, host), host, survey.disk(host.name), takes_client_port=takes_port)
     request = SetAddressRequest(provenance=new_provenance(ensemble, made_by), options=options, host=host.name, to=to)
     plan = plan_address(judge(observation), ensemble.inventory, request)
     if isinstance(plan, Plan):

@@ -123,6 +123,8 @@ def _suggest_hand_over(step: Step, moved: Moved) -> Remedy:
 
 def _check_ports_free(run: ActiveRun, step: Step, moved: Moved) -> None:
     """Raises `GateFailed` if something listens at the new ports. ZooKeeper reports such a conflict only in its log."""
+    if moved.to.only_adds_client_port(moved.server):
+        return
     taken = listening_places(run.ensemble, step.host, moved.to.listens_at - moved.server.listens_at)
     if taken:
         summary = f"{step.host}: something listens at {_describe_endpoints(taken)} already"

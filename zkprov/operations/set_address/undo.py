@@ -16,7 +16,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.suggestion import ABORT, Suggestion, manual_step
-from zkprov.operations.set_address.plan import former_variables, line_on_disk
+from zkprov.operations.set_address.plan import can_move_back, former_variables, line_on_disk
 from zkprov.plan.plan import Moved
 from zkprov.plan.step import Step
 
@@ -27,11 +27,11 @@ TRIES = 3
 def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Move the member back to its former address. None if that fails, or if it does not serve there.
 
-    A server that has exited with the new address on its disk keeps it, because it would start there. So does one that was
-    down: it could not serve at its former address.
+    A server that has exited with the new address on its disk keeps it, because it would start there. See also
+    `can_move_back`.
     """
     moved = run.plan.moved_server(step.server)
-    if not moved.up:
+    if not can_move_back(moved):
         run.flush_session(step)
         present = run.ledger.live().get(step.server)
         is_unchanged = _is_same_line(present, moved.server) and not _is_same_line(present, moved.to)

@@ -9,6 +9,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.changes.removed_servers import can_finish_removal
+from zkprov.checks.cluster.client_ports import lines_take_client_port
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology
@@ -93,7 +94,11 @@ def compare(
     """`members`: host → its member. `release`: the one that the inventory names, if it names one."""
     hosted = tuple(_hosted(topology, host, members[host.name]) for host in inventory.hosts if host.name in members)
     staying = [member for member in hosted if not member.host.is_absent]
-    moves = (wanted_move(member, inventory, topology.survey.disk(member.host.name)) for member in staying)
+    takes_port = lines_take_client_port(topology)
+    moves = (
+        wanted_move(member, inventory, topology.survey.disk(member.host.name), takes_client_port=takes_port)
+        for member in staying
+    )
     keeps_release = set(running_releases(topology).values()) <= {release}
     return Comparison(
         members=hosted,
@@ -117,13 +122,16 @@ def _never_stopped(topology: Topology, inventory: Inventory) -> Iterator[str]:
             yield host.name
 
 
-def wanted_move(member: HostedMember, inventory: Inventory, disk: Disk | None) -> Moved | None:
+def wanted_move(
+    member: HostedMember, inventory: Inventory, disk: Disk | None, *, takes_client_port: bool = False
+) -> Moved | None:
     """The change of the member's line that the inventory asks for; None if there is none."""
     server = member.server
     host = member.host
     if _keeps_host_of_line(member, inventory):
         host = msgspec.structs.replace(host, address=server.address.host)
-    wanted = wanted_line(server, host, disk)
+    # a new line would start a member that is down
+    wanted = wanted_line(server, host, disk, takes_client_port=takes_client_port and member.serves)
     if keeps_plain_port(member):
         wanted = msgspec.structs.replace(wanted, client=server.client)
     if wanted.canonical == server.canonical:

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.client_ports import client_part_of_joiner
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import ServerStanding, Topology
@@ -70,7 +71,8 @@ def joiner_of(
     except BadInput as error:
         return _refuse_without_free_id(error)
 
-    server = Server(id=server_id, addresses=host.server_addresses, role=role, client=host.client_part)
+    client = client_part_of_joiner(host, topology)
+    server = Server(id=server_id, addresses=host.server_addresses, role=role, client=client)
     refusal = (
         _refuse_id_in_use(host, server_id, known)
         or _refuse_id_of_removed_server(host, server_id, known)

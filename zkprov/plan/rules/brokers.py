@@ -61,6 +61,8 @@ def takes_members(plan: Plan) -> bool:
 def _takes_endpoints(before: Members, after: Members) -> bool:
     for server in before.servers:
         remaining = after.get(server.id)
+        if remaining is not None and remaining.only_adds_client_port(server):
+            continue
         if remaining is None or client_endpoints(remaining, None) != client_endpoints(server, None):
             return True
     return False

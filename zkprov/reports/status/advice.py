@@ -10,6 +10,7 @@ from zkprov.checks.changes.removed_servers import (
     suggest_switching_off,
 )
 from zkprov.checks.cluster.broken_members import is_out_of_reach
+from zkprov.checks.cluster.client_ports import suggest_unmixing
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
@@ -219,6 +220,8 @@ def _about_warnings(health: Health) -> list[Suggestion]:
     """Each warning about the next start is shown, because it may name another folder that must move."""
     shown = [gate.warnings if gate.gate == Gate.NEXT_START else gate.warnings[:MOST_OF_A_KIND] for gate in health.gates]
     warnings = [manual_step(str(warning)) for of_gate in shown for warning in of_gate]
+    if health.condition is Condition.SAFE:
+        warnings += suggest_unmixing(health.topology)
     start = health.gate(Gate.NEXT_START)
     # the advice for a failure has its own place, or a cause has replaced it
     return [*warnings, *start.next] if start.warnings and not start.stops else warnings

@@ -121,5 +121,46 @@ def test_the_output_of_prove_matches_the_case(file: Path, tmp_path: Path) -> Non
     check(file, run)
 
 
+THREE = "\\n".join(["dataDir=/d", *lines_of("{1,2,3}")[0]])
+SEVEN = "{1,2,3,4,5,6,7}"
+UNREADABLE = {
+    "a blank after a line": f"'zoo.cfg:{THREE} '",
+    "a quoted value": f"'zoo.cfg:{THREE}\\nserver.4=\"zk4:2888:3888\"'",
+    "an empty value": f"'zoo.cfg:{THREE}\\nserver.4='",
+    "both kinds of configuration": f"'zoo.cfg:{THREE}\\ndynamicConfigFile=/x'",
+    "no zoo.cfg": "-zoo.cfg",
+    "two candidates for zoo.cfg": f"-zoo.cfg 'a.cfg:{THREE}' 'b.cfg:{THREE}'",
+    "no dynamic file": "{1,2,3}@100000000 -zoo.cfg.dynamic.100000000",
+    "a broken dynamic file": "{1,2,3}@100000000 zoo.cfg.dynamic.100000000:server.1=x",
+    "an empty folder": "-zoo.cfg -myid",
+    "files of other names": f"-zoo.cfg -myid 'zoo.cfg.txt:{THREE}'",
+}
+
+
+def exit_code_of(root: Path, *servers: str) -> int:
+    for line in servers:
+        write_server(root, line)
+    return CliRunner().invoke(prove, [str(root)]).exit_code
+
+
+@pytest.mark.parametrize("files", UNREADABLE.values(), ids=list(UNREADABLE))
+@pytest.mark.parametrize(
+    ("readable", "exit_code"),
+    [
+        pytest.param([f"zk{i} {i} {SEVEN}" for i in (4, 5, 6, 7)], 4, id="members"),
+        pytest.param([f"zk{i} {i} {{4,5,6}}" for i in (4, 5, 6)], 4, id="not listed by the others"),
+        pytest.param(["zk4 4 {4}", "zk5 5 {5}"], 3, id="two leaders without them"),
+    ],
+)
+def test_unread_files_are_never_safe(tmp_path: Path, files: str, readable: list[str], exit_code: int) -> None:
+    unread = [f"zk{i} {i} {files}" for i in (1, 2, 3)]
+    assert exit_code_of(tmp_path, *unread, *readable) == exit_code
+
+
+def test_an_observer_needs_its_files_too(tmp_path: Path) -> None:
+    assert exit_code_of(tmp_path, *(f"zk{i} {i} {{1,2,3}}+4o" for i in (1, 2, 3))) == 4
+    assert exit_code_of(tmp_path, "zk4 4 {1,2,3}+4o") == 0
+
+
 def test_there_are_cases() -> None:
     assert len(FILES) >= 5

@@ -66,7 +66,7 @@ def _next(proof: ProofResult) -> tuple[str, ...]:
             "do not start or restart any of these servers until their configurations agree; see docs/repair/split.md",
         )
     if proof.fetch:
-        return ("add these files to the others, and run zkprov prove again",)
+        return ("add or correct these files, and run zkprov prove again",)
     if not proof.lists:
         return (Suggestion("zkprov status", "shows the answer of each server, or why there is none").line(),)
     return ("give the search more time, with --timeout 60",)

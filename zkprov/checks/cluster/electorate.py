@@ -118,15 +118,28 @@ def with_unseen_voters(
 ) -> tuple[ServerUnderProof, ...]:
     """The servers, and one more for each voter in any configuration that is not among them."""
     known = tuple(servers)
-    known_ids = {server.id for server in known}
     voters = [line for config in configs_of(known) for line in config.servers if line.votes]
-    missing = {voter.id: voter for voter in voters if voter.id not in known_ids}
+    return (*known, *_unseen(voters, known, ledger))
+
+
+def unread_servers(servers: Sequence[ServerUnderProof]) -> list[ServerUnderProof]:
+    """The servers whose files were not read, and the observers that are not among them. An observer's own files may give it a vote."""
+    members = [line for config in configs_of(servers) for line in config.servers]
+    return [*(server for server in servers if not server.seen), *_unseen(members, servers, None)]
+
+
+def _unseen(
+    lines: Sequence[Server], known: Sequence[ServerUnderProof], ledger: LedgerEntries | None
+) -> list[ServerUnderProof]:
+    """A server for each id in `lines` that none of the `known` servers has."""
+    known_ids = {server.id for server in known}
+    missing = {line.id: line for line in lines if line.id not in known_ids}
     # files without an id may belong to any missing voter; the operator can find out which
     files_without_id = "; ".join(server.fetch for server in known if server.id <= NO_ID and server.fetch)
 
     unseen = []
-    for server_id, voter in sorted(missing.items()):
-        host = client_of(voter) or voter.address.host
+    for server_id, line in sorted(missing.items()):
+        host = client_of(line) or line.address.host
         entry = ledger.members.get(server_id) if ledger else None
         unseen.append(
             ServerUnderProof(
@@ -137,7 +150,7 @@ def with_unseen_voters(
                 fetch=files_without_id or f"zoo.cfg, myid and the dynamic files of server {server_id} ({host})",
             )
         )
-    return (*known, *unseen)
+    return unseen
 
 
 def configs_of(servers: Iterable[ServerUnderProof]) -> Iterator[Members]:

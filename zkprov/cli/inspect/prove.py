@@ -76,7 +76,8 @@ def prove(args: ProveArguments) -> None:
     Without DIR, zkprov asks the servers of the inventory, of --statefulset or of --connect.
 
     With DIR, it reads copies of their files instead. DIR has one folder for each server, with zoo.cfg, myid,
-    zoo.cfg.dynamic.<hex> and zoo.cfg.dynamic.next. Add version-2 to show whether a server is empty.
+    zoo.cfg.dynamic.<hex> and zoo.cfg.dynamic.next. Add version-2 to show whether a server is empty. The answer is safe
+    only if the files of all members were read.
     """
     from zkprov.reports.documents import as_json
     from zkprov.reports.proof import text
@@ -102,11 +103,11 @@ def prove(args: ProveArguments) -> None:
 
 def prove_folders(folder: Path, search_s: float = SEARCH_S) -> ProofDocument:
     """The proof for the servers whose folders are in `folder`. Raises `BadInput` if there are none."""
-    from zkprov.checks.cluster.electorate import servers_on_disks
+    from zkprov.checks.cluster.electorate import servers_on_disks, unread_servers
 
     disks = _disks(folder)
     servers = servers_on_disks(disks)
-    search = _search(servers, search_s)
+    search = _unknown_if_unread(_search(servers, search_s), unread_servers(servers))
 
     read = {name: fact.value for name, fact in disks if fact.value}
     # the list of files to fetch has the problems of these folders already
@@ -142,6 +143,8 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     starts = next_start(topology)
     notes = tuple(map(str, starts.evidence)) if starts.verdict is Verdict.FAIL else ()
     search = _search(without_disproved_confirmations(servers_of(topology)), search_s)
+    broken = {facts.name for facts in survey.servers if facts.disk.value and facts.disk.value.has_unreadable_members}
+    search = _unknown_if_unread(search, [server for server in search.servers if server.name in broken])
     unheard = [reason for reason in unheard_servers(topology) if survey.disk(reason.server) is None]
     unanswered = tuple(map(str, (*unanswered_disks(topology), *unheard)))
     if topology.live is not None:
@@ -170,6 +173,17 @@ def _search(servers: Sequence[ServerUnderProof], search_s: float) -> _Search:
     return _Search(servers, proof, time.monotonic() - began)
 
 
+def _unknown_if_unread(search: _Search, unread: Sequence[ServerUnderProof]) -> _Search:
+    """The search assumes that unread files have one of the configurations that were found. They may have any other."""
+    from zkprov.proof.prove import Verdict
+
+    if not unread or not search.proof.safe:
+        return search
+    reason = f"the files of {', '.join(server.name for server in unread)} were not read"
+    fetch = tuple(dict.fromkeys(server.to_fetch() for server in unread))
+    return search._replace(proof=replace(search.proof, verdict=Verdict.UNKNOWN, reason=reason, fetch=fetch))
+
+
 def _document(target: str, search: _Search, notes: tuple[str, ...]) -> ProofDocument:
     from zkprov.reports.proof import proof_document
 
@@ -193,12 +207,11 @@ def _disks(folder: Path) -> list[tuple[str, Fact[Disk]]]:
     except OSError as error:
         raise BadInput(error.strerror or str(error), place=str(folder), remedy=remedy) from None
     disks = [(path.name, read_folder(path, path.name)) for path in sorted(subfolders, key=_in_order)]
-    servers = [(name, fact) for name, fact in disks if fact.outcome is not FactOutcome.ABSENT]
-    if not servers:
+    if all(fact.outcome is FactOutcome.ABSENT for _, fact in disks):
         if (folder / "zoo.cfg").exists():
             remedy = "this is one server's folder; name the folder that contains those of all servers"
         raise BadInput("it has no folder of a server", place=str(folder), remedy=remedy)
-    return servers
+    return disks
 
 
 def _in_order(path: Path) -> list[tuple[int, str]]:

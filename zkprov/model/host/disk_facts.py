@@ -357,6 +357,11 @@ class Disk(msgspec.Struct, frozen=True):
         """
         return tuple(problem for problem in self.problems if problem != self.missing_zoo_cfg)
 
+    @property
+    def has_unreadable_members(self) -> bool:
+        """Whether zoo.cfg was read, but its server lines or its dynamic file are broken or missing."""
+        return bool(self.settings) and self.start_config is None
+
     def with_server_elsewhere(self, server_file: str, description: str) -> Disk:
         """The disk with the finding that a server runs on `server_file`. Unchanged unless zoo.cfg is missing.
 

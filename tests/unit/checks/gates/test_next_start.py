@@ -36,6 +36,16 @@ def test_the_ensemble_is_degraded() -> None:
     assert prove_survey(health.topology.survey).notes == (told,)
 
 
+def test_prove_is_unknown_if_the_members_on_a_disk_are_unreadable() -> None:
+    problem = "zoo.cfg:8: 'server.3=zk3:2888:3888 ' ends with blanks"
+    disk = disk_of(2, members([1, 2, 3]))
+    assert prove_survey(healthy(3).having(2, disk=disk).survey).verdict == "safe"
+
+    broken = msgspec.structs.replace(disk, settings={"dataDir": "/d"}, start_config=None, problems=(problem,))
+    proof = prove_survey(healthy(3).having(2, disk=broken).survey)
+    assert (proof.verdict, proof.fetch) == ("unknown", (problem,))
+
+
 def test_ok_to_stop_says_no_and_like_a_restart_accepts_no_such_risk() -> None:
     health = having(healthy(3), 2, EVERYWHERE).health()
     (reason,) = complete_stop(quorum_allows_stop(health, ["zk2"]), health).reasons

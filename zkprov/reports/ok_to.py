@@ -11,7 +11,7 @@ from zkprov.reports.words import commented, tolerated
 
 
 class LeaveDocument(msgspec.Struct, frozen=True):
-    """`act`: stop or remove. `ok` goes with exit 0, else 3 or 4. The rest as in `Leave`."""
+    """`act`: stop or remove. `ok` goes with exit 0, else 3, 4 or 5. The rest as in `Leave`."""
 
     ensemble: str
     act: str

@@ -12,6 +12,8 @@ from zkprov.model.inventory.hosts import PASSWORDS
 
 NOTIFY = "ZKPROV_NOTIFY"
 """May contain the address of a webhook, which must stay secret like a password."""
+RUN = "ZKPROV_RUN"
+"""The id of the run, for its hooks and playbooks. A zkprov that they start knows by it that the run waits."""
 PRIVATE = (*PASSWORDS, NOTIFY)
 """Variables that only zkprov itself may read."""
 OF_CI = ("GITHUB_ACTIONS", "GITHUB_STEP_SUMMARY", "GITHUB_OUTPUT")

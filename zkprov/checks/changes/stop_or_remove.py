@@ -79,6 +79,8 @@ class ReasonKind(Enum):
     """The ensemble is unsafe already, whatever is stopped or removed."""
     UNANSWERED = auto()
     """A check gave no result."""
+    BUSY = auto()
+    """A run is changing the ensemble."""
 
 
 class Reason(msgspec.Struct, frozen=True):
@@ -98,7 +100,7 @@ class Reason(msgspec.Struct, frozen=True):
     kind: ClassVar[ReasonKind] = ReasonKind.OTHER
 
     def __str__(self) -> str:
-        return f"{self.what} ({self.rule})"
+        return f"{self.what} ({self.rule})" if self.rule else self.what
 
     @property
     def is_last_voter(self) -> bool:
@@ -119,6 +121,10 @@ class DangerReason(Reason, frozen=True):
 
 class UnansweredReason(Reason, frozen=True):
     kind = ReasonKind.UNANSWERED
+
+
+class BusyReason(Reason, frozen=True):
+    kind = ReasonKind.BUSY
 
 
 class Leave(msgspec.Struct, frozen=True):
@@ -144,6 +150,8 @@ class Leave(msgspec.Struct, frozen=True):
     def exit_code(self) -> ExitCode:
         if self.ok:
             return ExitCode.DONE
+        if any(reason.kind is ReasonKind.BUSY for reason in self.reasons):
+            return ExitCode.BUSY
         is_unknown = all(reason.kind is ReasonKind.UNANSWERED for reason in self.reasons)
         return ExitCode.NOT_HEALTHY if is_unknown else ExitCode.UNSAFE
 

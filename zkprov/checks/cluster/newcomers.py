@@ -155,6 +155,11 @@ def members_ledgers(topology: Topology) -> list[LedgerEntries]:
     return [facts.ledger.value for facts in topology.members if facts.ledger.value is not None]
 
 
+def pause_reason(topology: Topology) -> str | None:
+    """Asks every member's view, because a pause may exist before the ledger has its first entry."""
+    return next((ledger.paused for ledger in members_ledgers(topology) if ledger.paused), None)
+
+
 def invalid_entries(topology: Topology) -> list[str]:
     """The znodes of the members' ledger that no zkprov can have written."""
     return sorted({path for ledger in members_ledgers(topology) for path in ledger.invalid})

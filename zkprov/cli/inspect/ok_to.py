@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
@@ -19,6 +20,7 @@ from zkprov.terminal.line import working
 if TYPE_CHECKING:
     from zkprov.checks.changes.stop_or_remove import Leave
     from zkprov.checks.health import Health
+    from zkprov.ensemble.ensemble import Ensemble
 
 _options = with_options(
     click.argument("servers", metavar="SERVER…", nargs=-1, required=True, shell_complete=completion.hosts),
@@ -44,19 +46,20 @@ def ok_to_stop(args: OkToStopArguments) -> None:
     SERVER is a host name or an id. The other servers must be a quorum that is in sync, keeps pace and can elect a
     leader. Each server that is stopped must be able to start and to join them again.
 
-    Exit codes: 0 yes, 3 no, 4 no because a check gave no result.
+    Exit codes: 0 yes, 3 no, 4 no because a check gave no result, 5 no because a run is changing the ensemble.
+    The hooks of that run get the usual answer.
     """
     from zkprov.checks.changes import stop_or_remove
     from zkprov.checks.changes.ok_to import complete_stop
     from zkprov.ensemble.surveys.watch import Watcher
 
-    watcher = Watcher(ensemble_of(args.target), clients=False, readiness=True)
-    with watcher, working("checking the ensemble"):
+    ensemble = ensemble_of(args.target)
+    with Watcher(ensemble, clients=False, readiness=True) as watcher, working("checking the ensemble"):
         health = watcher.watch_until_clear()
         names = stop_or_remove.names_in_survey(health, args.servers)
         answer = stop_or_remove.quorum_allows_stop(health, names)
         answer = complete_stop(answer, health, args.accepted)
-    _print_and_exit(health, "stop", answer, args.output)
+    _print_and_exit(ensemble, health, "stop", answer, args.output)
 
 
 class OkToRemoveArguments(NamedTuple):
@@ -74,7 +77,8 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
     SERVER is a host name or an id. Each removal must leave a single quorum. Afterwards the ensemble must tolerate as many
     failures as before, or at least one.
 
-    Exit codes: 0 yes, 3 no, 4 no because a check gave no result.
+    Exit codes: 0 yes, 3 no, 4 no because a check gave no result, 5 no because a run is changing the ensemble.
+    The hooks of that run get the usual answer.
     """
     from zkprov.checks.changes import stop_or_remove
     from zkprov.checks.changes.ok_to import complete_removal
@@ -87,13 +91,18 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
         names = stop_or_remove.names_in_survey(health, args.servers)
         answer = stop_or_remove.ok_to_remove(health, names)
         answer = check_removal(ensemble, health, complete_removal(answer, health))
-    _print_and_exit(health, "remove", answer, args.output)
+    _print_and_exit(ensemble, health, "remove", answer, args.output)
 
 
-def _print_and_exit(health: Health, verb: str, answer: Leave, output: str) -> NoReturn:
+def _print_and_exit(ensemble: Ensemble, health: Health, verb: str, answer: Leave, output: str) -> NoReturn:
+    from zkprov.checks.changes.during_run import with_runs
+    from zkprov.cli.running.unfinished_run import open_run_of
     from zkprov.reports.ok_to import leave_document, leave_lines
     from zkprov.reports.text import lines
+    from zkprov.system.environment import RUN
 
+    open_run = open_run_of(ensemble, health.topology.survey)
+    answer = with_runs(answer, health.topology, open_run, own_run=os.environ.get(RUN))
     name = health.topology.survey.ensemble
     if output == "json":
         print_json(leave_document(name, verb, answer))

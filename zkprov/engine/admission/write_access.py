@@ -21,6 +21,7 @@ from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import BusyError
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.ledger_entries import lock_holder_name
 from zkprov.model.survey.server_settings import shortest_session_s
 from zkprov.plan.run_state import OPEN_STATES
 
@@ -87,7 +88,7 @@ def locked(
                 raise lock.busy_with(holder, LOCK)
         events.emit(WaitingForLock(holder=holder, left_s=round(left_s, 1), of_s=limit_s))
 
-    ledger.lock(f"{runner.who} run {run}", limit_s, runner.stop, while_waiting)
+    ledger.lock(lock_holder_name(runner.who, run), limit_s, runner.stop, while_waiting)
     try:
         if corrected := ledger.restrict_acls(runner.ensemble.credentials.identities):
             events.emit(Fixing(what=_corrected_acls_text(corrected)))

@@ -44,7 +44,7 @@ from zkprov.model.inventory.sources import inventory_options, joined_sources, so
 from zkprov.model.limits import LOG_TAIL, SYSTEM_FILE
 from zkprov.model.suggestion import RESUME, Remedy, parse_suggestions
 from zkprov.resources import resource_folder
-from zkprov.system.environment import for_others, without_private
+from zkprov.system.environment import RUN, for_others, without_private
 from zkprov.system.file_locks import locked_folder, try_lock, wait_for_lock
 from zkprov.system.orphans import cleanup_if_killed, kill_marked
 from zkprov.system.waiting import Deadline
@@ -101,10 +101,14 @@ def _hook_name(path: Path) -> str:
 
 
 class _Play(NamedTuple):
-    """One run of a playbook. `work`: its private folder. `check`, `diff`: Ansible's options of these names."""
+    """One run of a playbook. `work`: its private folder. `check`, `diff`: Ansible's options of these names.
+
+    `run`: the id of its run; empty outside a run
+    """
 
     name: str
     host: str
+    run: str
     work: Path
     playbook: Path
     check: bool
@@ -166,7 +170,8 @@ class Plays:
             if not playbook.is_file():
                 raise BadInput(f"no playbook {name}.yml", place=str(self.playbooks or "playbooks"))
             _write_input(work, extra or {}, files or {})
-            return self._run(_Play(name=name, host=host, work=work, playbook=playbook, check=check, diff=diff))
+            run = (extra or {}).get("zkprov_run", "")
+            return self._run(_Play(name=name, host=host, run=run, work=work, playbook=playbook, check=check, diff=diff))
 
     def hooks(self, when: str, phase: str, host: str, run: str) -> bool:
         """Runs the operator's hook `<when>-<phase>`, a playbook (`.yml`) or an executable. `when`: before, after. Returns whether there is
@@ -181,7 +186,7 @@ class Plays:
         if playbook is not None:
             self.play(name, host, {"zkprov_host": host, "zkprov_phase": phase, "zkprov_run": run}, hook=playbook.name)
         if command is not None:
-            self._run_hook_command(command, {"ZKPROV_HOST": host, "ZKPROV_PHASE": phase, "ZKPROV_RUN": run})
+            self._run_hook_command(command, {"ZKPROV_HOST": host, "ZKPROV_PHASE": phase, RUN: run})
         return playbook is not None or command is not None
 
     def _run_hook_command(self, command: Path, variables: dict[str, str]) -> None:
@@ -315,7 +320,7 @@ class Plays:
                 forks=1,
                 cmdline=" ".join(option for option, is_set in options.items() if is_set) or None,
                 passwords=passwords,
-                envvars=self._environment(play.work) | self._base_folder(play),
+                envvars=self._environment(play.work) | self._base_folder(play) | {RUN: play.run},
                 event_handler=handle_event,
                 # without it, ansible-runner replaces our signal handlers
                 cancel_callback=self._stop.is_set,

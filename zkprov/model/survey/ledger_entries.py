@@ -151,6 +151,14 @@ OPEN_RUN = re.compile(
 ENDED_RUN = re.compile(r'\{"run":"([\w-]{1,40})","state":"(?:done|undone|aborted)","head":\d{1,4},"attempt":(\d{1,6}),')
 
 
+_HOLDER = re.compile(r".* run (\S+)")
+
+
+def lock_holder_name(who: str, run: str) -> str:
+    """The content of a run's lock."""
+    return f"{who} run {run}"
+
+
 class EndedRun(msgspec.Struct, frozen=True):
     """A run that has ended, and the number of its last attempt."""
 
@@ -217,6 +225,12 @@ class LedgerEntries(msgspec.Struct, frozen=True):
         if match is None:
             return None
         return OpenRun(run=match[1], step=int(match[2]), who=match[3] or "", running=bool(self.lock_holder))
+
+    @property
+    def locking_run(self) -> str:
+        """The id of the run that has the lock; empty if the lock is free, or if its holder has no id."""
+        match = _HOLDER.fullmatch(self.lock_holder)
+        return match[1] if match else ""
 
     @property
     def ended_run(self) -> EndedRun | None:

@@ -6,11 +6,11 @@ import re
 
 import msgspec
 
-from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.newcomers import ledger_of, pause_reason
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.cluster.releases import table_age_notes
 from zkprov.checks.cluster.shared_addresses import shared_address_notes
-from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.gate_names import label_of
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import Incident, Shape
@@ -218,7 +218,7 @@ def _ensemble_row(health: Health) -> EnsembleRow:
         answered=sum(facts.up for facts in survey.servers),
         took_s=survey.took,
         uuid=ledger.uuid if ledger else None,
-        paused=_pause_reason(topology),
+        paused=pause_reason(topology),
         run=_run(ledger.run) if ledger else None,
         groups=live.seated if live else {},
         indispensable=[topology.name_of(voter) for voter in live.indispensable] if live and live.groups else [],
@@ -227,15 +227,6 @@ def _ensemble_row(health: Health) -> EnsembleRow:
         quorum=overall.quorum,
         severity=overall.severity,
     )
-
-
-def _pause_reason(topology: Topology) -> str | None:
-    """Asks every member's view, because a pause may exist before the ledger has its first entry."""
-    for facts in topology.members:
-        ledger = facts.ledger.value
-        if ledger and ledger.paused:
-            return ledger.paused
-    return None
 
 
 def _retired_row(entry: Retired) -> RetiredRow:

@@ -313,6 +313,13 @@ def test_the_operator_s_ansible_settings_apply(
     assert int(plays.play("vault", HOST).facts["length"]) == len("hidden")
 
 
+def test_a_program_that_a_playbook_starts_here_knows_the_run(plays: Plays, folder: Path, tmp_path: Path) -> None:
+    task = f"- {{ansible.builtin.shell: 'echo $ZKPROV_RUN >{tmp_path}/told', delegate_to: localhost}}"
+    playbook(folder, "before-stop", task)
+    assert plays.hooks("before", "stop", HOST, "r1")
+    assert (tmp_path / "told").read_text() == "r1\n"
+
+
 def test_a_hook_gets_its_host_phase_and_run(plays: Plays, folder: Path, tmp_path: Path) -> None:
     hook(folder, "before-start", f'echo "$ZKPROV_HOST $ZKPROV_PHASE $ZKPROV_RUN" >{tmp_path}/told')
     task = (

@@ -209,11 +209,8 @@ class Executor(ActiveRun):
 
     def _run_hook(self, when: Literal["before", "after"], step: Step) -> None:
         """Runs the operator's hook `before` or `after` a step."""
-        hooks = self.handler.for_step(step).hooks
-        if not step.host or self.plan.may_be_silent(step.host) or hooks == "none":
+        if not self.handler.runs_hooks_of(self.plan, step, self.ensemble.inventory):
             return
-        if hooks == "local" and not self.ensemble.inventory_host(step.host).is_local:
-            return  # over SSH, the step is several playbooks, which run hooks of their own
         if self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id):
             self.gates.drop_kept()
             self.events.emit(HookDone(hook=f"{when}-{step.kind}", host=step.host))

@@ -124,6 +124,16 @@ class Handler:
         """The functions for this step. A kind that is not in `steps` belongs to the plan's `QuorumlessRun`."""
         return self.steps.get(step.kind, StepHandler(reject_quorumless_step))
 
+    def runs_hooks_of(self, plan: Plan, step: Step, inventory: Inventory) -> bool:
+        """Whether the engine runs the hooks that are named after the kind of this step."""
+        handler = self.for_step(step)
+        if not step.host or plan.may_be_silent(step.host) or handler.act is reject_quorumless_step:
+            return False
+        if handler.hooks == "local":
+            host = inventory.host(step.host)
+            return host is not None and host.is_local
+        return handler.hooks == "all"
+
     def is_responsible(self, plan: Plan, step: Step) -> bool:
         """Whether the step belongs to this handler's change, if it is a part of a `ComposedHandler`."""
         return True

@@ -1,67 +1,102 @@
-"""Checks the operator's hooks while a change is planned, and names them in the plan."""
+"""Checks the operator's hooks while a change is planned. Names those that it runs, and warns of the others."""
 
 from __future__ import annotations
 
+import difflib
 import os
+import re
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from pathlib import Path
 
-from zkprov.hosts.ssh.playbooks import HOOKS, find_hooks
+from zkprov.hosts.ssh.playbooks import HOOKS, find_hooks, hook_name, is_changed
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.operations.hook_phases import REBOOT, Phases, phases_of_plan
 from zkprov.plan.plan import Plan
 from zkprov.plan.step_kinds import StepKind
 
 PLAYBOOK_PHASES = ("install", "configure", "start", "stop", "release", "retire", "backup")
-"""The playbooks that have hooks. Which of them a step runs depends on the state of its host."""
+"""The playbooks that have hooks. The undo of a step may run any of them."""
+ALL_PHASES = (*map(str, StepKind), *PLAYBOOK_PHASES, REBOOT)
 REPLACEABLE = ("install", "configure", "start", "stop", "release", "reboot", "backup", "reach")
 ONLY_MANUAL = ("preflight", "retire")
 """These playbooks are for `ansible-playbook`. zkprov has programs of its own for their work."""
+LEAST_SIMILARITY = 0.88
+"""A name that is this similar to that of a hook counts as a slip."""
 
 
-def check_hooks(folder: Path, plan: Plan) -> Plan:
-    """The plan with a note that names the hooks. Raises `BadInput` if the run may need one that cannot be run."""
-    phases = [*(str(step.kind) for step in plan.steps), *PLAYBOOK_PHASES]
-    if plan.options.reboot:
-        phases.append("reboot")
-    for name in _hook_names(phases):
+def check_hooks(folder: Path, plan: Plan, inventory: Inventory) -> Plan:
+    """The plan with a note of its hooks, and a warning of the others. Raises `BadInput` if it may need one that cannot be run."""
+    phases = phases_of_plan(plan, inventory)
+    for name in _hook_names([*sorted(phases.possible), *PLAYBOOK_PHASES]):
         _, command = find_hooks(folder, name)
         if command is not None and not os.access(command, os.X_OK):
             remedy = shlex.join(["chmod", "+x", str(command)])
             raise BadInput("this hook is not executable", place=str(command), remedy=remedy)
 
-    if ignored := ", ".join(path.name for path in _ignored_in(folder)):
-        plan = plan.with_warnings(f"zkprov never runs {ignored} in {folder}; docs/change/hooks.md lists the names")
-
-    unmentioned = {path.stem for path in _hooks_in(folder)}
-    if plan.options.reboot:
-        unmentioned.discard("before-reboot")  # a plan with reboots has a note of its own for this hook
-    return plan.with_notes(hooks_text(folder)) if unmentioned else plan
+    if warning := unused_hooks_text(folder, phases.possible):
+        plan = plan.with_warnings(warning)
+    # a plan with reboots has a note of its own for this hook
+    is_all_said = all(hook_name(path) == "before-reboot" for path in _hooks_in(folder, phases.possible))
+    return plan if is_all_said else plan.with_notes(hooks_text(folder, phases))
 
 
-def hooks_text(folder: Path) -> str:
-    """A line that names all hooks in the folder."""
-    names = ", ".join(path.name for path in _hooks_in(folder)) or "none"
-    return f"hooks in {folder}: {names}"
+def hooks_text(folder: Path, phases: Phases) -> str:
+    """A line that names the hooks of these phases."""
+    lists = [_names(_hooks_in(folder, phases.certain))]
+    if if_needed := _names(_hooks_in(folder, phases.if_needed)):
+        lists.append(f"if needed: {if_needed}")
+    return f"hooks in {folder}: {'; '.join(filter(None, lists)) or 'none'}"
 
 
-def _ignored_in(folder: Path) -> list[Path]:
+def unused_hooks_text(folder: Path, phases: Set[str]) -> str:
+    """A line that names the files which look like hooks, but do not run in these phases; empty if there are none."""
+    unused = set(ALL_PHASES) - phases
+    by_reason = {
+        "only with restart --reboot": _hooks_in(folder, unused & {REBOOT}),
+        "misnamed; see docs/change/hooks.md": _misnamed_in(folder),
+        "no such step": _hooks_in(folder, unused - {REBOOT}),
+    }
+    lists = [f"{_names(paths)} ({reason})" for reason, paths in by_reason.items() if paths]
+    return f"will not run from {folder}: {', '.join(lists)}" if lists else ""
+
+
+def has_effect(folder: Path, phases: Set[str]) -> bool:
+    """Whether the folder has a hook of these phases, or replaces one of zkprov's playbooks."""
+    return bool(_hooks_in(folder, phases)) or any(is_changed(folder, name) for name in REPLACEABLE)
+
+
+def _misnamed_in(folder: Path) -> list[Path]:
     """The files that are named like a hook or like one of zkprov's playbooks, but never run. Others may be included."""
-    used = {*_hooks_in(folder), *(folder / f"{name}.yml" for name in REPLACEABLE)}
-    ignored = []
+    used = {*_hooks_in(folder, set(ALL_PHASES)), *(folder / f"{name}.yml" for name in REPLACEABLE)}
+    misnamed = []
     for path in sorted(set(folder.iterdir()) - used):
-        name = path.stem.lower().replace("_", "-")
+        name = hook_name(path)
         is_like_playbook = name in (*REPLACEABLE, *ONLY_MANUAL) and path.suffix.lower() in (".yml", ".yaml")
-        is_like_hook = name.startswith(HOOKS) and (bool(path.suffix) or os.access(path, os.X_OK))
+        is_like_hook = _is_like_hook(name) and (bool(path.suffix) or os.access(path, os.X_OK))
         if path.is_file() and (is_like_hook or is_like_playbook):
-            ignored.append(path)
-    return ignored
+            misnamed.append(path)
+    return misnamed
 
 
-def _hooks_in(folder: Path) -> list[Path]:
-    names = _hook_names([*map(str, StepKind), *PLAYBOOK_PHASES, "reboot"])
+def _is_like_hook(name: str) -> bool:
+    """Also true of `pre-reboot`, `10-before-reboot` and `befor-reboot`."""
+    meant = name.lstrip("0123456789-")
+    meant = re.sub("^pre-?", "before-", meant)
+    meant = re.sub("^post-?", "after-", meant)
+    similar = difflib.get_close_matches(meant, _hook_names(ALL_PHASES), cutoff=LEAST_SIMILARITY)
+    return name.startswith(HOOKS) or bool(similar)
+
+
+def _hooks_in(folder: Path, phases: Set[str]) -> list[Path]:
+    names = _hook_names(phase for phase in ALL_PHASES if phase in phases)
     return [path for name in names for path in find_hooks(folder, name) if path is not None]
 
 
 def _hook_names(phases: Iterable[str]) -> list[str]:
     return [f"{when}{phase}" for phase in dict.fromkeys(phases) for when in HOOKS]
+
+
+def _names(paths: Iterable[Path]) -> str:
+    return ", ".join(path.name for path in paths)

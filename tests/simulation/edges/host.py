@@ -5,7 +5,8 @@ The parts that all hosts share are zkprov's real ones, over a simulated transpor
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from tests.simulation.edges import host_files, host_releases, host_state
 from tests.simulation.edges.host_connection import PLAYBOOK_S, HostConnection
@@ -48,6 +49,17 @@ class SimulatedTransport(Transport):
                 return act.result_in({}, self.host.name)
             case CopyBackup(data=True):
                 self.holder = FenceHolder(act.run)
+                with self.hooks_around("backup"):
+                    return self._call(act)
+        return self._call(act)
+
+    @contextmanager
+    def hooks_around(self, phase: str) -> Iterator[None]:
+        self.connection.run_hook(f"before-{phase}")
+        yield
+        self.connection.run_hook(f"after-{phase}")
+
+    def _call(self, act: Act[Result]) -> Result:
         call = ProgramCall(self.world, self.connection, self.arguments(act))
         return act.result_in(call.reply(act.program), self.host.name)
 
@@ -92,13 +104,14 @@ class SimulatedService(_SimulatedPart, Service):
         self._act("start", host_state.start, self._world, self._transport.holder)
         self._held_hooks = ()
         self._owes_hook_after_stop = False
+        self._run_hook("after-start")
 
     def run_hook_before_start(self) -> bool:
         self._has_run_start_hook = not self._held_hooks and self._run_hook("before-start")
         return self._has_run_start_hook
 
     def involves_operator(self) -> bool:
-        return not self._world.hooks.isdisjoint(("before-stop", *HOOKS_WHILE_STOPPED))
+        return not self._world.hooks.isdisjoint(("before-stop", *HOOKS_WHILE_STOPPED, "after-start"))
 
     def run_hook_before_stop(self) -> bool:
         if self._has_run_stop_hook or "before-stop" not in self._world.hooks or not self.is_active():
@@ -107,9 +120,12 @@ class SimulatedService(_SimulatedPart, Service):
         return True
 
     def stop(self, timeout_s: float) -> None:
+        is_at_rest = self._world.machines[self._host.name].server is None
         self.run_hook_before_stop()
         self._has_run_stop_hook = False
         self._act("stop", host_state.stop, self._world, self._transport.holder)
+        if is_at_rest:
+            return
         self._owes_hook_after_stop = True
         if not self._held_hooks:
             self.release_hooks()
@@ -127,6 +143,10 @@ class SimulatedService(_SimulatedPart, Service):
         return were_held
 
     def restart(self, timeout_s: float) -> None:
+        if self.involves_operator():
+            self.stop(timeout_s)
+            self.start()
+            return
         self._act("restart", host_state.restart, self._world, self._transport.holder)
 
     def can_start_with_changes(self) -> bool:
@@ -162,16 +182,18 @@ class SimulatedNewServer(_SimulatedPart, NewServer):
         self._service = service
 
     def can_install_early(self) -> bool:
-        return True
+        return self._world.hooks.isdisjoint(("before-install", "after-install"))
 
     def install(self) -> None:
-        self._act("install", host_releases.install, self._host, takes_s=PLAYBOOK_S)
+        with self._transport.hooks_around("install"):
+            self._act("install", host_releases.install, self._host, takes_s=PLAYBOOK_S)
 
     def configure(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:
         self._transport.holder = holder
         texts = {name: content if isinstance(content, str) else content.decode() for name, content in files.items()}
         places = {place_of(self._host, name): text for name, text in texts.items()}
-        self._act("configure", host_files.configure, self._world, holder, places)
+        with self._transport.hooks_around("configure"):
+            self._act("configure", host_files.configure, self._world, holder, places)
 
     def configure_and_start(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:
         self.configure(files, holder)
@@ -192,7 +214,8 @@ class SimulatedReleases(_SimulatedPart, HostReleases):
             remedy = f"name it in zkprov_releases, as {release}: {{archive: …, sha512: …}}"
             raise BadInput(f"no archive is set for {release}", place=self._host.name, remedy=remedy)
         self._transport.holder = holder
-        self._act("install-release", host_releases.add_release, release, takes_s=PLAYBOOK_S)
+        with self._transport.hooks_around("release"):
+            self._act("install-release", host_releases.add_release, release, takes_s=PLAYBOOK_S)
 
     def current(self) -> str:
         return self._read(host_releases.current)

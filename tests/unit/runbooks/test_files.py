@@ -276,6 +276,33 @@ def test_the_command_line_reports_on_every_file(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.parametrize(
+    ("step", "file", "warning"),
+    [
+        ("restart: {playbooks: hooks, reboot: true}", "before-reboot.yml", ""),
+        ("restart: {playbooks: hooks}", "before-reboot.yml", "before-reboot.yml (only with restart --reboot)"),
+        ("restart: {playbooks: hooks, reboot: false}", "before-reboot.yml", "(only with restart --reboot)"),
+        ("plan: {kind: restart, playbooks: hooks}", "before-reboot.yml", "(only with restart --reboot)"),
+        ("restart: {playbooks: hooks, reboot: true}", "pre-reboot.yml", "pre-reboot.yml (misnamed"),
+        ("restart: {playbooks: hooks, reboot: true}", "patch.yml", "hooks has no hook that these steps run"),
+        ("restart: {playbooks: hooks}", "before-promote.yml", "before-promote.yml (no such step)"),
+        ("add: {playbooks: hooks, hosts: [zk4]}", "before-promote.yml", ""),
+        ("restart: {playbooks: hooks}", "stop.yml", ""),
+        ("backup: {playbooks: hooks}", "after-backup.yml", ""),
+    ],
+)
+def test_validate_warns_of_hooks_that_no_step_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: str, file: str, warning: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("hooks").mkdir()
+    Path("hooks", file).touch()
+    Path("r.yml").write_text(of_steps(f"- {step}"))
+    done = CliRunner().invoke(command, ["validate", "r.yml"])
+    assert done.exit_code == 0, done.output
+    assert warning in done.stderr and len(done.stderr.splitlines()) == bool(warning)
+
+
 def test_the_scheduled_command_is_quoted_for_systemd_and_cron(tmp_path: Path) -> None:
     from zkprov.runbooks.schedule import cron, systemd
 

@@ -160,6 +160,7 @@ def _print_record(record: RunbookRecord, book: Runbook, output: str) -> None:
 
 def _dry_run(book: Runbook, args: RunbookRunArguments) -> NoReturn:
     from zkprov.cli.runbook import show
+    from zkprov.cli.runbook.hooks import hook_lines, planned_phases, warn_of_unused_hooks
     from zkprov.cli.runbook.run import Preview, timeline_of
     from zkprov.cli.runbook.trial import try_timer
 
@@ -172,11 +173,13 @@ def _dry_run(book: Runbook, args: RunbookRunArguments) -> NoReturn:
         inventory = None  # without an ensemble, there are no measured durations
     preview = Preview(book)
     timeline = timeline_of(book, inventory, preview)
+    phases = planned_phases(timeline.changes, preview.plans, inventory) if inventory else {}
     if args.output == "json":
         print_json(timeline)
     else:
         show.timeline(timeline, book)
-        show.planned_changes(timeline.changes, book)
+        show.planned_changes(timeline.changes, hook_lines(book, phases))
+    warn_of_unused_hooks(book, phases)
     if args.scheduled and inventory is not None:
         exit_with(try_timer(book, inventory, timeline, preview))
     # a refusal is about the present state, not about the window, so it does not count here
@@ -189,8 +192,9 @@ def _dry_run(book: Runbook, args: RunbookRunArguments) -> NoReturn:
 def validate(files: tuple[Path, ...], values: tuple[str, ...]) -> None:
     """Check runbook files for errors.
 
-    Each error has its file, line, key and remedy. zkprov contacts no server.
+    Each error has its file, line, key and remedy. A hook that no step would run gets a warning. zkprov contacts no server.
     """
+    from zkprov.cli.runbook.hooks import warn_of_unused_hooks
     from zkprov.reports.text import show_error
     from zkprov.reports.words import counted
 
@@ -204,6 +208,7 @@ def validate(files: tuple[Path, ...], values: tuple[str, ...]) -> None:
         else:
             window = f", window {book.window.recurrence or 'once'} ({book.zone})" if book.window else ""
             click.echo(f"{file}: {book.name}: {counted(len(book.steps), 'step')}{window}: valid")
+            warn_of_unused_hooks(book, planned={})
     exit_with(exit_code)
 
 

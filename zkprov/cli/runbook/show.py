@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from types import MappingProxyType
 from typing import TYPE_CHECKING
 from zoneinfo import ZoneInfo
 
@@ -167,13 +168,10 @@ def _print_steps_of_window(schedule: Timeline, window_index: int, book: Runbook)
         click.echo(line)
 
 
-def planned_changes(changes: Sequence[PlannedChange], book: Runbook | None = None) -> None:
-    """Print what the plan of each change would be now, and each refusal. With `book`, also the hooks."""
-    from zkprov.operations.hook_checks import hooks_text
+def planned_changes(changes: Sequence[PlannedChange], hooks: Mapping[str, str] = MappingProxyType({})) -> None:
+    """Print what the plan of each change would be now, and each refusal. `hooks`: name of a step → a line about its hooks."""
     from zkprov.reports.text import show_refusal
 
-    steps = book.steps if book else ()
-    folders = {step.name: Path(str(step.values["playbooks"])) for step in steps if "playbooks" in step.values}
     if changes:
         click.echo("\nplans for the present state of the ensemble")
     for change in changes:
@@ -188,8 +186,8 @@ def planned_changes(changes: Sequence[PlannedChange], book: Runbook | None = Non
                 click.echo(f"    {number}  {title}")
             for line in change.summary:
                 say(f"    {line}")
-        if (folder := folders.get(change.name)) and change.steps:
-            click.echo(f"    {hooks_text(folder)}")
+        if change.name in hooks:
+            click.echo(f"    {hooks[change.name]}")
     for change in changes:
         if change.refusal is not None:
             click.echo(err=True)

@@ -86,7 +86,7 @@ class HookFiles(NamedTuple):
 
 def find_hooks(folder: Path, name: str) -> HookFiles:
     """The playbook and the command with that name, also if written as `before_restart.yaml`. An exact name is preferred."""
-    candidates = [path for path in sorted(folder.iterdir()) if _hook_name(path) == name and path.is_file()]
+    candidates = [path for path in sorted(folder.iterdir()) if hook_name(path) == name and path.is_file()]
     exact_names = (name, f"{name}.yml")
     candidates.sort(key=lambda path: path.name not in exact_names)
 
@@ -96,7 +96,7 @@ def find_hooks(folder: Path, name: str) -> HookFiles:
     return HookFiles(playbook=next(playbooks, None), command=next(commands, None))
 
 
-def _hook_name(path: Path) -> str:
+def hook_name(path: Path) -> str:
     return path.stem.lower().replace("_", "-")
 
 

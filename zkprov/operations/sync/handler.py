@@ -44,7 +44,7 @@ def complete(run: ActiveRun, step: Step) -> str:
 
 
 STEPS = {
-    StepKind.FOUND: StepHandler(reject_quorumless_step, nothing_to_undo, hooks="none"),
+    StepKind.FOUND: StepHandler(reject_quorumless_step, nothing_to_undo),
     StepKind.COMPLETE: StepHandler(complete, nothing_to_undo),
 }
 

@@ -361,7 +361,7 @@ def _containers(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     """`containers list=4`: what new containers of all servers (or of those named) start with; `list=unknown`.
 
     `pods`: a restart creates them again. `ephemeral`: without their data. `id=2`: with this id.
-    `image=3.9.6`: the tag, which is 3.9.5 in the present ones. `tickTime=1000`: a setting. `outdated`: for another reason.
+    `image=3.9.6`: the tag, which is 3.9.5 in the present ones. `tickTime=1000`, `skipACL=yes`: settings. `outdated`: for another reason.
     `partial`: zkprov cannot predict `tickTime`.
     """
     given = dict(w.split("=") for w in rest if "=" in w)
@@ -374,6 +374,8 @@ def _containers(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
         running_image = f"zookeeper:{server.srvr.value.release if server.srvr.value else '3.9.5'}"
         image = f"zookeeper:{given['image']}" if "image" in given else running_image
         settings = {**disk.settings, "tickTime": given.get("tickTime", "2000")}
+        if "skipACL" in given:
+            settings["skipACL"] = given["skipACL"]
         if "partial" in rest:
             del settings["tickTime"]
         has_other_members = bool(config and disk.start_config and config.members.ids != disk.start_config.members.ids)

@@ -14,7 +14,9 @@ from zkprov.model.config.jaas import LOGIN_CONFIG
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.connection_kinds import KNOWN_NAMES, ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import InventoryHost, variable_of
+from zkprov.model.security.sasl import CONTEXTS, FIPS, SUPER_USER
 from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.text.saved_text import odd_character
 
 _CONNECTION_NAME = re.compile(r"[A-Za-z0-9_.]{1,100}")
@@ -26,6 +28,9 @@ DECRYPTED = "decrypted by Ansible"
 
 FIELDS = {variable_of(field): field for field in READERS}
 """Every variable of a host, and the field of `InventoryHost` that it sets."""
+
+_NEED_SASL = {"quorum_sasl": ("quorum_sasl_user",), "client_sasl": ("sasl_user", "sasl_super", "sasl_users")}
+"""The fields that switch SASL with passwords on, each with those that have no effect without it."""
 
 # Only the playbooks read these.
 _OF_PLAYBOOKS = ("zkprov_archive_keyring", "zkprov_java_package", "zkprov_stop_timeout")
@@ -266,16 +271,13 @@ def _sasl_errors(place: str, fields: Mapping[str, Any]) -> Iterator[BadInput]:
     """Check settings that contradict SASL, and those that have no effect without it."""
     flags = [flag for flag in fields.get("jvm_flags", ()) if flag.startswith(f"-D{LOGIN_CONFIG}")]
     switched_on = [f"zkprov_{switch_name}" for switch_name in ("quorum_sasl", "client_sasl") if fields.get(switch_name)]
-    if flags and switched_on:
-        remedy = f"remove -D{LOGIN_CONFIG} from zkprov_jvm_flags, or remove {' and '.join(switched_on)}"
-        yield BadInput(
-            f"{_are_set(switched_on)}, but zkprov_jvm_flags names another JAAS file", place=place, remedy=remedy
-        )
     if fields.get("kerberos_service") and switched_on:
         what = f"{_are_set(switched_on)}, which is SASL with passwords, but zkprov_kerberos_service is set too"
-        yield BadInput(what, place=place, remedy=f"for Kerberos, remove {' and '.join(switched_on)}")
-    needs = {"quorum_sasl": ("quorum_sasl_user",), "client_sasl": ("sasl_user", "sasl_super", "sasl_users")}
-    for switch, others in needs.items():
+        yield BadInput(what, place=place, remedy=_steps_to_own_jaas(fields, "for Kerberos"))
+    elif flags and switched_on:
+        what = f"{_are_set(switched_on)}, but zkprov_jvm_flags names another JAAS file"
+        yield BadInput(what, place=place, remedy=_steps_to_one_jaas(fields))
+    for switch, others in _NEED_SASL.items():
         without_effect = [f"zkprov_{other}" for other in others if other in fields]
         if without_effect and not fields.get(switch):
             yield BadInput(
@@ -286,6 +288,42 @@ def _sasl_errors(place: str, fields: Mapping[str, Any]) -> Iterator[BadInput]:
     if fields.get("sasl_user", "zkprov") in fields.get("sasl_users", ()):
         what = "zkprov_sasl_user is also in zkprov_sasl_users"
         yield BadInput(what, place=place, remedy="give zkprov a user of its own")
+
+
+def _steps_to_one_jaas(fields: Mapping[str, Any]) -> Suggestions:
+    """zkprov itself logs in with a password only if it writes the JAAS file."""
+    remove_flag = f"remove -D{LOGIN_CONFIG} from zkprov_jvm_flags"
+    if fields.get("client_sasl"):
+        return (
+            manual_step(f"{remove_flag}; zkprov writes the JAAS file"),
+            manual_step("put the other clients of that file into zkprov_sasl_users, with their present passwords"),
+        )
+    return (
+        *_steps_to_own_jaas(fields, "if that file is your own"),
+        manual_step(f"if zkprov has written that file, {remove_flag} instead"),
+    )
+
+
+def _steps_to_own_jaas(fields: Mapping[str, Any], purpose: str) -> Suggestions:
+    """How to do without the variables for SASL. Without the lines that they stand for, a sync would switch SASL off."""
+    removed = [field for switch, others in _NEED_SASL.items() if fields.get(switch) for field in (switch, *others)]
+    host = InventoryHost(name="", **fields)
+    if host.enforce_auth and host.client_sasl:
+        removed.append("enforce_auth")
+    removed = [field for field in removed if field in fields]
+    without = InventoryHost(name="", **{field: value for field, value in fields.items() if field not in removed})
+
+    kept = without.posture_settings | host.settings
+    # Kerberos needs neither these lines nor zkprov's user with a password
+    unneeded = (FIPS, SUPER_USER, *CONTEXTS) if host.kerberos_service else ()
+    lines = {key: value for key, value in host.posture_settings.items() if key not in (*kept, *unneeded)}
+    remove = f"remove {' and '.join(map(variable_of, removed))}"
+    if not lines:
+        return (manual_step(f"{purpose}, {remove}"),)
+    return (
+        manual_step(f"{purpose}, {remove}, and keep SASL on with these zkprov_settings:"),
+        *(manual_step(f'{key}: "{value}"') for key, value in lines.items()),
+    )
 
 
 def _are_set(variables: Sequence[str]) -> str:

@@ -15,8 +15,10 @@ from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.newcomers import ledger_in, newcomers_in
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
+from zkprov.checks.security.weakening import ProtectionChange, protections_of_members, weakening_warnings
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
 from zkprov.operations.proved_steps import make_step, settle_after
 from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
@@ -53,6 +55,8 @@ class Draft:
         self.differences: list[Difference] = []
         self.notes: list[str] = []
         self.warnings: list[str] = []
+        self.protections: dict[str, ProtectionChange] = {}
+        """By name, for the members that get other settings or flags."""
 
         # the state after the steps so far
         self.members = self.live
@@ -128,6 +132,21 @@ class Draft:
                 self.newcomers[server] -= step.wait_s
             self.newcomers = {server: left_s for server, left_s in self.newcomers.items() if left_s > 0}
 
+    def _weakening_warnings(self) -> list[str]:
+        """Compares each member that stays with what it is after the last step: its settings, its release and its line."""
+        topology = self.health.topology
+        present = protections_of_members(topology)
+        new_releases = {step.host: Release.read(step.release) for step in self.steps if step.release}
+        changes = {}
+        for facts in topology.members:
+            line = self.members.get(topology.member_id(facts))
+            if line is None or facts.name not in present:
+                continue
+            before, after = self.protections.get(facts.name) or (present[facts.name], present[facts.name])
+            after = after._replace(release=new_releases.get(facts.name, before.release), client=line.client)
+            changes[facts.name] = ProtectionChange(before, after)
+        return weakening_warnings(changes)
+
     def as_plan(self, kind: PlanKind) -> Plan:
         """If the options ask for a backup, a plan with a removal or another release begins with that."""
         # `--season` does not shorten the newcomer periods for a removal
@@ -143,6 +162,6 @@ class Draft:
             unseasoned=tuple(newcomer.id for newcomer in newcomers) if changes_members else (),
             differences=tuple(self.differences),
             notes=tuple(dict.fromkeys((*self.notes, *override_notes(self.options)))),
-        ).with_warnings(*dict.fromkeys(self.warnings))
+        ).with_warnings(*dict.fromkeys(self.warnings), *self._weakening_warnings())
         needs_backup = any(step.kind is StepKind.RETIRE or step.release for step in self.steps)
         return with_backup(plan, self.health, self.inventory) if needs_backup else plan

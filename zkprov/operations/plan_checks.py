@@ -19,6 +19,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.digests import NOT_COMPARED
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.risks import Readiness
+from zkprov.checks.security.weakening import Protection, new_server_warnings
 from zkprov.engine.steps.readiness import measure_for_steps
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.brokers import check_brokers
@@ -27,7 +28,9 @@ from zkprov.ensemble.surveys.host_files import read_jvms
 from zkprov.ensemble.surveys.host_folders import read_new_folders, with_backup_folders
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.ensemble.surveys.readiness import why_not_during_run
+from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.release.release import Release
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import allows_few_connections
@@ -196,6 +199,7 @@ def annotate_plan(
     of_joiners = _differences_of_joiners(ensemble, observation, plan)
     plan = msgspec.structs.replace(plan, differences=(*plan.differences, *of_joiners))
     plan = with_setting_warnings(plan, ensemble.inventory)
+    plan = plan.with_warnings(*_weaker_new_servers(ensemble, observation, plan))
     over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
     plan = with_summary(plan, _present_in(observation.survey, plan), Experience(measured or {}, over_ssh=over_ssh))
     return check_hooks(playbooks, plan, ensemble.inventory) if playbooks else plan
@@ -230,6 +234,23 @@ def _differences_of_joiners(ensemble: Ensemble, observation: Observation, plan: 
         zoo_cfg = settings_in(render_files(ensemble, health, host, target_release(plan)).files[ZOO_CFG])
         differences += differences_from_members(host, zoo_cfg, settings, tuple(jvms.values()))
     return differences
+
+
+def _weaker_new_servers(ensemble: Ensemble, observation: Observation, plan: Plan) -> list[str]:
+    """Warnings about the protections that all members have, and that a server with new files would lack."""
+    topology = observation.topology
+    steps = [step for step in plan.steps if step.kind in (StepKind.START, StepKind.RETURN)]
+    if not steps or topology.live is None or plan.split is not None:
+        return []
+
+    release = target_release(plan)
+    new_servers = {}
+    for step in steps:
+        host = ensemble.inventory_host(step.host)
+        zoo_cfg = settings_in(render_files(ensemble, observation.status(), host, release).files[ZOO_CFG])
+        client = plan.server(step.server).client or host.client_part
+        new_servers[host.name] = Protection(flags_of(host.flags).settings | zoo_cfg, Release.read(release), client)
+    return new_server_warnings(topology, new_servers)
 
 
 def _present_in(survey: Survey, plan: Plan) -> Present:

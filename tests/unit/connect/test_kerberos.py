@@ -50,4 +50,4 @@ def test_a_wrong_principal_is_refused_with_an_example(wrong: str) -> None:
 def test_kerberos_and_passwords_exclude_each_other(tmp_path: Path) -> None:
     with pytest.raises(BadInput, match="SASL with passwords") as refused:
         read_inventory(written(tmp_path, zkprov_kerberos_service="zookeeper/_HOST", zkprov_client_sasl="true"))
-    assert refused.value.remedy == "for Kerberos, remove zkprov_client_sasl"
+    assert refused.value.remedy.startswith("for Kerberos, remove zkprov_client_sasl, and keep SASL on")

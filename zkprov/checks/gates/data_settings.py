@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES, TTL_BYTE, session_byte
+from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.system_properties import PREFIX, meaning
 from zkprov.model.host.data_settings import AclUse, Content, DataNeeds, DataSettings
 from zkprov.model.host.disk_facts import Disk, Recreation
@@ -215,8 +216,24 @@ class SettingChange:
         return self._loss(f"{cause}, clients lose access to znodes with ACLs", example)
 
 
-def settings_of_container(disk: Disk, new: Recreation, former_flags: Mapping[str, str] | None) -> DataSettings:
-    """What zkprov cannot predict counts as unchanged. `former_flags`: those in the present definition; None if unknown."""
+class ContainerStart(NamedTuple):
+    """`flags`: system properties by their full names. `lines`: those of zoo.cfg."""
+
+    flags: Mapping[str, str]
+    lines: Mapping[str, str]
+
+    @property
+    def effective(self) -> dict[str, str]:
+        return {**flags_of([f"-D{name}={value}" for name, value in self.flags.items()]).settings, **self.lines}
+
+
+def starts_of_container(
+    disk: Disk, new: Recreation, former_flags: Mapping[str, str] | None
+) -> tuple[ContainerStart, ContainerStart]:
+    """The start of the present container, and that of the new one.
+
+    What zkprov cannot predict counts as unchanged. `former_flags`: those in the present definition; None if unknown.
+    """
     flags = former_flags if former_flags is not None else new.flags or {}
     if disk.flags is not None:
         flags = {**(former_flags or {}), **disk.flags.properties}
@@ -225,7 +242,15 @@ def settings_of_container(disk: Disk, new: Recreation, former_flags: Mapping[str
         # a script may take a value from a variable
         new_flags = {name: flags.get(name, value) if "$" in value else value for name, value in new.flags.items()}
     new_lines = new.settings if _has_all_lines(new) else disk.settings | new.settings
-    return DataSettings(_properties(flags, disk.settings), _properties(new_flags, new_lines))
+    return ContainerStart(flags, disk.settings), ContainerStart(new_flags, new_lines)
+
+
+def data_settings_of(present: ContainerStart, following: ContainerStart) -> DataSettings:
+    return DataSettings(_properties(*present), _properties(*following))
+
+
+def settings_of_container(disk: Disk, new: Recreation, former_flags: Mapping[str, str] | None) -> DataSettings:
+    return data_settings_of(*starts_of_container(disk, new, former_flags))
 
 
 def _has_all_lines(new: Recreation) -> bool:

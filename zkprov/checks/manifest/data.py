@@ -8,13 +8,21 @@ import msgspec
 
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade
 from zkprov.checks.cluster.server_reports import reported_release
-from zkprov.checks.gates.data_settings import DATA_LOSS, DataLoss, SettingChange, settings_of_container
+from zkprov.checks.gates.data_settings import (
+    DATA_LOSS,
+    ContainerStart,
+    DataLoss,
+    SettingChange,
+    data_settings_of,
+    starts_of_container,
+)
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
 from zkprov.checks.manifest.rollout import PlannedPod
 from zkprov.checks.manifest.servers import Outlook, PodServer
 from zkprov.checks.manifest.starts import SHOW_SERVERS, USE_ON_DELETE
 from zkprov.checks.readiness.risks import UPGRADE_OR_NAME_ITSELF
+from zkprov.checks.security.weakening import ProtectionChange, protections_of_members
 from zkprov.checks.verdict import listed
 from zkprov.model.release.release import Release, why_bound_to_first_leader
 from zkprov.model.rules import Rule
@@ -74,13 +82,33 @@ def check_data_settings(outlook: Outlook) -> Iterator[Finding]:
 
 def _losses_of(outlook: Outlook, pod: PlannedPod) -> list[DataLoss]:
     facts = outlook.topology.survey.by_name(pod.name)
-    if facts is None or facts.disk.value is None or pod.present is None or pod.following is None:
+    starts = _starts_of(outlook, pod)
+    if facts is None or starts is None:
         return []
-    new = pod.following.start.as_recreation(pod.name, present_id=None)
-    disk = msgspec.structs.replace(facts.disk.value, settings=pod.present.start.settings | facts.disk.value.settings)
-    settings = settings_of_container(disk, new, pod.present.start.flags)
-    change = SettingChange(settings, reported_release(facts), _following_release(outlook, pod))
+    change = SettingChange(data_settings_of(*starts), reported_release(facts), _following_release(outlook, pod))
     return list(change.losses(server.id for server in outlook.topology.live_servers))
+
+
+def protection_changes(outlook: Outlook) -> dict[str, ProtectionChange]:
+    """Name → the protection of the present pod and of the one that replaces it."""
+    members = protections_of_members(outlook.topology)
+    changes = {}
+    for pod in (server.pod for server in outlook.wanted if server.name in members):
+        if starts := _starts_of(outlook, pod):
+            present, following = starts
+            before = members[pod.name]._replace(settings=present.effective)
+            release = _following_release(outlook, pod) or before.release
+            changes[pod.name] = ProtectionChange(before, before._replace(settings=following.effective, release=release))
+    return changes
+
+
+def _starts_of(outlook: Outlook, pod: PlannedPod) -> tuple[ContainerStart, ContainerStart] | None:
+    disk = outlook.topology.survey.disk(pod.name)
+    if disk is None or pod.present is None or pod.following is None:
+        return None
+    new = pod.following.start.as_recreation(pod.name, present_id=None)
+    disk = msgspec.structs.replace(disk, settings=pod.present.start.settings | disk.settings)
+    return starts_of_container(disk, new, pod.present.start.flags)
 
 
 def _data_on_no_claim(pods: Sequence[PlannedPod], workaround: Suggestions) -> Iterator[Finding]:

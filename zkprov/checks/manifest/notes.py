@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zkprov.checks.changes.upgrade_path import may_upgrade
-from zkprov.checks.manifest.data import release_changes
+from zkprov.checks.manifest.data import protection_changes, release_changes
 from zkprov.checks.manifest.rollout import Rollout
 from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.security.weakening import weakening_warnings
 from zkprov.checks.verdict import listed
 from zkprov.model.release.release import concerns
 
@@ -48,6 +49,7 @@ def _image_changes(rollout: Rollout) -> list[tuple[str, str]]:
 
 def notes_on(outlook: Outlook) -> Iterator[str]:
     rollout = outlook.rollout
+    yield from (f"warning: {warning}" for warning in weakening_warnings(protection_changes(outlook)))
     if not rollout.has_statefulset:
         yield "the manifest has no StatefulSet, so zkprov assumes that the present one stays as it is"
     if rollout.acceptance.other_hooks:

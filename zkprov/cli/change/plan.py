@@ -96,9 +96,11 @@ def plan_configure_command(args: PlanConfigureArguments) -> None:
     The list of members is never compared: the running ensemble decides it (R10). Exit codes: 3 if a rule forbids the new
     files, 4 if a host cannot be read.
     """
+    from zkprov.checks.security.weakening import weakening_warnings
     from zkprov.ensemble.surveys.watch import Watcher
     from zkprov.operations.capacity import size_for_drift
     from zkprov.operations.configure.request import find_drift, host_of
+    from zkprov.operations.restart.member_change import member_changes, protection_changes
     from zkprov.reports.plan.configure import drift_document, show
 
     with ensemble_of(args.target) as ensemble, working("reading the hosts"):
@@ -106,6 +108,7 @@ def plan_configure_command(args: PlanConfigureArguments) -> None:
         health = Watcher(ensemble).watch_until_clear()
         drift = find_drift(ensemble, health, limit)
         size, warnings = size_for_drift(ensemble, health, drift)
+    warnings += weakening_warnings(protection_changes(health.topology, member_changes(health.topology, drift)))
     print_document(drift_document(drift, size, warnings), args.output, partial(show, diff=args.diff))
 
     if drift.refused:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 
 from zkprov.checks.security.sasl import SMALL_OBSERVER
-from zkprov.model.config.jaas import LOGIN_CONFIG, QUORUM_LEARNER, QUORUM_SERVER, USER
+from zkprov.model.config.jaas import QUORUM_LEARNER, QUORUM_SERVER, USER
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.sasl import (
@@ -25,8 +25,8 @@ from zkprov.model.security.sasl import (
 )
 from zkprov.model.security.tls_mode import QUORUM_TLS
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
-from zkprov.operations.configure.diff import FLAGS, JAAS, SettingDrift
-from zkprov.operations.restart.member_change import MemberChange
+from zkprov.operations.configure.diff import JAAS, SettingDrift
+from zkprov.operations.restart.member_change import LOGIN_FLAG, MemberChange
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
 
@@ -37,7 +37,6 @@ TLS_12 = "TLSv1.2"
 TLS_13 = "TLSv1.3"
 _ENABLES_BOTH_SINCE = Release(3, 9, 2)
 """From this release on, the default is TLS 1.3 together with 1.2. Older ones enable one protocol only."""
-_LOGIN_FLAG = f"-D{LOGIN_CONFIG}"
 
 
 def refuse_cut_off(members: Sequence[MemberChange], command: str) -> Refusal | None:
@@ -63,7 +62,7 @@ def _refuse_sasl_without_logins(members: Sequence[MemberChange], command: str) -
         "with quorum SASL, a server does not start without a JAAS file.",
         evidence=(f"{', '.join(names)}: {ENABLED} would be true, but no flag would name that file",),
         next=(
-            manual_step(f"add {_LOGIN_FLAG}=FILE to zkprov_jvm_flags"),
+            manual_step(f"add {LOGIN_FLAG}=FILE to zkprov_jvm_flags"),
             manual_step("if your own unit or command does not read jvm_flags, add it there, and run zkprov restart"),
             Suggestion(command, AGAIN),
         ),
@@ -72,14 +71,10 @@ def _refuse_sasl_without_logins(members: Sequence[MemberChange], command: str) -
 
 def _loses_or_lacks_logins(member: MemberChange) -> bool:
     """A server that has SASL without the flag finds its logins in another way."""
-    if flag := _login_flag_of(member):
+    if flag := member.login_flag:
         return flag.wanted is None
     has_no_flag = member.flags is not None and member.flags.lack_logins
     return has_no_flag and not quorum_sasl(member.present)
-
-
-def _login_flag_of(member: MemberChange) -> SettingDrift | None:
-    return next((flag for flag in member.differences_in(FLAGS) if flag.key == _LOGIN_FLAG), None)
 
 
 def _refuse_different_levels(members: Sequence[MemberChange], command: str) -> Refusal | None:
@@ -129,7 +124,7 @@ def _login_changes(member: MemberChange) -> Iterator[str]:
         return
     if any(map(_is_used_between_servers, member.differences_in(JAAS))):
         yield f"another user, password or mechanism in {JAAS}"
-    if _login_flag_of(member) and is_digest_of_zkprov(present) != is_digest_of_zkprov(wanted):
+    if member.login_flag and is_digest_of_zkprov(present) != is_digest_of_zkprov(wanted):
         yield "another JAAS file"
     if _service_of(present) != _service_of(wanted):
         yield f"another {SERVICE_PRINCIPAL}"

@@ -6,11 +6,15 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.security.weakening import ProtectionChange, protections_of_members
+from zkprov.model.config.jaas import LOGIN_CONFIG
 from zkprov.model.config.jvm_flags import PREFIX, Flags, flags_of
 from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, FileDrift, SettingDrift
 from zkprov.operations.configure.plan import Drift
+
+LOGIN_FLAG = f"-D{LOGIN_CONFIG}"
 
 
 class MemberChange(NamedTuple):
@@ -33,12 +37,32 @@ class MemberChange(NamedTuple):
     def differences_in(self, file: str) -> list[SettingDrift]:
         return _differences_in(self.drift or (), file)
 
+    @property
+    def login_flag(self) -> SettingDrift | None:
+        """How the flag for the JAAS file changes; None if it does not."""
+        return next((flag for flag in self.differences_in(FLAGS) if flag.key == LOGIN_FLAG), None)
+
 
 def member_changes(topology: Topology, drift: Drift) -> list[MemberChange]:
     """The members whose disks were read, also those that `drift` does not have."""
     compared = {host.host: host.files for host in drift.hosts}
     changes = (_change_of(topology, facts, compared.get(facts.name)) for facts in topology.members)
     return [change for change in changes if change is not None]
+
+
+def protection_changes(topology: Topology, members: Iterable[MemberChange]) -> dict[str, ProtectionChange]:
+    """Name → the member's protection with its present files, and with its new ones."""
+    present = protections_of_members(topology)
+    changes = {}
+    for member in members:
+        # a member that is down has its flags only in its file
+        in_file = {flag.key.removeprefix(PREFIX): flag.there for flag in member.differences_in(FLAGS) if flag.there}
+        before = present[member.name]._replace(settings={**_effective(in_file), **member.present})
+        after = before._replace(settings=member.wanted)
+        if flag := member.login_flag:
+            after = after._replace(lacks_jaas=flag.wanted is None)
+        changes[member.name] = ProtectionChange(before, after)
+    return changes
 
 
 def _change_of(topology: Topology, facts: ServerFacts, drift: tuple[FileDrift, ...] | None) -> MemberChange | None:

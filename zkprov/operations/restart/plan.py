@@ -30,6 +30,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.needs import UNNEEDED_FOR_START
+from zkprov.checks.security.weakening import ProtectionChange
 from zkprov.checks.verdict import first_stop
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
@@ -47,6 +48,7 @@ from zkprov.operations.restart.reboot_rules import reboot_notes, refuse_reboot
 from zkprov.operations.restart.recreation import (
     container_differences,
     container_notes,
+    container_protections,
     is_outdated,
     recreated_by_restart,
     recreating,
@@ -99,7 +101,7 @@ class RestartRequest(Request, frozen=True):
     `patched`: for reboots, whether the operator has a hook that patches hosts
     `every`: whether all members were asked for, and not by their names
     `remaining`: differences that the restart does not correct, a line for each host
-    `differences`: what the new files change
+    `differences`, `protections`: what the new files change, and what that means for the security of each member
     `recreates`: whether a container that its restart creates again may get another image, other settings or other members
     `host_notes`, `host_warnings`: what the hosts have reported that may delay the run, and that may stop it
     `new`: the server that a change by one adds, if the plan must first create its container
@@ -117,6 +119,7 @@ class RestartRequest(Request, frozen=True):
     rounds: tuple[Round, ...] = ()
     remaining: tuple[str, ...] = ()
     differences: tuple[Difference, ...] = ()
+    protections: Mapping[str, ProtectionChange] = {}
     recreates: bool = False
     host_notes: tuple[str, ...] = ()
     host_warnings: tuple[str, ...] = ()
@@ -241,6 +244,7 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
         draft.notes.append(f"a start does not need the check `{fault.gate.label}`, which says: {fault.summary}")
     draft.notes += _notes_on_dropped_writes(topology, asked)
     draft.differences += request.differences
+    draft.protections |= request.protections
     if recreations:
         _append_recreations(roll, recreations)
     else:
@@ -324,6 +328,7 @@ def _append_recreations(roll: RollingRestart, recreations: Mapping[int, Recreati
     draft.notes += [*container_notes(topology, draft.steps, recreations), *roll.request.host_notes]
     draft.warnings += roll.request.host_warnings
     draft.differences += container_differences(topology, roll.members)
+    draft.protections |= container_protections(topology, roll.members)
 
 
 def _format_of(plan: Plan, request: RestartRequest) -> int:

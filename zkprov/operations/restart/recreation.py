@@ -10,7 +10,9 @@ import msgspec
 from zkprov.checks.changes.upgrade_path import may_upgrade
 from zkprov.checks.cluster.releases import new_default_notes, running_releases
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.data_settings import starts_of_container
 from zkprov.checks.gates.new_container import recreation_of
+from zkprov.checks.security.weakening import ProtectionChange, protections_of_members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk, Recreation, StartEvidence
 from zkprov.model.release.release import Release
@@ -88,6 +90,19 @@ def container_differences(topology: Topology, members: Sequence[Restarted]) -> I
         if changes_image(recreation):
             yield Difference("~", "image", recreation.running_image or "none", recreation.image, hosts)
         yield from _setting_differences(disk, recreation, hosts)
+
+
+def container_protections(topology: Topology, members: Sequence[Restarted]) -> dict[str, ProtectionChange]:
+    """Name → the protection in the present container and in the new one, for the members whose containers are outdated."""
+    present = protections_of_members(topology)
+    changes = {}
+    for name in (member.host for member in members if member.host in present):
+        recreation = recreated_by_restart(topology, name)
+        disk = topology.survey.disk(name)
+        if recreation is not None and disk is not None and recreation.is_outdated:
+            _, following = starts_of_container(disk, recreation, former_flags=None)
+            changes[name] = ProtectionChange(present[name], present[name]._replace(settings=following.effective))
+    return changes
 
 
 def _setting_differences(disk: Disk, recreation: Recreation, hosts: tuple[str, ...]) -> Iterator[Difference]:

@@ -40,7 +40,7 @@ from zkprov.operations.configure.plan import (
 )
 from zkprov.operations.member_arguments import live_members, present_members
 from zkprov.operations.restart.cut_off import refuse_cut_off
-from zkprov.operations.restart.member_change import member_changes
+from zkprov.operations.restart.member_change import member_changes, protection_changes
 from zkprov.operations.restart.new_member import host_to_create
 from zkprov.operations.restart.plan import (
     RestartRequest,
@@ -261,6 +261,7 @@ def _with_changed_files(
         rounds=rounds,
         remaining=remaining_differences(drift) + unapplied_lines(drift.hosts),
         differences=differences_in(drift, files),
+        protections=protection_changes(health.topology, members),
     )
 
 

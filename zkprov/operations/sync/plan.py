@@ -87,6 +87,7 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
     draft.notes += remaining_notes(health.topology, inventory, comparison, request.drift)
     draft.warnings += unapplied_lines(request.drift.hosts)
     draft.differences += files.differences
+    draft.protections |= files.protections
     plan = draft.as_plan(PlanKind.SYNC)
     return msgspec.structs.replace(plan, zoo_cfgs=_digests_of_rewritten(plan, health))
 

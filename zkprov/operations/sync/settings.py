@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.security.weakening import ProtectionChange
 from zkprov.model.config.zoo_cfg import OF_VOTERS
 from zkprov.model.host.jvm import MAX_BUFFER
 from zkprov.model.inventory.hosts import InventoryHost
@@ -16,7 +18,7 @@ from zkprov.operations.configure.diff import JAAS, RELEASE, STORES, ZOO_CFG, Fil
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import Drift, HostDrift, files_to_write, remaining_differences
 from zkprov.operations.restart.cut_off import refuse_cut_off
-from zkprov.operations.restart.member_change import member_changes
+from zkprov.operations.restart.member_change import member_changes, protection_changes
 from zkprov.operations.restart.security_rounds import Round, rounds_of
 from zkprov.operations.sync.comparison import Comparison
 from zkprov.operations.sync.traits import COMMAND
@@ -35,6 +37,7 @@ class NewFiles(NamedTuple):
 
     rounds: tuple[Round, ...] = ()
     differences: tuple[Difference, ...] = ()
+    protections: Mapping[str, ProtectionChange] = {}
     remaining: tuple[str, ...] = ()
     """The differences that no restart corrects, a line for each host."""
     changes_security: bool = False
@@ -64,6 +67,7 @@ def new_files(topology: Topology, drift: Drift, comparison: Comparison, *, with_
     return NewFiles(
         rounds=rounds_of(members, files),
         differences=differences_in(drift, files),
+        protections=protection_changes(topology, members),
         remaining=remaining_differences(drift),
         changes_security=any(_changes_security(file) for host in hosts for file in host.files),
     )

@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 class DriftDocument(msgspec.Struct, frozen=True):
     """`zkprov plan configure`. `next`: what to do, in the order of the hosts.
 
-    `data`: the size of the data; None if unknown. `warnings`: where the new files leave too little space for it.
+    `data`: the size of the data; None if unknown.
+    `warnings`: where the new files leave too little space for it, or weaken security.
     """
 
     drift: Drift

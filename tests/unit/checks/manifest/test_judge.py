@@ -315,6 +315,8 @@ def test_the_same_manifest_changes_nothing() -> None:
         (with_variables(Chart(), ZOO_CFG_EXTRA="portUnification=true"), SAFE, ""),
         (with_variables(Chart(), ZOO_CFG_EXTRA="quorum.auth.serverRequireSasl=true"), UNSAFE, "require SASL"),
         (with_variables(Chart(), ZOO_CFG_EXTRA="quorum.auth.enableSasl=true"), SAFE, ""),
+        (with_variables(Chart(), ZOO_CFG_EXTRA="skipACL=yes"), SAFE, "warning: weaker security on zk-0, zk-1, zk-2"),
+        (with_variables(Chart(), JVMFLAGS="-Dzookeeper.skipACL=yes"), SAFE, "ACLs are not checked"),
         (with_container(Chart(), volumeMounts=[]), UNSAFE, "would be on no claim"),
         (with_variables(Chart(), ZOO_DATA_LOG_DIR="/data/log"), UNSAFE, "would be /log on claim data-zk-0"),
         (

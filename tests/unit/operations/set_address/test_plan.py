@@ -9,11 +9,12 @@ import pytest
 
 from tests.support.fake_ensemble import FixedServers, inventory_of
 from tests.support.plans import PROVENANCE
-from tests.support.surveys import FakeSurvey, healthy, host, inventory, outage
+from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, ensemble, healthy, host, inventory, outage
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.reachability import listening_places
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
@@ -77,3 +78,13 @@ def test_only_open_ports_are_reported_as_listening() -> None:
         closed.bind(("127.0.0.1", 0))
         here, not_here = (HostPort("127.0.0.1", s.getsockname()[1]) for s in (open_, closed))
         assert listening_places(world, "zk1", {here, not_here}) == {here}
+
+
+def test_a_plain_port_that_opens_beside_the_tls_port_is_a_warning() -> None:
+    closed = [msgspec.structs.replace(to(i), client=ClientAddress(2181, "127.0.0.1")) for i in (1, 2, 3)]
+    made = ensemble(Members.of(*closed).at_version(healthy(3).live.version), 3)
+    for i in (1, 2, 3):
+        made = made.having(i, disk=disk_of(i, made.live, settings=SETTINGS | {"secureClientPort": "2281"}))
+    plan = planned(made, to(1), host(1, client_port=2200))
+    assert isinstance(plan, Plan), plan
+    assert plan.warnings == ("weaker security on zk1: the client port without TLS opens to other hosts",)

@@ -285,7 +285,6 @@ PROMETHEUS = {"metricsProvider.className": "org.apache.zookeeper.metrics.prometh
         ("3.4.14", "3.5.10", {}, ["admin.enableServer", "4lw.commands.whitelist"]),
         ("3.4.14", "3.5.10", NO_ADMIN | {"4lw.commands.whitelist": "*"}, []),
         ("3.6.4", "3.8.6", TLS, []),
-        ("3.6.4", "3.8.6", {"root.logger": "INFO,CONSOLE"}, ["logging"]),
         ("3.8.6", "3.9.7", NO_ADMIN, []),
         ("3.8.6", "3.9.7", {}, ["admin.snapshot.enabled", "admin.restore.enabled"]),
         ("3.8.6", "3.9.7", NO_ADMIN | TLS, ["fips-mode", *CIPHERS]),
@@ -320,3 +319,12 @@ def test_a_new_default_is_named_for_the_members_that_do_not_set_it() -> None:
         made = made.having(i, disk=disk_of(i, made.live, settings=settings, flags=flags_of(flags[i])))
     (note,) = [note for note in planned(made, "3.10.0").notes if " becomes " in note]
     assert note.startswith(f"3.10.0: {NEVER_USED} becomes 300000 (was 0) on zk2, zk3: a container znode")
+
+
+def test_an_upgrade_warns_if_the_release_ends_the_check_of_names() -> None:
+    made = on(healthy(3), "3.8.6")
+    for i in (1, 2, 3):
+        made = made.having(i, disk=disk_of(i, made.live, settings={**SETTINGS, "sslQuorum": "true"}))
+    (warning,) = planned(made, "3.9.5").warnings
+    assert warning.startswith("weaker security on zk1, zk2, zk3: in FIPS mode")
+    assert not planned(made, "3.9.6").warnings

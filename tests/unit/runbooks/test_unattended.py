@@ -306,6 +306,18 @@ def test_the_timer_notifies_of_an_inventory_that_cannot_be_read(tmp_path, hook, 
     assert [t["why"] for t in hook.heard] == ["blocked"]
 
 
+@pytest.mark.parametrize("options", [("--yes",), ("--dry-run",)])
+def test_a_run_warns_of_a_hook_that_no_step_runs(tmp_path, monkeypatch, options):
+    monkeypatch.chdir(tmp_path)
+    Path("hooks").mkdir()
+    Path("hooks/before-reboot.yml").touch()
+    Path("r.yml").write_text(steps("restart: {playbooks: hooks}"))
+    monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: Inventory("kafka", "/hosts", (), ""))
+    monkeypatch.setattr("signal.signal", lambda *_: None)
+    done = CliRunner().invoke(command, ["--journal", "journal.db", "runbook", "run", "r.yml", *options])
+    assert "warning: r.yml: will not run from hooks: before-reboot.yml" in done.stderr
+
+
 def test_the_timer_notifies_by_day_once_and_does_not_fail(stand, hook, tmp_path, monkeypatch):
     hook.status = 200
     opens_at = datetime.now(UTC) + timedelta(days=9)

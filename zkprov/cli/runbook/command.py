@@ -106,6 +106,7 @@ def run(args: RunbookRunArguments) -> None:
     Exit codes: 0 done; 5 outside its window, or already running; 6 the file changed since it started; 7 waiting for the next
     window, or interrupted. If a step fails, the exit code is that of the step.
     """
+    from zkprov.cli.runbook.hooks import warn_of_unused_hooks
     from zkprov.cli.runbook.run import RunbookCall, run_runbook, timer_call
     from zkprov.runbooks.notify import receivers_of
 
@@ -126,6 +127,7 @@ def run(args: RunbookRunArguments) -> None:
             exit_with(ExitCode.DONE)
 
         _print_record(record, book, args.output)
+        warn_of_unused_hooks(book, planned={})
         # waiting for the next window is normal for a timer; other exit codes need an operator
         if args.scheduled and record.state == "resting":
             exit_with(ExitCode.DONE)

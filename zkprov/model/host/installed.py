@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import msgspec
 
-OWN_DROP_INS = ("zkprov-release.conf", "zkprov-retired.conf", "zkprov-stop.conf")
+RELEASE_DROP_IN = "zkprov-release.conf"
+OWN_DROP_INS = (RELEASE_DROP_IN, "zkprov-retired.conf", "zkprov-stop.conf")
 """The drop-ins that zkprov itself writes."""
 
 
@@ -31,6 +32,10 @@ class InstalledUnit(msgspec.Struct, frozen=True):
     @property
     def manual_drop_ins(self) -> tuple[str, ...]:
         return tuple(path for path in self.drop_ins if path.rpartition("/")[2] not in OWN_DROP_INS)
+
+    @property
+    def has_release_drop_in(self) -> bool:
+        return any(path.rpartition("/")[2] == RELEASE_DROP_IN for path in self.drop_ins)
 
     def names(self, file: str) -> bool:
         return file in self.named_files or file in (self.text or "")

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.changes.logging_library import JarsFrom, logging_notes
 from zkprov.checks.changes.upgrade_path import path_to_changes, upgrade_path
 from zkprov.checks.cluster.releases import kerberos_servers, needs_setting, new_default_notes, running_releases
 from zkprov.checks.cluster.topology import Topology
@@ -175,8 +176,17 @@ def _meet_need(need: _Need, health: Health, inventory: Inventory, layouts: Mappi
         notes=(
             *notes_about(need.hosts, need.unsuited, need.old, path),
             *new_default_notes(health.topology, (need.old, *path), written={WHITELIST, ADMIN_ENABLED}),
+            *logging_notes(need.old, path[-1], {host.name: _logging_jars_from(host, layouts) for host in need.hosts}),
         ),
     )
+
+
+def _logging_jars_from(host: InventoryHost, layouts: Mapping[str, Layout]) -> JarsFrom:
+    """After the adoption, which gives the drop-in to each unit that does not start `current` itself."""
+    layout = layouts[host.name]
+    if layout.has_drop_in or not layout.switches:
+        return JarsFrom.DROP_IN
+    return JarsFrom.ZKPROV if host.is_child_process else JarsFrom.OWN_UNIT
 
 
 def repairs_mixed_releases(topology: Topology, layouts: Mapping[str, Layout]) -> bool:

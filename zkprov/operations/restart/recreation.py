@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
+from zkprov.checks.changes.logging_library import JarsFrom, logging_notes
 from zkprov.checks.changes.upgrade_path import may_upgrade
 from zkprov.checks.cluster.releases import new_default_notes, running_releases
 from zkprov.checks.cluster.topology import Topology
@@ -129,6 +130,8 @@ def container_notes(topology: Topology, steps: Sequence[Step], recreations: Mapp
         if old is not None and new is not None:
             yield from (f"{old} to {new}: {note}" for note in may_upgrade(old, new).notes)
             yield from new_default_notes(topology, (old, new))
+            changed = (step.host for step in steps if step.release == str(new) and running.get(step.server) == old)
+            yield from logging_notes(old, new, dict.fromkeys(changed, JarsFrom.IMAGE))
     if any(step.release for step in steps):
         yield "the release changes without a backup; take one first if you need it"
     yield from _unproven_start(recreations.values())

@@ -16,6 +16,7 @@ from typing import ClassVar
 
 import msgspec
 
+from zkprov.checks.changes.logging_library import JarsFrom, logging_notes
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.checks.cluster.releases import (
@@ -57,6 +58,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     `installed`: host → the releases that are installed there completely
     `unswitchable`: host → why it cannot be switched, if it reports that itself
     `defined`: host → the release that a file of the operator chooses, so that zkprov cannot
+    `logging`: host → what gives it its logging library; it is read only if the releases come with different ones
     `known`: the releases that all hosts can have
     `with_kerberos`: the servers whose clients log in with Kerberos
     `without_admin_line`: the servers whose AdminServer a release would switch off, unless zkprov edits their zoo.cfg
@@ -67,6 +69,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     installed: Mapping[str, tuple[str, ...]]
     unswitchable: Mapping[str, str] = {}
     defined: Mapping[str, DefinedRelease] = {}
+    logging: Mapping[str, JarsFrom] = {}
     known: frozenset[Release] = frozenset()
     with_kerberos: frozenset[str] = frozenset()
     without_admin_line: frozenset[str] = frozenset()
@@ -191,6 +194,10 @@ def _switch_notes(
     if edited:
         notes.append(f"zoo.cfg gets {KEEP_ADMIN_SERVER} on {edited}, so that the AdminServer keeps running")
     notes += new_default_notes(health.topology, (old, *path), written={ADMIN_ENABLED} if edited else set())
+    restarted = {step.host for step in steps}
+    notes += logging_notes(
+        old, request.target, {name: jars for name, jars in request.logging.items() if name in restarted}
+    )
     # servers also run the releases in between, and restart under load with them
     notes += [f"{release}: {concern}" for release in path for concern in concerns(release)]
     if not request.target.allows_membership_changes:

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from zkprov.checks.changes.logging_library import JarsFrom, changes_library, logging_file
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology
 from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.host_answers import is_missed
+from zkprov.ensemble.surveys.host_files import installed_on
 from zkprov.ensemble.surveys.observation import Decision, observe
+from zkprov.hosts.systemd_unit import OURS
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.member_arguments import live_members, members_leaving
 from zkprov.operations.restart.plan import RestartRequest
 from zkprov.operations.restart.releases import judge_with_any_release
@@ -65,8 +69,12 @@ def switch_request(
     ensemble: Ensemble, topology: Topology, kind: type[SwitchRequest], restart: RestartRequest, target: Release
 ) -> SwitchRequest:
     """The request to give the members of `restart` this release, with the releases that their hosts have."""
-    all_run_target = set(running_releases(topology).values()) <= {target}
-    installed = installed_releases(ensemble, topology.survey, () if all_run_target else restart.names)
+    running = set(running_releases(topology).values())
+    installed = installed_releases(ensemble, topology.survey, () if running <= {target} else restart.names)
+    logging = dict.fromkeys(installed.defined, JarsFrom.IMAGE)
+    if any(changes_library(release, target) for release in running):
+        for name in installed.by_host:
+            logging[name] = _logging_jars_from(ensemble, topology.survey, name, target, restart.options)
     return kind(
         restart.provenance,
         restart.options,
@@ -77,4 +85,23 @@ def switch_request(
         installed=installed.by_host,
         unswitchable=installed.unswitchable,
         defined=installed.defined,
+        logging=logging,
     )
+
+
+def _logging_jars_from(ensemble: Ensemble, survey: Survey, name: str, target: Release, options: Options) -> JarsFrom:
+    """For a host whose release zkprov can switch."""
+    host = ensemble.inventory_host(name)
+    if host.is_child_process:
+        return JarsFrom.ZKPROV
+    installed = installed_on(ensemble, survey, host)
+    if installed is None or installed.unit is None:
+        return JarsFrom.UNKNOWN
+    if installed.unit.has_release_drop_in:
+        return JarsFrom.DROP_IN
+    if installed.unit.text is None:
+        return JarsFrom.UNKNOWN
+    if OURS not in installed.unit.text:
+        return JarsFrom.OWN_UNIT
+    will_have_file = options.configure or logging_file(target) in (*installed.files, *installed.unread)
+    return JarsFrom.ZKPROV if will_have_file else JarsFrom.FILE_MISSING

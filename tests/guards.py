@@ -14,13 +14,13 @@ from collections.abc import Iterator, Mapping, Set
 from pathlib import Path
 from typing import NamedTuple
 
-START = frozenset({"start_blocker", "prepare_start", "other_members_blocker"})
+START = frozenset({"start_blocker", "prepare_start"})
 STOP = frozenset({"quorum_allows_stop", "prepare_stop", "check_may_stop"})
 RECONFIG = frozenset({"check_one_quorum", "prove_step", "prove_move", "transfer_proofs"})
 VOTE = frozenset({"promotion_blocker"})
 REMOVAL = frozenset({"why_vote_must_stay"})
 GUARDS = {
-    **dict.fromkeys(("service.start", "service.start_as_before"), (START,)),
+    **dict.fromkeys(("service.start", "service.start_as_before", "start_with_members"), (START,)),
     **dict.fromkeys(("service.stop", "service.stop_observer", "service.restart", "service.recreate"), (STOP,)),
     "service.start_with": (STOP,),
     "new_server.configure_and_start": (RECONFIG,),
@@ -38,6 +38,8 @@ OWN_GUARDS = {
 EXEMPT = {
     ("engine/clean_up.py:_clean_host", STOP): "its server is no member",
     ("engine/resume/second_voter.py:start_second_voter", STOP): "no member serves",
+    ("engine/resume/second_voter.py:start_second_voter", START): "a quorum of two voters has the writes of both",
+    ("engine/run/member_start.py:start_with_members", START): "each call of it counts as the act",
     ("engine/run/leader_watch.py:_carry_out", STOP): "no member serves",
     ("engine/steps/reconfiguration.py:send_reconfig", RECONFIG): "each call of it counts as the act",
     ("engine/steps/reconfiguration.py:send_reconfig", VOTE): "each call of it counts as the act",
@@ -51,6 +53,7 @@ EXEMPT = {
     ("operations/remove_node/steps.py:_stop_for_good", STOP): "its server is no member any more",
     ("operations/replace_node/empty_start.py:explaining_barrier", STOP): "its server has no data",
     ("operations/replace_node/new_disk_steps.py:_configure_and_start", STOP): "its server has not joined",
+    ("operations/replace_node/refill_steps.py:_start", START): "its server has no data, and cannot vote",
     ("operations/replace_node/refill_steps.py:_stop_failing_server", STOP): "its server does not serve",
     ("operations/restart/handover.py:_give_vote_back", VOTE): "it returns the vote that the step took",
     ("operations/restart/handover.py:_take_vote", VOTE): "it takes a vote away",

@@ -18,7 +18,7 @@ from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import VIOLATED, play_checked
 from tests.simulation.explore.every_point import WAYS, combinations_of, points_of, scenarios_in
 from tests.simulation.explore.findings import play_all
-from tests.simulation.explore.lasting import broken_hosts, latent_faults
+from tests.simulation.explore.lasting import broken_hosts, latent_faults, old_disks
 from tests.simulation.explore.one_change import Case, cases, play_cases
 from tests.simulation.explore.properties import Promise
 from tests.simulation.explore.repairs import play_repairs
@@ -106,11 +106,12 @@ def test_the_default_has_every_exploration_and_takes_less_than_50_minutes_on_two
         "withheld": len(withheld_cases.cases()),
         "way-out": LASTING,
         "latent": LASTING,
+        "old-disks": LASTING,
         "repairs": DISASTERS,
         "pairs": Selection().pairs,
         "sequences": Selection().sequences,
     }
-    lasting_s = sum(job.cost_s for job in jobs if job.exploration in ("way-out", "latent", "repairs"))
+    lasting_s = sum(job.cost_s for job in jobs if job.exploration in ("way-out", "latent", "old-disks", "repairs"))
     assert (sum(job.cost_s for job in jobs) - lasting_s) / 2 < 35 * 60
     assert lasting_s / 2 < 15 * 60
 
@@ -186,7 +187,7 @@ def test_a_withheld_answer_permits_nothing(draw, pytestconfig):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("scenarios", [broken_hosts, latent_faults])
+@pytest.mark.parametrize("scenarios", [broken_hosts, latent_faults, old_disks])
 def test_a_lasting_fault_breaks_no_promise(scenarios, pytestconfig):
     findings = play_all(scenarios(5, pytestconfig.option.seed))
     assert findings.changes

@@ -28,7 +28,7 @@ def container_host(process: Process, host: InventoryHost) -> ContainerHost:
 
 
 class _SimulatedSsh:
-    """`Connections` and `Plays` in one. The operator has no hooks."""
+    """`Connections` and `Plays` in one."""
 
     playbooks = None
     timeout_s = 0.0
@@ -36,6 +36,7 @@ class _SimulatedSsh:
     def __init__(self, process: Process, connection: HostConnection) -> None:
         self._call = partial(_ContainerCall, process.world, connection)
         self._act = partial(connection.act, takes_s=PLAYBOOK_S)
+        self._run_hook = connection.run_hook
         self._world = process.world
 
     def run(
@@ -53,7 +54,7 @@ class _SimulatedSsh:
         return self._call(arguments).reply(name)
 
     def hooks(self, when: str, phase: str, host: str, run: str) -> bool:
-        return False
+        return self._run_hook(f"{when}-{phase}")
 
     def play(self, playbook: str, host: str, variables: Mapping[str, Any], files: object) -> PlayResult:
         holder = FenceHolder(variables["zkprov_run"], variables["zkprov_attempt"])

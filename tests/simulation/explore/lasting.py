@@ -1,10 +1,12 @@
-"""The scenarios in which a fault lasts: hosts that break for good, and latent faults that begin in the middle of a run."""
+"""The scenarios in which a fault lasts: hosts that break for good, and latent faults or old disks in the middle of a run."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from random import Random
 
 from tests.simulation.explore.changes import CHANGES, Change
+from tests.simulation.explore.checked_play import RUN
 from tests.simulation.explore.every_point import Scenario, points_of
 
 SPARES = "spare zk6, zk7, zk8, zk9, zk10"
@@ -24,6 +26,15 @@ COMMANDS = (
 )
 STOPPING = ("restart", "restart-config", "reboot", "upgrade", "downgrade", "remove-leader", "demote", "replace")
 ON_OTHER_LAYOUTS = ("restart-adopted", "replace-adopted", "restart-static")
+ON_THREE_VOTERS = (
+    "remove-by-election",
+    "restart",
+    "restart-config",
+    "reboot",
+    "upgrade",
+    "downgrade",
+    "upgrade-static",
+)
 ELECTION = Change(
     "remove-by-election", ("healthy 3", "long log zk1"), "remove zk3 --override R4 --reason x", ("zk1", "zk2", "zk3")
 )
@@ -65,3 +76,24 @@ def latent_faults(count: int, seed: int) -> list[Scenario]:
         afterwards = random.choice([("abort",), ("resume", "abort")])
         scenarios.append((*change.before, change.command, trigger, "wait 20s", *afterwards))
     return scenarios
+
+
+def old_disks(count: int, seed: int) -> list[Scenario]:
+    """While a run has a member stopped, one voter fails, and another one returns with an old disk."""
+    changes = [change for change in (ELECTION, *CHANGES) if change.name in ON_THREE_VOTERS]
+    return [_draw_old_disk(changes, Random(f"{seed} {number}")) for number in range(count)]
+
+
+def _draw_old_disk(changes: Sequence[Change], random: Random) -> Scenario:
+    change = random.choice(changes)
+    point = random.choice([point for point in points_of(change) if point.startswith("after stop ")])
+    old, failed = random.sample([name for name in change.servers if name not in point.split()], 2)
+    fault = random.choice(("crash", "crash", "freeze", "power off"))
+    faults = (f"wait {random.choice(('3s', '2m'))}", f"{fault} {failed}", f"restore {old}", "wait 15s")
+    before = (*change.before, f"back up {old}", "wait 5s", change.command)
+
+    # other runs stop and start the server in one call to its host
+    if "--reboot" in change.command and random.random() < 0.5:
+        return (*before, f"at {point}: {'; '.join(faults)}", "follow all")
+    way_on = random.choice(("resume", "abort", "status", f"elsewhere resume {RUN}"))
+    return (*before, f"at {point}: kill", *faults, way_on, "follow all")

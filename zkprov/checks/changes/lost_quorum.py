@@ -293,7 +293,7 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
     if lost := lost_by_election(copies_of(topology), ready | ids_with(parts, MemberState.UNFIT)):
         return ways_to_keep_newer(topology, lost, intact)
     stay_down = live.voters - intact - ids_with(parts, MemberState.WAITS, MemberState.EMPTY)
-    if newer := _known_as_newer(topology, stay_down, electors=(ready - doubtful) & live.voters):
+    if newer := known_as_newer(topology, stay_down, electors=(ready - doubtful) & live.voters):
         return _bring_back_newer(topology, newer, intact)
     if silent := [facts.name for facts in topology.members if facts.is_disk_unanswered]:
         accepting = f"{start_command(topology, intact)} --accept {NEXT_START}"
@@ -310,7 +310,7 @@ def _ways_with_old_disks(topology: Topology, live: Members) -> Suggestions:
     return *suggestions, FROM_NEWEST_DISK
 
 
-def _known_as_newer(topology: Topology, ids: Collection[int], electors: Collection[int]) -> frozenset[int]:
+def known_as_newer(topology: Topology, ids: Collection[int], electors: Collection[int]) -> frozenset[int]:
     """Empty if the log of an elector was not read to its end. The start itself reads all logs."""
     writes = map(writes_in_survey, filter(None, map(topology.member, electors)))
     if not all(one is not None and one.is_exact for one in writes):

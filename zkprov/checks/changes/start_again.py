@@ -15,9 +15,11 @@ from zkprov.checks.changes.lost_quorum import (
     MemberState,
     damaged_winners,
     ids_with,
+    known_as_newer,
     lacks_quorum,
     member_states,
     reach_of,
+    start_command,
     suggest_keeping,
 )
 from zkprov.checks.cluster.electorate import servers_of
@@ -25,8 +27,9 @@ from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_file, w
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
-from zkprov.checks.copies.dropped import lost_by_election
+from zkprov.checks.copies.dropped import lost_by_election, was_started_after
 from zkprov.checks.copies.table import describe_surplus
+from zkprov.checks.copies.writes import files_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import SettingChange
 from zkprov.checks.gates.own_disk import why_not_its_disk, why_not_start, would_lead_alone
@@ -232,7 +235,8 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
     if may_lack_writes and is_quorum(running) and not is_quorum(running - wiped - unread):
         return _quorum_with_unread(topology, server_id, unread)
 
-    return _election_of_older_data(topology, topology.live, running, wiped, doubts)
+    blocker = _election_of_older_data(topology, topology.live, running, wiped, doubts)
+    return blocker or _election_with_old_disk(topology, topology.live, running, server_id)
 
 
 def _election_of_older_data(
@@ -255,6 +259,36 @@ def _election_of_older_data(
     name = topology.name_of(min(risky))
     stop = manual_step(f"stop the server on {name}")
     return StartBlocker(Rule.EMPTY_JOINER, f"{name} would take part in the election, but {doubts[min(risky)]}", (stop,))
+
+
+def _election_with_old_disk(
+    topology: Topology, live: Members, running: set[int], server_id: int
+) -> StartBlocker | None:
+    """R5 for the last writes of a voter that is down or hangs. Its disk does not show whether they were acknowledged.
+
+    A crashed leader is often a few writes ahead. Those were not acknowledged if the others have been running since then.
+    """
+    answering = {topology.member_id(facts) for facts in topology.members if facts.up}
+    electors = (answering | {server_id}) & live.voters
+    newer = known_as_newer(topology, live.voters - electors, electors)
+    if not live.quorums.contains_quorum(running - newer):
+        return None
+
+    voters = [facts for facts in topology.members if topology.member_id(facts) in live.voters]
+    newer_data = [files_of(facts) for facts in voters if topology.member_id(facts) in newer]
+    others = [facts for facts in voters if topology.member_id(facts) in running - newer]
+    restarted = [facts.name for facts in others if any(was_started_after(facts, data) for data in newer_data)]
+    if not restarted:
+        return None
+
+    names = topology.names_of(newer)
+    what = f"newer data is on {names}, and {', '.join(restarted)} may have started with an old disk"
+    first = Suggestion(start_command(topology, newer), "starts the newest data first")
+    if not newer <= ids_with(member_states(topology), MemberState.STARTABLE):
+        first = manual_step(f"bring {names} back; if a server hangs, stop it")
+    own_name = topology.name_of(server_id)
+    last_resort = manual_step(f"if that is impossible, start {own_name} manually; acknowledged writes can be lost")
+    return StartBlocker(Rule.EMPTY_JOINER, what, (first, last_resort))
 
 
 def _quorum_with_unread(topology: Topology, server_id: int, unread: Set[int]) -> StartBlocker:

@@ -13,7 +13,7 @@ from zkprov.checks.verdict import Evidence, failed_gate
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_at_once
+from zkprov.engine.run.member_start import check_may_start, start_at_once
 from zkprov.hosts.host import Host
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, manual_step
@@ -64,7 +64,7 @@ class Downtime:
         return True
 
     def release_hooks(self) -> None:
-        """Like `try_release_hooks`. Without the others, it starts the server again, and raises `GateFailed`."""
+        """Like `try_release_hooks`. Without the others, it starts the server again if that is safe, and raises `GateFailed`."""
         if self.try_release_hooks():
             return
         run = self._run
@@ -75,6 +75,12 @@ class Downtime:
         summary = f"{', '.join(self._others)} did not serve within {limit} after the stop of {name}"
         skipped = Evidence(name, f"started again at once, without {', '.join(self._waiting)}")
         raise GateFailed(failed_gate(Gate.QUORUM, summary, evidence=[skipped], remedy=(STATUS, CHECK_ELECTIONS)))
+
+    def check_after_hooks(self) -> None:
+        """Call it just before the start. Raises `GateFailed` if the others have failed during a hook, and the start is unsafe."""
+        run = self._run
+        if self._waiting and not self._others_serve():
+            check_may_start(run.ensemble, self._host, run.plan.server(self._step.server), self._live)
 
     def _others_serve(self) -> bool:
         """Only a survey finds a member outside the inventory, or a leader that accepts no clients."""

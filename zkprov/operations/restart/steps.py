@@ -164,6 +164,8 @@ class _Restart:
             if downtime.hold_hooks():
                 host.service.stop(STOP_S)
                 downtime.release_hooks()
+                host.service.run_hook_before_start()
+                downtime.check_after_hooks()
             try:
                 start_server(run, step, partial(host.service.recreate, self._instance, STOP_S))
             except StopPostponed as postponed:
@@ -221,7 +223,8 @@ class _Restart:
                 reboot_steps.reboot(run, host, step, others_are_quorum=others_are_quorum)
                 return outage
             run.events.emit(Acting(what=f"{step.host}: start"))
-            start = partial(start_with_members, run.ensemble, host, run.plan.server(step.server), step.after)
+            server = run.plan.server(step.server)
+            start = partial(start_with_members, run.ensemble, host, server, step.after, downtime.check_after_hooks)
             self._started_at = start_server(run, step, start)
 
         if others_are_quorum and (step.files or step.settings):

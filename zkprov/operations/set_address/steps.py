@@ -17,7 +17,7 @@ from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_with_members
+from zkprov.engine.run.member_start import start_at_once
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
@@ -173,7 +173,7 @@ def _write_address_and_start(run: ActiveRun, host: Host, step: Step, health: Hea
     host.files.rewrite_dynamic_file(disk.settings[POINTER], lines, run.holder)
     if settings:
         host.files.edit_zoo_cfg(settings, run.holder)
-    start_with_members(run.ensemble, host, run.plan.moved_server(step.server).to, live_of(health))
+    start_at_once(run.ensemble, host, run.plan.moved_server(step.server).to, live_of(health))
 
 
 def _settings_with_new_address(disk: Disk, to: Server) -> dict[str, str]:

@@ -94,14 +94,15 @@ TWO_RESTORED = f"{RESTORED}|restore zk1, zk2|crash zk1, zk2"
 def test_no_quorum_is_started_beside_silent_hosts_that_may_have_one(lines, where, stopped):
     scene = scene_of(f"{lines}|wait 20s")
     start = f"restart --only {stopped}"
-    assert scene.play(f"{where}status").commands == (f"{start} --accept silent-hosts",)
+    hides_open_ports = "partition" in lines
+    assert scene.play(f"{where}status").commands == ((f"{start} --accept silent-hosts",) if hides_open_ports else ())
     assert start not in scene.play(f"{where}restart").commands
     assert scene.play(where + start).refusal
     assert scene.play(f"{where}{start} --accept older-data --accept next-start").refusal
 
 
 def test_a_refusal_advises_no_start_that_only_the_journal_forbids():
-    scene = scene_of(f"{TWO_OF_FIVE}|cut off zk3, zk4, zk5|absent zk5|wait 20s")
+    scene = scene_of(f"{TWO_OF_FIVE}|power off zk3, zk4, zk5|absent zk5|wait 20s")
     assert scene.play("restart").commands == ("restart --only zk1,zk2 --accept silent-hosts", "status")
 
 
@@ -182,8 +183,16 @@ def test_an_unread_voter_does_not_elect_a_server_that_has_missed_writes(unread, 
 def test_no_start_completes_a_quorum_with_a_voter_that_only_the_other_hosts_reach(probe):
     scene = scene_of("static 3|crash zk2|wait 1m|power off zk3|wipe zk1|cut off zk1|wait 20s")
     outcome = scene.play(probe, "restart zk2 --accept silent-hosts")
+    assert outcome.refusal.rule is Rule.ASK_EVERY_SERVER
+    assert "silent-hosts" not in outcome.text
+
+
+@pytest.mark.parametrize("probe", ["wait 1s", "withhold reachability of zk2 lost"])
+def test_such_a_voter_may_lack_its_data_even_if_the_members_are_not_in_doubt(probe):
+    scene = scene_of("static 3|restart zk2|crash zk2|wait 1m|power off zk3|wipe zk1|cut off zk1|wait 20s")
+    outcome = scene.play(probe, "restart zk2")
     assert outcome.refusal.rule is Rule.EMPTY_JOINER
-    assert outcome.commands == ("restart --only zk2 --accept older-data --accept silent-hosts",)
+    assert outcome.commands == ("restart --only zk2 --accept older-data",)
 
 
 def test_the_operator_can_accept_an_election_with_an_unread_voter():

@@ -6,13 +6,14 @@ elects a second leader. The proof cannot see that, because it knows only the con
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching, unread_members_after
 from zkprov.model.cluster.members import Members
-from zkprov.model.suggestion import Suggestion, Suggestions
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 
 SILENT_HOSTS = "silent-hosts"
 """The word for `--accept` with which a quorum is started although silent hosts may have one."""
@@ -20,10 +21,32 @@ REPAIR_DESPITE_SILENCE = f"zkprov adopt --accept {SILENT_HOSTS}"
 
 
 class SilentQuorum(NamedTuple):
-    """`names`: the hosts that may have a leader, or newer data. `summary`: why, as a sentence."""
+    """`names`: the hosts that may have a leader, or newer data. `summary`: why, as a sentence.
+
+    `signs_of_life`: name → why that server may be running; None if the election ports were not tried
+    """
 
     names: list[str]
     summary: str
+    signs_of_life: dict[str, str] | None
+
+    @property
+    def may_be_off(self) -> bool:
+        """Whether the election ports were tried, and nothing shows that one of the servers runs."""
+        return self.signs_of_life == {}
+
+    def is_accepted(self, accepted: Collection[str]) -> bool:
+        """`accepted`: the words of `--accept`. Like `--dead`, the word does not count against the evidence."""
+        return SILENT_HOSTS in accepted and self.may_be_off
+
+    @property
+    def evidence(self) -> tuple[str, ...]:
+        signs = self.signs_of_life or {}
+        return self.summary, *(f"{name}: {sign}" for name, sign in signs.items())
+
+    @property
+    def accepted_note(self) -> str:
+        return f"accepted: {', '.join(self.names)} must stay off, or there can be two leaders; any newer data there is lost"
 
 
 def silent_quorum(topology: Topology, live: Members) -> SilentQuorum | None:
@@ -46,13 +69,22 @@ def silent_quorum(topology: Topology, live: Members) -> SilentQuorum | None:
         return None
 
     summary = f"{', '.join(names)} may {risk}: the files that were read have {live}, but {why}"
-    return SilentQuorum(names, summary)
+    signs = topology.survey.signs_of_life
+    if signs is not None:
+        signs = {name: signs[name] for name in names if name in signs}
+    return SilentQuorum(names, summary, signs)
 
 
 def suggest_ending_doubt(silent: SilentQuorum, accepting: str) -> Suggestions:
-    """`accepting`: the command that starts the members nevertheless."""
+    """`accepting`: the command that starts the members nevertheless. It is suggested only if it would be believed."""
+    reaching = suggest_reaching(silent.names)
+    if silent.signs_of_life:
+        names = ", ".join(silent.signs_of_life)
+        return *reaching, manual_step(f"start no other server while ZooKeeper may be running on {names}")
+    if not silent.may_be_off:
+        return reaching
     condition = "only if those servers are off, and the files have the right members"
-    return *suggest_reaching(silent.names), Suggestion(accepting, condition)
+    return *reaching, Suggestion(accepting, condition)
 
 
 def _silent_voters_of(recorded: Members, topology: Topology, live: Members) -> dict[int, str]:

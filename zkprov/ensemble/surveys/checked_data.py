@@ -7,11 +7,13 @@ from functools import partial
 from msgspec.structs import replace
 
 from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
+from zkprov.checks.changes.silent_quorum import silent_quorum
+from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.copy import was_read
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.election_ports import possibly_open_election_ports
+from zkprov.ensemble.surveys.election_ports import possibly_open_election_ports, signs_of_life
 from zkprov.hosts.acts.backup import ListBackupsInOutage, ReadExtentInOutage
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError, ZkprovError
@@ -35,6 +37,17 @@ def with_checked_data(ensemble: Ensemble, survey: Survey) -> Survey:
         for name in possibly_open_election_ports(ensemble, copies_of(topology)) & checked.keys():
             checked[name] = replace(checked[name], may_vote_unseen=True)
     return replace(survey, servers=tuple(checked.get(facts.name, facts) for facts in survey.servers))
+
+
+def with_signs_of_life(ensemble: Ensemble, survey: Survey) -> Survey:
+    """The survey with `signs_of_life`, if a start may need `--accept silent-hosts`. Trying a dead host takes seconds."""
+    topology = topology_of(survey)
+    if topology.live is None or not lacks_quorum(topology):
+        return survey
+    # the repair of a zoo.cfg returns to another configuration than the live one
+    if not silent_quorum(topology, topology.live) and not overwritten(topology):
+        return survey
+    return replace(survey, signs_of_life=signs_of_life(ensemble, topology))
 
 
 def with_backups(ensemble: Ensemble, survey: Survey) -> Survey:

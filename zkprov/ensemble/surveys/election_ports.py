@@ -11,6 +11,7 @@ import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
+from zkprov.checks.copies.contradiction import why_not_lost
 from zkprov.checks.copies.copy import Copy, CopyKind, was_read
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, loopback
@@ -41,6 +42,19 @@ def possibly_open_election_ports(ensemble: Ensemble, copies: Copies) -> set[str]
     """The names of `open_election_ports`, and those for which a host's test gave no result."""
     tried = _try_election_ports(ensemble, copies)
     return {name for name, _, outcome in tried if outcome in (LinkOutcome.OPEN, None)}
+
+
+def signs_of_life(ensemble: Ensemble, topology: Topology) -> dict[str, str]:
+    """The name of a server that was not read → why `--dead` would be refused for it."""
+    recorded = topology.survey.last_members
+    known = BeyondSurvey(hosts=ensemble.inventory.hosts, former=recorded.servers if recorded else ())
+    copies = copies_of(topology, known)
+    unread = [copy for copy in copies.entries if not copy.backup and not was_read(copy.facts)]
+    try:
+        copies = msgspec.structs.replace(copies, open_ports=open_election_ports(ensemble, copies))
+    except NotHealthyError:
+        return {copy.name: "the test of the election ports gave no result" for copy in unread}
+    return {copy.name: why for copy in unread if (why := why_not_lost(copies, copy))}
 
 
 def _try_election_ports(ensemble: Ensemble, copies: Copies) -> list[tuple[str, str, str | None]]:

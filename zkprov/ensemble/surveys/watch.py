@@ -220,15 +220,16 @@ class Watcher:
             sleep(self.clock, AGAIN_S)
             health = self.once()
             surveys += 1
-        return self._with_backups(health)
+        return self._with_facts_for_advice(health)
 
-    def _with_backups(self, health: Health) -> Health:
-        """Without a quorum, the advice depends on whether a backup has newer data than the members."""
+    def _with_facts_for_advice(self, health: Health) -> Health:
+        """Without a quorum, the advice depends on whether a backup has newer data, and on whether silent servers run."""
         if self._causes is None or health.leaders:
             return health
-        from zkprov.ensemble.surveys.checked_data import with_backups
+        from zkprov.ensemble.surveys.checked_data import with_backups, with_signs_of_life
 
         survey = with_backups(self._ensemble, health.topology.survey)
+        survey = with_signs_of_life(self._ensemble, survey)
         return msgspec.structs.replace(health, topology=msgspec.structs.replace(health.topology, survey=survey))
 
     def _first_clear_survey(self) -> Health:

@@ -9,7 +9,7 @@ from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable
-from zkprov.ensemble.surveys.checked_data import with_backups
+from zkprov.ensemble.surveys.checked_data import with_backups, with_signs_of_life
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError, NotSwitchable, UnreachableError
@@ -37,7 +37,7 @@ def request_recovery(ensemble: Ensemble, request: RecoverRequest) -> Recovery | 
         ensemble.clock.wait(ensemble.stop, SURVEY_INTERVAL_S)
         earlier = survey
         survey = ensemble.survey()
-    health = check_health(with_backups(ensemble, survey), earlier=earlier)
+    health = check_health(with_signs_of_life(ensemble, with_backups(ensemble, survey)), earlier=earlier)
 
     known = BeyondSurvey()
     if not any(facts.serving for facts in survey.servers):

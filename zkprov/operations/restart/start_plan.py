@@ -21,7 +21,7 @@ from zkprov.checks.changes.lost_quorum import (
     ways_to_quorum,
     ways_to_repair_zoo_cfg,
 )
-from zkprov.checks.changes.silent_quorum import SILENT_HOSTS, silent_quorum
+from zkprov.checks.changes.silent_quorum import silent_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.topology import Topology
@@ -31,7 +31,7 @@ from zkprov.checks.gates.one_quorum import one_quorum_for_repair
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.incident import Shape
-from zkprov.checks.verdict import GateResult, Verdict, unknown_gate
+from zkprov.checks.verdict import Evidence, GateResult, Verdict, unknown_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
@@ -86,6 +86,9 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     if unfit := sorted(wanted - ids_with(parts, MemberState.STARTABLE)):
         return _refuse_unfit(topology, live, unfit[0], parts[unfit[0]])
 
+    if gate := gate_against_files(topology, wanted, request.options.accepted):
+        return refuse_by_gate(gate, request.command)
+
     start = MembersStart(topology, live, wanted, request.reached)
     if refusal := refuse_data_loss(start, request.options.accepted):
         return refusal
@@ -96,10 +99,7 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     started = tuple(Restarted(topology.name_of(server.id), server, up=False) for server in servers)
     notes = tuple(_notes(start))
     unchecked = tuple(_unchecked(topology, live, request))
-    plan = msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
-    if gate := gate_against_files(topology, plan):
-        return refuse_by_gate(gate, request.command)
-    return plan
+    return msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
 
 
 def gate_against_start(health: Health, accepted: Collection[str], name: str = "") -> GateResult | None:
@@ -129,16 +129,16 @@ def _are_only_others_ahead(topology: Topology, name: str) -> bool:
     return bool(ahead) and name not in ahead
 
 
-def gate_against_files(topology: Topology, plan: Plan) -> GateResult | None:
-    """The gate that forbids a planned start because silent hosts may have a leader."""
-    accepted = plan.options.accepted
-    if topology.live is None or not lacks_quorum(topology) or SILENT_HOSTS in accepted:
+def gate_against_files(topology: Topology, wanted: Collection[int], accepted: Collection[str]) -> GateResult | None:
+    """The gate that forbids starting the members `wanted`, because silent hosts may have a leader."""
+    if topology.live is None or not lacks_quorum(topology):
         return None
     silent = silent_quorum(topology, topology.live)
-    if silent is None:
+    if silent is None or silent.is_accepted(accepted):
         return None
-    remedy = ways_despite_silence(topology, silent, [member.server.id for member in plan.restarted], accepted)
-    return unknown_gate(Gate.ONE_QUORUM, silent.summary, rule=Rule.ONE_QUORUM, remedy=remedy)
+    remedy = ways_despite_silence(topology, silent, wanted, accepted)
+    evidence = [Evidence("", line) for line in silent.evidence] if silent.signs_of_life else []
+    return unknown_gate(Gate.ONE_QUORUM, silent.summary, rule=Rule.ONE_QUORUM, evidence=evidence, remedy=remedy)
 
 
 def _refuse_by(gate: GateResult, command: str) -> Refusal:
@@ -211,6 +211,8 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
 def _notes(start: MembersStart) -> Iterator[str]:
     names_of = start.topology.names_of
     yield "there is no quorum; no server is stopped, and the newest data starts first"
+    if silent := silent_quorum(start.topology, start.live):
+        yield silent.accepted_note
     for name in map(start.topology.name_of, sorted(start.wanted)):
         if (disk := start.topology.survey.disk(name)) and disk.fence:
             yield f"{name} starts with the release and the files that run {disk.fence} has left there"

@@ -8,7 +8,7 @@ from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.checked_data import with_checked_data
+from zkprov.ensemble.surveys.checked_data import with_checked_data, with_signs_of_life
 from zkprov.ensemble.surveys.observation import Observation, observe
 from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.survey.facts import Survey
@@ -41,7 +41,8 @@ def request_start(  # noqa: PLR0913 - the observation, and the fields of the req
 
     `every`: the operator named no member; that is refused
     """
-    health = observation._replace(survey=with_checked_data(ensemble, observation.survey)).status()
+    survey = with_signs_of_life(ensemble, with_checked_data(ensemble, observation.survey))
+    health = observation._replace(survey=survey).status()
     live = health.topology.live
     if live is None or not lacks_quorum(health.topology):
         return None

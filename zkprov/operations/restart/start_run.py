@@ -16,7 +16,7 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
-from zkprov.checks.verdict import Evidence, failed_gate
+from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, is_rebuild
 from zkprov.engine.admission.open_run import idle_run_on
 from zkprov.engine.journal.event_kinds import Acting
@@ -30,14 +30,14 @@ from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.server_start import StartWatch
-from zkprov.ensemble.surveys.checked_data import with_checked_data
+from zkprov.ensemble.surveys.checked_data import with_checked_data, with_signs_of_life
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, manual_step
-from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.restart.start_plan import gate_against_files, gate_against_start
 from zkprov.operations.restart.start_request import extents_in, observe_for_restart, request_start
 from zkprov.operations.restart.start_rule import MembersStart, refuse_data_loss_in_step
@@ -60,7 +60,7 @@ class StartRun(QuorumlessRun):
             return nothing_to_do(plan.id, f"{', '.join(plan.hosts)} already started")
         provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         survey = self.ensemble.survey()
-        if gate := gate_against_files(topology_of(survey), plan):
+        if gate := self._gate_against_files(survey):
             raise NotHealthyError(gate.summary, place=f"plan {plan.id}", remedy=gate.next)
         observation = observe_for_restart(self.ensemble, survey)
         fresh = request_start(self.ensemble, observation, plan.hosts, plan.options, provenance)
@@ -130,13 +130,18 @@ class StartRun(QuorumlessRun):
         health = check_health(with_checked_data(self.ensemble, self.ensemble.survey(clients=False)))
         if gate := gate_against_start(health, self.plan.options.accepted, step.host):
             raise GateFailed(gate)
-        if gate := gate_against_files(health.topology, self.plan):
+        if gate := self._gate_against_files(health.topology.survey):
             raise GateFailed(gate)
         if why := why_not_start(health.topology.survey.disk(step.host), self.plan.server(step.server)):
             raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=STATUS))
         if lacks_quorum(health.topology):
             self._check_data(health.topology, step)
         return health.topology
+
+    def _gate_against_files(self, survey: Survey) -> GateResult | None:
+        topology = topology_of(with_signs_of_life(self.ensemble, survey))
+        wanted = [member.server.id for member in self.plan.restarted]
+        return gate_against_files(topology, wanted, self.plan.options.accepted)
 
     def _check_data(self, topology: Topology, step: Step) -> None:
         """Raises `GateFailed` if the rest of the plan could lose acknowledged writes, as the members are now."""
@@ -185,7 +190,7 @@ class StartRun(QuorumlessRun):
         return End(state, partial(self._with_ensemble_state, state, outcome))
 
     def _with_ensemble_state(self, state: State, outcome: RunOutcome, unreached: Sequence[str]) -> RunOutcome:
-        topology = topology_of(self.ensemble.survey(clients=False))
+        topology = topology_of(with_signs_of_life(self.ensemble, self.ensemble.survey(clients=False)))
         if state is State.DONE and not any(facts.serving for facts in topology.members):
             headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."
             outcome = outcome._replace(exit_code=ExitCode.NOT_HEALTHY, headline=headline)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import OLDER_DATA, lacks_quorum, suggest_keeping
-from zkprov.checks.changes.silent_quorum import REPAIR_DESPITE_SILENCE, silent_quorum, suggest_ending_doubt
+from zkprov.checks.changes.silent_quorum import REPAIR_DESPITE_SILENCE, SilentQuorum, suggest_ending_doubt
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
@@ -38,15 +38,14 @@ def refuse_harmful_start(
     return _refuse_loss(copies, electors) or _refuse_rivals(topology, config, members)
 
 
-def refuse_beside_silent_hosts(topology: Topology, config: Members) -> Refusal | None:
-    """Refuse if the hosts that give no answer may be the real ensemble."""
-    silent = silent_quorum(topology, config) if lacks_quorum(topology) else None
-    if silent is None:
+def refuse_beside_silent_hosts(silent: SilentQuorum | None, accepted: Collection[str]) -> Refusal | None:
+    """Refuse if the hosts that give no answer may be the real ensemble. `accepted`: the words of `--accept`."""
+    if silent is None or silent.is_accepted(accepted):
         return None
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         "the disks that were read may be old.",
-        evidence=(silent.summary,),
+        evidence=silent.evidence,
         next=suggest_ending_doubt(silent, REPAIR_DESPITE_SILENCE),
         exit_code=ExitCode.NOT_HEALTHY,
     )

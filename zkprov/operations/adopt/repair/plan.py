@@ -17,7 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import lacks_quorum
-from zkprov.checks.changes.silent_quorum import SILENT_HOSTS
+from zkprov.checks.changes.silent_quorum import silent_quorum
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import (
     confirmed_version,
@@ -136,8 +136,8 @@ def _plan_return_to(
         refusal = refusal or refuse_harmful_start(topology, config, members, request.known)
     elif Rule.SPARE_VOTER not in request.options.overrides:
         refusal = refusal or _refuse_no_quorum_left(topology, config, members)
-    if SILENT_HOSTS not in request.options.accepted:
-        refusal = refusal or refuse_beside_silent_hosts(topology, config)
+    silent = silent_quorum(topology, config) if lacks_quorum(topology) else None
+    refusal = refusal or refuse_beside_silent_hosts(silent, request.options.accepted)
     rewritten = {member.host for member in members if member.write}
     refusal = refusal or refuse_other_manager(inventory, rewritten, missing)
     if refusal:
@@ -145,6 +145,8 @@ def _plan_return_to(
 
     steps = _restart_together(topology, config, members) if all_must_stop else _restart_in_turn(config, members)
     plan = plan_of(health, config, inventory, request, kind=PlanKind.REPAIR, steps=numbered(steps))
+    notes = [silent.accepted_note] if silent else []
+    notes += _notes(topology, config, members, steps)
     return msgspec.structs.replace(
         plan,
         format=REPAIRING_FORMAT,
@@ -152,7 +154,7 @@ def _plan_return_to(
         lacks={member.id: member.settings for member in members if member.write},
         zoo_cfgs=digests(topology),
         missing=missing,
-        notes=tuple(_notes(topology, config, members, steps)),
+        notes=tuple(notes),
     )
 
 

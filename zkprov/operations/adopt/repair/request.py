@@ -16,7 +16,7 @@ from zkprov.checks.health import check_health
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
-from zkprov.ensemble.surveys.checked_data import checked_server
+from zkprov.ensemble.surveys.checked_data import checked_server, with_signs_of_life
 from zkprov.ensemble.write.reconfig import Rejection, find_acl_blocker
 from zkprov.inventory.super_user import USER, acting_credential, algorithm_of, hashed, super_settings
 from zkprov.model.cluster.members import Members
@@ -40,6 +40,7 @@ def request_repair(
     ensemble: Ensemble, survey: Survey, provenance: Provenance, options: Options
 ) -> Plan | Refusal | None:
     """None if no other program has taken anything that `adopt` itself needs."""
+    survey = with_signs_of_life(ensemble, survey)
     health = check_health(survey)
     topology = health.topology
     lost = overwritten(topology)

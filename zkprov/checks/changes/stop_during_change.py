@@ -7,6 +7,7 @@ R1 holds throughout such a change. These rules keep the quorum (R4) and the newc
 - The leader is last. Servers with the smaller configuration ignore the votes of the extra server, and the others prefer
   them. So an election among both kinds may never end, or may leave servers outside.
 - A server cannot follow a leader that is not in its configuration.
+- No server gets the larger configuration unless the new server is in sync. Until then, a rollback needs no restart.
 
 A server that an election has locked out is part of no quorum, so its stop takes nothing away.
 
@@ -42,7 +43,7 @@ def objections_to_stop(
     if stopped and stopped <= change.locked_out:
         return list(_newcomers_as_quorum(change, newcomers))
     staying = frozenset(in_sync) - stopped
-    objections = list(_without_quorum(change, staying, in_sync))
+    objections = list(_without_quorum(change, staying, in_sync)) or list(_new_server_missing(change, stopped, in_sync))
 
     running = frozenset(stopped) & change.running.keys()
     if running:
@@ -53,6 +54,21 @@ def objections_to_stop(
         else:
             objections += _leader_unknown_after_restart(change, running)
     return objections
+
+
+def awaits_new_server(change: ChangeByOne, stopped: Set[int], in_sync: Set[int]) -> bool:
+    """Whether one of the servers would return with a line for a new server that is not in sync."""
+    if not change.grows or not stopped & change.outdated:
+        return False
+    joined = in_sync if change.extra_server.votes else change.serving
+    # only an election, and so a restart, lets in a server that is locked out
+    return change.extra not in joined and change.extra not in change.locked_out
+
+
+def _new_server_missing(change: ChangeByOne, stopped: Set[int], in_sync: Set[int]) -> Iterator[Objection]:
+    if awaits_new_server(change, stopped, in_sync):
+        what = f"{change.name_of(change.extra)} would become a member, but is not in sync"
+        yield Objection(Rule.SPARE_VOTER, what, (f"{change}", _how_to_complete(change, {change.extra})))
 
 
 def _without_quorum(change: ChangeByOne, staying: Set[int], in_sync: Set[int]) -> Iterator[Objection]:

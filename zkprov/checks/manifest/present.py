@@ -63,7 +63,14 @@ def _gates_without_causes(outlook: Outlook) -> tuple[GateResult, ...]:
         for facts in topology.survey.servers
         if facts.name not in removed or facts in topology.members or leads(facts)
     ]
-    return check_health(replace(topology.survey, servers=tuple(staying)), excused=_repaired_members(outlook)).gates
+    excused = _repaired_members(outlook) | _removed_while_down(outlook)
+    return check_health(replace(topology.survey, servers=tuple(staying)), excused=excused).gates
+
+
+def _removed_while_down(outlook: Outlook) -> frozenset[int]:
+    """The members that are down, and that the manifest removes. The check of the restarts decides whether the others are enough."""
+    removed = [server for server in outlook.servers if server.pod.is_removed and server.is_down]
+    return frozenset(server.id for server in removed if server.id is not None)
 
 
 def _repaired_members(outlook: Outlook) -> frozenset[int]:

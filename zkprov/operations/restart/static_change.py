@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.stop_during_change import Objection, objections_to_stop
+from zkprov.checks.changes.stop_during_change import Objection, awaits_new_server, objections_to_stop
 from zkprov.checks.changes.stop_or_remove import Leaver, in_sync_during_change
 from zkprov.checks.cluster.change_by_one import ChangeByOne
 from zkprov.checks.cluster.newcomers import newcomers_to_await
@@ -124,8 +124,11 @@ def refuse_during_change(
             return _refuse_removed(change, member)
         objections = objections_to_stop(change, {member.id}, in_sync, health.newcomers) if member.up else []
         for objection in objections:
-            if objection.rule not in overrides:
-                return _refusal(change, member, objection, command)
+            if objection.rule in overrides:
+                continue
+            if objection.rule is Rule.SPARE_VOTER and awaits_new_server(change, {member.id}, in_sync):
+                return _refuse_without_new_server(health.topology, change, objection, command)
+            return _refusal(change, member, objection, command)
         change = change.after_restart(member.id)
         in_sync |= {member.id}
     return None
@@ -184,6 +187,15 @@ def _refuse_removed(change: ChangeByOne, member: Leaver) -> Refusal:
         evidence=(str(change), f"{member.name} is not among the new members"),
         next=(Suggestion("zkprov restart", "restarts the other members"),),
     )
+
+
+def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objection: Objection, command: str) -> Refusal:
+    name = change.name_of(change.extra)
+    rollback = f"restore the members {change.smaller}, and stop {name}"
+    if any(facts.is_recreated for facts in topology.members):
+        rollback = "apply the former manifest"
+    suggestions = (SHOW_SERVERS, Suggestion(command, AFTER_THAT), manual_step(f"or give up this change: {rollback}"))
+    return Refusal(Rule.SPARE_VOTER, f"the new server {name} is not in sync.", objection.evidence, suggestions)
 
 
 def _refusal(change: ChangeByOne, member: Leaver, objection: Objection, command: str) -> Refusal:

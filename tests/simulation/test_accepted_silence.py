@@ -56,7 +56,9 @@ def test_no_screen_advises_it_if_an_election_port_answers(lines: str, command: s
 @pytest.mark.parametrize(("lines", "command"), STATES)
 def test_it_works_once_the_servers_are_off_and_the_plan_shows_it(lines: str, command: str) -> None:
     scene = scene_of(lines, "cut off")
-    assert scene.play(f"power off {SILENT}", f"wipe {SILENT}", "wait 20s", "status").commands == (f"{command} {ACCEPT}",)
+    assert scene.play(f"power off {SILENT}", f"wipe {SILENT}", "wait 20s", "status").commands == (
+        f"{command} {ACCEPT}",
+    )
     assert f"accepted: {SILENT} must stay off" in scene.play("follow").text
     assert scene["zk1"].server is not None
 

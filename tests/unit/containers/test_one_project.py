@@ -208,6 +208,15 @@ def test_the_plan_creates_the_new_server_before_any_restart():
     assert weakest_moment(plan).tolerates == 0
 
 
+def test_no_member_restarts_alone_before_the_fifth_server_was_created():
+    site = Site(services(5), started=services(4))
+    request = RestartRequest(PROVENANCE, Options(settle_s=0.0), ("z1",), recreates=True)
+    refusal = plan_restart(check_health(site.survey(), Purpose.CHANGE, may_change=True), site.inventory, request)
+    assert refusal.headline == "the new server z5 is not in sync."
+    assert "zkprov restart" in [suggestion.command for suggestion in refusal.next]
+    assert site.restart().steps[0].name == "create 5"
+
+
 def test_without_the_service_the_refusal_has_all_lines():
     assert Site(services(3)).add_node("z4").evidence == (
         f"{FILE} needs a service z4:",

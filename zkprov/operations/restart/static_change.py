@@ -194,7 +194,11 @@ def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objectio
     rollback = f"restore the members {change.smaller}, and stop {name}"
     if any(facts.is_recreated for facts in topology.members):
         rollback = "apply the former manifest"
-    suggestions = (SHOW_SERVERS, Suggestion(command, AFTER_THAT), manual_step(f"or give up this change: {rollback}"))
+    again = Suggestion(command, AFTER_THAT)
+    recreations = (recreation_of(topology, facts.name) for facts in topology.members)
+    if any(recreation and recreation.project for recreation in recreations):
+        again = Suggestion("zkprov restart", f"first starts {name}, unless its container runs")
+    suggestions = (SHOW_SERVERS, again, manual_step(f"or give up this change: {rollback}"))
     return Refusal(Rule.SPARE_VOTER, f"the new server {name} is not in sync.", objection.evidence, suggestions)
 
 

@@ -11,6 +11,7 @@ WITH_OLD_DISK = ("healthy 3", "release 3.8.6", "back up zk1", "wait 5s", "new se
 RUNS = ("restart --reboot", "restart --config", "zkprov upgrade --to 3.9.5 --soak 1s", "sync")
 OLD_DISK_RETURNS = "wait 3s; crash zk3; restore zk1; wait 15s"
 """While zk2 is stopped, only zk1 and zk3 get the writes. Afterwards only zk3 has them."""
+LEADER_CRASHES_AHEAD = "wait 3s; partition zk3; wait 5s; crash zk3; mend"
 
 
 def scene_with(*hooks: str) -> Scene:
@@ -92,12 +93,16 @@ def test_a_new_container_starts_no_quorum_with_an_old_disk(point: str, monkeypat
     assert_advice_keeps_the_writes(scene)
 
 
-@pytest.mark.parametrize("signal", ["", "kill; "])
 @pytest.mark.parametrize("way_on", ["resume", "abort"])
-def test_the_unacknowledged_writes_of_a_crashed_leader_do_not_prevent_the_rescue(signal: str, way_on: str) -> None:
+def test_unacknowledged_writes_of_a_crashed_leader_do_not_keep_a_killed_run_from_the_rescue(way_on: str) -> None:
     scene = scene_with()
-    scene.play("restart --reboot", f"at after stop zk2: {signal}wait 3s; partition zk3; wait 5s; crash zk3; mend")
-    if signal:
-        assert scene["zk3"].data.last.zxid > scene["zk1"].data.last.zxid
-        scene.play("wait 15s", way_on)
+    scene.play("restart --reboot", f"at after stop zk2: kill; {LEADER_CRASHES_AHEAD}", "wait 15s")
+    assert scene["zk3"].data.last.zxid > scene["zk1"].data.last.zxid
+    scene.play(way_on)
+    assert scene["zk2"].server.serves
+
+
+def test_unacknowledged_writes_of_a_crashed_leader_do_not_keep_a_run_from_the_rescue() -> None:
+    scene = scene_with()
+    scene.play("restart --reboot", f"at after stop zk2: {LEADER_CRASHES_AHEAD}")
     assert scene["zk2"].server.serves

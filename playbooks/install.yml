@@ -10,6 +10,8 @@
   any_errors_fatal: true
   roles: [zkprov]
   vars:
+    # Set by a rebuild, before it stops the server: only Java, the user and the release are installed.
+    zkprov_early: false
     zkprov_java_path: "{{ (zkprov_seen_now.java | default(zkprov_seen.java)).path or '/usr/bin/java' }}"
     zkprov_folders_wanted:
       - {path: "{{ zkprov_install_dir }}", owner: root, mode: "0750"}
@@ -35,7 +37,8 @@
       classpath: "{{ zkprov_classpath }}"
       archive: "{{ zkprov_source.archive }}"
       start_command: "{{ zkprov_start_command }}"
-      folders: "{{ zkprov_folders_wanted if not zkprov_start_command else [] }}"
+      replaces_unit: "{{ zkprov_early or omit }}"
+      folders: "{{ [] if zkprov_start_command or zkprov_early else zkprov_folders_wanted }}"
   tasks:
     - name: Inspect the host
       zkprov_look:
@@ -86,6 +89,7 @@
             keyring: "{{ zkprov_archive_keyring }}"
             config_dir: "{{ zkprov_config_dir }}"
             unit: "{{ zkprov_unit }}"
+            current: "{{ not zkprov_early }}"
             free_mb: "{{ 0 if zkprov_seen.release_there else zkprov_seen.free_mb[zkprov_install_dir] }}"
           when: >-
             zkprov_release | length > 0 and not zkprov_classpath and not zkprov_seen.foreign_unit
@@ -97,5 +101,5 @@
             text: "{{ lookup('ansible.builtin.template', 'zookeeper.service.j2') }}"
           # a task costs half a second, and most often there is nothing to do
           when: >-
-            not zkprov_seen.foreign_unit
+            not zkprov_seen.foreign_unit and not zkprov_early
             and zkprov_seen.unit_sha1 != lookup('ansible.builtin.template', 'zookeeper.service.j2') | hash('sha1')

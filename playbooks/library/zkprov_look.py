@@ -1,5 +1,5 @@
 #!/usr/bin/python
-# ruff: noqa: PTH110, PTH120, PTH123
+# ruff: noqa: PTH110, PTH123
 """Reads what a host has of the things that a server needs, and changes nothing.
 
 With `require`, the module fails if anything is missing, and its one error names all of it.
@@ -8,29 +8,18 @@ With `require`, the module fails if anything is missing, and its one error names
 import hashlib
 import os
 import pwd
-import shutil
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import holder
-from ansible.module_utils.zkprov.process.java import heap_of, java_of, memory_kb
+from ansible.module_utils.zkprov.process.java import heap_of, memory_kb
 from ansible.module_utils.zkprov.process.operator_unit import keeps_operator_unit
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
-from ansible.module_utils.zkprov.process.systemd import systemd_version, unit_state
+from ansible.module_utils.zkprov.process.systemd import systemd_version
 from ansible.module_utils.zkprov.server.data_folders import holds_data
-from ansible.module_utils.zkprov.software.releases import current, is_installed
+from ansible.module_utils.zkprov.software.requirements import problem_with, read_requirements
 from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
-
-PACKAGE_MANAGERS = ("apt-get", "dnf", "yum")
-"""Those with which install.yml installs Java."""
-
-
-def free_mb(folder: str) -> int:
-    while not os.path.exists(folder):
-        folder = os.path.dirname(folder)
-    return shutil.disk_usage(folder).free // 1_000_000
 
 
 def sha1_of(path: str) -> str:
@@ -60,82 +49,26 @@ def folder_changes(params: "dict[str, Any]", foreign: bool) -> "list[dict[str, s
 
 def read_host(params: "dict[str, Any]") -> "dict[str, Any]":
     expect_server(params["user"], (params["data_dir"], params["data_log_dir"]))
-    state = unit_state(params["unit"])
-    foreign = keeps_operator_unit(params)
+    foreign = not params["replaces_unit"] and keeps_operator_unit(params)
     try:
         has_user = bool(pwd.getpwnam(params["user"]))
     except KeyError:
         has_user = False
     return {
-        "java": java_of(params["java"]),
+        **read_requirements(params),
         "heap": params["heap"] or heap_of(memory_kb()),
         "user": has_user,
-        "systemd": bool(state),
         "systemd_version": systemd_version(),
         "foreign_unit": foreign,
-        "unit": state,
         "unit_sha1": sha1_of(f"/etc/systemd/system/{params['unit']}.service"),
         "folders": folder_changes(params, foreign),
         "at_rest": at_rest(f"{params['config_dir']}/zoo.cfg", params["unit"]),
-        "release_there": bool(params["release"]) and is_installed(params["install_dir"], params["release"]),
-        "current": current(params["install_dir"]),
         "data": [
             folder for folder in dict.fromkeys((params["data_dir"], params["data_log_dir"])) if holds_data(folder)
         ],
         "disabled": os.path.exists(f"{params['control']}/disabled"),
         "fenced_by": holder(params["control"])[0],
-        "free_mb": {
-            folder: free_mb(folder)
-            for folder in dict.fromkeys(
-                (params["install_dir"], params["data_dir"], params["data_log_dir"], params["log_dir"])
-            )
-        },
     }
-
-
-def missing(params: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
-    """(problem, remedy) for each thing without which no server can be installed or started."""
-    if params["start_command"]:
-        return []
-    problems = []
-    if not seen["systemd"]:
-        problems.append(("no systemd", "set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"))
-    problems += missing_java(params, seen["java"])
-    problems += missing_release(params, seen)
-    for folder, megabytes in seen["free_mb"].items():
-        if megabytes < 100:
-            problems.append((f"less than 100 MB are free at {folder}", "free disk space there"))
-    return problems
-
-
-def missing_java(params: "dict[str, Any]", java: "dict[str, Any]") -> "list[tuple[str, str]]":
-    """With `java_comes`, the playbook installs Java if there is none."""
-    remedy = f"install Java {params['least_java']} or later, or name it with zkprov_java"
-    if not java["path"]:
-        problem = f"no executable {params['java']}"
-        if not params["java_comes"]:
-            return [(problem, remedy)]
-        if any(map(shutil.which, PACKAGE_MANAGERS)):
-            return []
-        return [(f"{problem}, and zkprov installs Java only with {', '.join(PACKAGE_MANAGERS)}", remedy)]
-    if java["major"] >= params["least_java"]:
-        return []
-    version = f"Java {java['major']}" if java["major"] else "no Java"
-    return [(f"{java['path']} is {version}", remedy)]
-
-
-def missing_release(params: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
-    if seen["foreign_unit"] or params["classpath"] or seen["release_there"]:
-        return []
-    if not params["release"]:
-        return [] if seen["current"] else [("no release is set", "set zkprov_release")]
-    if params["archive"]:
-        return []
-
-    remedy = "set zkprov_archive to an URL, or to a path on the machine that runs Ansible"
-    if seen["unit"].get("LoadState") != "loaded":
-        remedy += f", or correct zkprov_unit: there is no unit {params['unit']} here"
-    return [(f"ZooKeeper {params['release']} is not in {params['install_dir']}", remedy)]
 
 
 def main() -> None:
@@ -159,6 +92,7 @@ def main() -> None:
             "folders": {"type": "list", "elements": "dict", "default": []},
             "require": {"type": "bool", "default": False},
             "java_comes": {"type": "bool", "default": False},
+            "replaces_unit": {"type": "bool", "default": False},
             "least_java": {"type": "int", "default": 11},
         },
         supports_check_mode=True,
@@ -167,12 +101,9 @@ def main() -> None:
     with failing_on_problem(module):
         check_no_container(module.params)
         seen = read_host(module.params)
-    problems = missing(module.params, seen) if module.params["require"] else []
-    if len(problems) == 1:
-        module.fail_json(**Problem("unhealthy", *problems[0]).as_failure(), **seen)
-    if problems:
-        text = "; ".join(f"{problem} ({remedy})" for problem, remedy in problems)
-        module.fail_json(**Problem("unhealthy", text).as_failure(), **seen)
+    problem = problem_with(module.params, seen) if module.params["require"] else None
+    if problem:
+        module.fail_json(**problem.as_failure(), **seen)
     module.exit_json(changed=False, zkprov_result={"java": seen["java"]["path"], "current": seen["current"]}, **seen)
 
 

@@ -1,16 +1,17 @@
-"""Adopted hosts get a backup while clients write, and while a removed server still runs."""
+"""Adopted hosts get a backup: beside a removed server that still runs, and only if their new servers can start."""
 
 from __future__ import annotations
 
 import re
+from pathlib import Path
 
 import pytest
 
-from tests.hosts.layouts import started_by
+from tests.hosts.layouts import ROLE, started_by, write
 from tests.hosts.operator import QUICK
 from tests.hosts.test_copies import adopted, await_writes
 from tests.hosts.test_way_out import LONG_S
-from tests.hosts.years import Years
+from tests.hosts.years import ADOPT, MakeMachines, Years
 from tests.real.driver import Load, client, mode, wait_for
 
 __all__ = ["adopted"]
@@ -49,3 +50,39 @@ def test_a_restore_ends_well_beside_a_removed_server(adopted: Years) -> None:
     assert "-Xmx136m" in started_by(machines["zk1"]), restored
     machines["zk1"].shell(f"grep -x maxSessionTimeout=54321 {zoo_cfg}")
     old.zkprov("status").expect(0, "SAFE")
+
+
+def test_a_restore_stops_no_server_before_the_new_ones_can_start(make_machines: MakeMachines, tmp_path: Path) -> None:
+    """The hosts keep their units, so they lack the release that zkprov's unit starts."""
+    old = Years(make_machines, tmp_path, ROLE._replace(has_names=False))
+    old.zkprov(*ADOPT, "--keep-unit", timeout_s=LONG_S).expect(0)
+    backup = re.search(r"\w+-by-hand-\w+", old.zkprov("backup", "create", timeout_s=LONG_S).expect(0).said)[0]
+    restore = ("backup", "restore", backup, *QUICK)
+    config_dir = old.layout.config_dir
+    for machine in old.machines:
+        write(machine, "/opt/java8", "#!/bin/sh\necho 'openjdk version \"1.8.0_392\"' >&2\n")
+        machine.shell(f"chmod 755 /opt/java8; touch {config_dir}/jaas")
+    hooks = tmp_path / "hooks"
+    hooks.mkdir()
+    (hooks / "before-install").write_text('#!/bin/sh\ntest "$ZKPROV_HOST" = zk1\n')
+    (hooks / "before-install").chmod(0o755)
+    missing_archive = {ROLE.release: {"archive": "file:///missing.tar.gz", "sha512": "0" * 128}}
+
+    def servers() -> list[str]:
+        state = f"pgrep java; systemctl cat zookeeper; stat -c '%U %a' {config_dir} {old.layout.data_dir}"
+        return [machine.shell(f"{state}; cat /var/lib/zkprov/*/run 2>/dev/null || true") for machine in old.machines]
+
+    before = servers()
+    for variables, options, cause in (
+        ({"zkprov_java": "/opt/java8"}, ("--dry-run",), "zk2: /opt/java8 is Java 8"),
+        ({"zkprov_java": "/opt/removed/java"}, (), "no executable /opt/removed/java"),
+        ({"zkprov_releases": {}, "zkprov_release": "3.9.7"}, ("--dry-run",), f"{ROLE.release} is not in"),
+        ({"zkprov_releases": missing_archive}, (), "cannot fetch"),
+        ({}, ("--playbooks", str(hooks)), "zk2: the hook before-install"),
+        ({"zkprov_jvm_flags": "-XX:+UseParNewGC"}, (), "UseParNewGC"),
+        ({"zkprov_jvm_flags": f"-Djava.security.auth.login.config={config_dir}/jaas"}, (), "folder is moved aside"),
+    ):
+        zkprov = old.made.of(3, **variables)
+        zkprov(*restore, *options, timeout_s=LONG_S).expect(4, cause)
+        assert servers() == before, cause
+    old.made.of(3)(*restore, timeout_s=LONG_S).expect(0, "has the members {1,2}")

@@ -57,6 +57,18 @@ class NewServer(Protocol):
         """Raises `NotHealthyError` if its server would not start with the files of `configure`. Changes nothing."""
         return
 
+    def check_installable(self) -> None:
+        """Raises `NotHealthyError` if `install` would fail after the present server was moved aside. Changes nothing."""
+        return
+
+    def has_own_playbook(self) -> bool:
+        """Whether the operator's playbook replaces that of `install`. Then zkprov cannot know what it needs and does."""
+        return False
+
+    def prepare_install(self, holder: FenceHolder) -> None:
+        """Do those parts of `install` that a running server does not notice, such as a download. Raises like `install`."""
+        self.check_installable()
+
     def can_install_early(self) -> bool:
         """Whether `install` is slow, and may run beside other steps. An operator's own tasks may rely on their order."""
         return False

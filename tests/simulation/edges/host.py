@@ -184,6 +184,14 @@ class SimulatedNewServer(_SimulatedPart, NewServer):
     def can_install_early(self) -> bool:
         return self._world.hooks.isdisjoint(("before-install", "after-install"))
 
+    def check_installable(self) -> None:
+        self._read(host_releases.check_installable, self._host)
+
+    def prepare_install(self, holder: FenceHolder) -> None:
+        self._transport.holder = holder
+        self._run_hook("before-install")
+        self._act("prepare-install", host_releases.prepare_install, self._host, takes_s=PLAYBOOK_S)
+
     def install(self) -> None:
         with self._transport.hooks_around("install"):
             self._act("install", host_releases.install, self._host, takes_s=PLAYBOOK_S)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from tests.simulation.edges.host_state import check_fence, check_stopped, open_ports
 from tests.simulation.world.machine import Machine
-from tests.simulation.world.unit import JAVA_MAJOR, control_dir, unit_path, unit_text
+from tests.simulation.world.unit import JAVA, JAVA_MAJOR, control_dir, unit_path, unit_text
 from zkprov.hosts.systemd_unit import OURS
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.layout import Layout
@@ -65,6 +65,22 @@ def has_release(machine: Machine, holder: FenceHolder, release: str, any_unit: b
 
 def add_release(machine: Machine, release: str) -> None:
     machine.releases = tuple(sorted({*machine.releases, release}))
+
+
+def check_installable(machine: Machine, host: InventoryHost) -> None:
+    """As if `zkprov_java` named the Java, so that none is installed."""
+    if machine.compose is not None:
+        return
+    if not machine.has_java:
+        raise Problem("unhealthy", f"no executable {JAVA}", "install Java 11 or later, or name it with zkprov_java")
+    if host.release and host.release not in machine.releases and host.source_of(host.release) is None:
+        raise Problem("unhealthy", f"ZooKeeper {host.release} is not in {host.install_dir}", "set zkprov_archive")
+
+
+def prepare_install(machine: Machine, host: InventoryHost) -> None:
+    check_installable(machine, host)
+    if host.release and machine.compose is None:
+        add_release(machine, host.release)
 
 
 def install(machine: Machine, host: InventoryHost) -> None:

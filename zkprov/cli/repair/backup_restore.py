@@ -66,7 +66,7 @@ class RestoreArguments(NamedTuple):
 @click.option(
     "--reason", default="", callback=real_reason, help="Reason for a shorter --season, recorded with the run."
 )
-@founding_options("30s", "other-history")
+@founding_options("30s", "other-history", "next-start")
 @pass_arguments(RestoreArguments)
 def restore(args: RestoreArguments) -> None:
     """Replace all data with that of a backup.
@@ -108,7 +108,7 @@ def _continue_or_replace(
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
     from zkprov.operations.rebuild.dead_hosts import check_listed, is_first_dead, suggest_former_data
-    from zkprov.operations.rebuild.later_losses import is_stranded, reconsider
+    from zkprov.operations.rebuild.later_losses import is_first_unfit, is_stranded, reconsider
     from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.source import is_other_source
     from zkprov.terminal.line import working
@@ -120,7 +120,8 @@ def _continue_or_replace(
     if is_other_source(recovery, typed.name, typed.fetched, typed.data_of):
         other_source = typed._replace(name=typed.name or restore.backup.name)
         return _plan(ensemble, args._replace(source=other_source), attested, replaces=begun)
-    if is_first_dead(recovery, attested) and not is_stranded(ensemble, begun, attested):
+    needs_other_first = is_first_dead(recovery, attested) or is_first_unfit(ensemble, begun)
+    if needs_other_first and not is_stranded(ensemble, begun, attested):
         folder = Path(restore.folder) if restore.folder else None
         same_source = BackupChoice(name=restore.backup.name, fetched=folder, data_of=restore.backup.host)
         try:

@@ -52,7 +52,7 @@ class RecoverArguments(NamedTuple):
 @click.option(
     "--reason", default="", callback=real_reason, help="Reason for a shorter --season, recorded with the run."
 )
-@founding_options("30s", "older-data")
+@founding_options("30s", "older-data", "next-start")
 @pass_arguments(RecoverArguments)
 def recover(args: RecoverArguments) -> None:
     """Rebuild an ensemble that lost its quorum for good.

@@ -127,6 +127,18 @@ class HasRelease(ReleaseAct[bool], tag="has_release", frozen=True):
     least_java: int
 
 
+class CheckInstallable(ReleaseAct[None], tag="installable", frozen=True):
+    """`java_comes`: whether a missing Java is installed. `archive`: whether the release has one."""
+
+    limit_s = 60.0  # it starts Java
+    java: str
+    least_java: int
+    java_comes: bool
+    release: str
+    classpath: str
+    archive: bool
+
+
 class SwitchRelease(ReleaseAct[None], tag="switch", frozen=True):
     holder: FenceHolder
     release: str

@@ -45,12 +45,16 @@ class ContainerNewServer(NewServer):
     def can_install_early(self) -> bool:
         return not self._plays.has_hooks_around("install")
 
-    def install(self) -> None:
+    def prepare_install(self, holder: FenceHolder) -> None:
         """Pulls the image if it is missing."""
+        self._transport.holder = holder
         self._plays.run_hooks("before", "install")
         self.check_configurable()
         image = self._transport.definition().image
-        self._transport.perform(PullImage(image, self._transport.holder))
+        self._transport.perform(PullImage(image, holder))
+
+    def install(self) -> None:
+        self.prepare_install(self._transport.holder)
         self._plays.run_hooks("after", "install")
 
     def configure(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:

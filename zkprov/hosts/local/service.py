@@ -109,6 +109,9 @@ class LocalNewServer(NewServer):
         self._host = transport.host
 
     def install(self) -> None:
+        self.check_installable()
+
+    def check_installable(self) -> None:
         if self._host.start_command:
             return
         # a new server runs the release of the inventory, whatever ran here before

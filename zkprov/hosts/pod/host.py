@@ -68,6 +68,9 @@ class ByManifest(NewServer, HostReleases):
     def install(self, release: str = "", holder: FenceHolder | None = None, *, any_unit: bool = False) -> None:
         _refuse(self._host, "install software in")
 
+    def prepare_install(self, holder: FenceHolder) -> None:
+        self.install()
+
     def configure(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:
         _refuse(self._host, "configure")
 

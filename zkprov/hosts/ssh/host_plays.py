@@ -35,6 +35,10 @@ class HostPlays:
         """Whether the operator's files may change what `playbook` does."""
         return is_changed(self._plays.playbooks, playbook)
 
+    def is_replaced(self, playbook: str) -> bool:
+        folder = self._plays.playbooks
+        return folder is not None and (folder / f"{playbook}.yml").is_file()
+
     def allow_time(self, timeout_s: float) -> None:
         """Raises the time limit of all later plays to at least `timeout_s`."""
         self._plays.timeout_s = max(self._plays.timeout_s, timeout_s)

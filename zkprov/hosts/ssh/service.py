@@ -14,6 +14,7 @@ from zkprov.hosts.host import NewServer
 from zkprov.hosts.parts.service import HOOKS_WHILE_STOPPED, FailedBeforeStart, Service
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.ssh.transport import SshTransport
+from zkprov.hosts.ssh.variables import least_java
 from zkprov.hosts.transport import Act, FenceHolder
 from zkprov.model.errors import NotHealthyError, ZkprovError
 
@@ -209,6 +210,34 @@ class SystemdNewServer(NewServer):
         self._plays = transport.plays
         self._host = transport.host
         self._service = service
+
+    def check_installable(self) -> None:
+        host = self._host
+        if host.start_command:
+            return
+        source = host.source_of(host.release)
+        check = acts.CheckInstallable(
+            java=host.java,
+            least_java=least_java(host),
+            java_comes=host.java == "java",
+            release=host.release or "",
+            classpath=host.classpath,
+            archive=bool(source and source.archive),
+        )
+        self._transport.perform(check)
+
+    def has_own_playbook(self) -> bool:
+        return not self._host.start_command and self._plays.is_replaced("install")
+
+    def prepare_install(self, holder: FenceHolder) -> None:
+        if self._host.start_command:
+            return
+        self._transport.holder = holder
+        self._plays.run_hooks("before", "install")
+        # the operator's playbook may expect a stopped server
+        if not self.has_own_playbook():
+            self._transport.perform(acts.MakeInstallDir(holder))
+            self._plays.run("install", {"zkprov_early": True})
 
     def can_install_early(self) -> bool:
         has_own_tasks = self._plays.has_hooks_around("install") or self._plays.is_changed("install")

@@ -84,6 +84,11 @@ class HostPython:
         )
 
 
+def least_java(host: InventoryHost) -> int:
+    release = Release.read(host.release or "")
+    return max(LEAST_JAVA, release.java) if release else LEAST_JAVA
+
+
 def variables_of(host: InventoryHost, control: str, interpreter: HostPython) -> dict[str, Any]:
     """Variables for playbooks, without secrets. They override those that Ansible itself reads from the inventory."""
     variables = {
@@ -96,8 +101,7 @@ def variables_of(host: InventoryHost, control: str, interpreter: HostPython) -> 
     }
     if host.release:
         variables["zkprov_release"] = host.release
-    if release := Release.read(host.release or ""):
-        variables["zkprov_least_java"] = max(LEAST_JAVA, release.java)
+        variables["zkprov_least_java"] = least_java(host)
     if host.access:
         # Ansible would search for one, which takes longer than a task
         variables["ansible_python_interpreter"] = interpreter.path(host.access.python)

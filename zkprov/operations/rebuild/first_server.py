@@ -31,6 +31,10 @@ JUST_STARTED_S = 10.0
 """How long ago it may have been started, and have logged why it fails."""
 
 
+class NotBegun(NotHealthyError):
+    """The run has failed before it stopped a server, and has ended. There is nothing to continue or to abort."""
+
+
 class FirstSession(NamedTuple):
     """The ensemble while the first server is its only member, and its ledger."""
 
@@ -123,6 +127,8 @@ def resumable(again: Suggestion) -> Iterator[None]:
         raise InterruptedRun(failure.gate.summary, remedy=(*failure.gate.next, again)) from None
     except OutOfTime as late:
         raise late.as_interruption(again) from None
+    except NotBegun:
+        raise
     except NotHealthyError as error:
         suggestions = suggestions_for(error)
         if not has_command(suggestions, again):

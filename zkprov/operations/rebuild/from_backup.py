@@ -63,7 +63,7 @@ class FromBackup(RebuildRun):
         source.send(first, copied)
 
     def remedy_for_damage(self, copy: BackupCopy) -> Remedy:
-        if self.begun.moving:
+        if self.begun.moving or self.is_new:
             return manual_step("put an undamaged copy there, or restore another backup")
         return Suggestion("zkprov abort", "ends the restore")
 

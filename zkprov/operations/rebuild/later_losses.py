@@ -16,7 +16,9 @@ from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.clearing import refuse_alive
 from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.dead_hosts import is_confirmed_dead, with_new_losses
+from zkprov.operations.rebuild.readiness import find_unfit_hosts
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+from zkprov.operations.rebuild.unfit_hosts import can_start
 from zkprov.plan.plan import Refusal
 
 
@@ -33,6 +35,17 @@ def reconsider(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
     copies = copies_of(topology, try_silent_servers(ensemble, topology, begun.recovery.base.servers))
     newly_dead = [copy for copy in copies.not_read if copy.name in names]
     return refuse_alive(copies, newly_dead, begun.recovery.command) or continued
+
+
+def is_first_unfit(ensemble: Ensemble, begun: UnfinishedRecovery) -> bool:
+    """Whether the servers are stopped, and the first one still needs an installation that would fail."""
+    first = begun.recovery.host
+    if not begun.moving or begun.restored or first not in begun.recovery.hosts:
+        return False
+    try:
+        return not can_start(first, find_unfit_hosts(ensemble, {first: begun.release}))
+    except NotHealthyError:
+        return False  # the run says what to do about a silent host
 
 
 def is_stranded(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> bool:

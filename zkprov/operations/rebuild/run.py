@@ -1,13 +1,14 @@
 """Rebuilds an ensemble from one copy of its data: stops all servers, moves their data aside, and starts one with that copy.
 
 No server serves meanwhile, so the run is recorded in the journal of this machine, and every host is fenced. Each action
-can be repeated. The copy is complete and checked before the servers stop, and all have stopped before any data is moved.
-Until then, `abort` can end the run. A fresh survey comes before each move and before the start (`_check`).
+can be repeated. The software is installed and the copy is checked before the servers stop, and all have stopped before any
+data is moved. Until then, `abort` can end the run. A fresh survey comes before each move and before the start (`_check`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import contextlib
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 import msgspec
 
@@ -16,6 +17,7 @@ from zkprov.checks.cluster.server_reports import client_of, leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.copy import has_empty_disk, may_serve_unseen, was_read
+from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Health
 from zkprov.engine.admission.left_fences import is_rebuild
 from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
@@ -30,20 +32,21 @@ from zkprov.hosts.data_copy import salvage_source
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
-from zkprov.model.cluster.server import Server
-from zkprov.model.errors import BusyError, NotHealthyError, StaleError, Unsafe, ZkprovError
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.errors import BadInput, BusyError, NotHealthyError, StaleError, Unsafe, ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
 from zkprov.model.suggestion import Remedy, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import RECOVERED, LedgerMember, Retired
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.rebuild.additions import HEAL, note_additions
 from zkprov.operations.rebuild.clearing import REACH_CLIENT_PORT
 from zkprov.operations.rebuild.confirmations import BACKUPS
 from zkprov.operations.rebuild.fences import read_fences, release_hosts
 from zkprov.operations.rebuild.first_epoch import first_epoch, highest_epoch, with_version
 from zkprov.operations.rebuild.first_host import apply_kept_setup
-from zkprov.operations.rebuild.first_server import FirstServerRun, FirstSession
+from zkprov.operations.rebuild.first_server import FirstServerRun, FirstSession, NotBegun
 from zkprov.operations.rebuild.progress import (
     first_config,
     health_without_unrelated,
@@ -54,20 +57,32 @@ from zkprov.operations.rebuild.progress import (
     serving_elsewhere,
     why_outdated,
 )
+from zkprov.operations.rebuild.readiness import try_rebuilt_server
 from zkprov.operations.rebuild.record import end_interrupted_runs
+from zkprov.operations.rebuild.release import keeping_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery, continuation
 from zkprov.plan.bounds import MOST_ATTEMPTS
+from zkprov.plan.rules.start_checks import without_accepted
 from zkprov.plan.run_state import OPEN_STATES
 
 
 class RebuildRun(FirstServerRun):
-    """Starts the first server with the kept copy. A subclass supplies that copy, and its entries for the ledger."""
+    """Starts the first server with the kept copy. A subclass supplies that copy, and its entries for the ledger.
 
-    def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
+    `accepted`: the words of `--accept`
+    """
+
+    def __init__(
+        self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None], accepted: Collection[str] = ()
+    ) -> None:
         super().__init__(runner, begun.recovery.run, say)
         self.runner = runner
         self.begun = begun
+        self.accepted = accepted
         self.again = continuation(begun.recovery)
+        # neither continues nor replaces an unfinished rebuild
+        self.is_new = not runner.journal.documents(UNFINISHED, begun.recovery.ensemble)
+        self._has_stopped_server = False
         self._has_started_first = False
 
     @property
@@ -118,7 +133,11 @@ class RebuildRun(FirstServerRun):
         self._claim(health)
 
         if not self.begun.restored:
-            copy = self._checked_copy()
+            with self._ending_before_first_stop():
+                if not self.begun.moving:
+                    self._prepare_hosts(health)
+                    self._check()  # a download may take minutes
+                copy = self._checked_copy()
             if not self.begun.moved:
                 self._stop_all()
                 self._move_aside(copy)
@@ -161,6 +180,56 @@ class RebuildRun(FirstServerRun):
             raise
         self._advance(fenced=True)
 
+    @contextlib.contextmanager
+    def _ending_before_first_stop(self) -> Iterator[None]:
+        """Ends a new run that fails before it has stopped a server, so that it blocks no other command."""
+        try:
+            yield
+        except (NotHealthyError, BadInput) as error:
+            if not self.is_new or self._has_stopped_server:
+                raise
+            notes = self._release(self._survey().topology.survey)
+            remedy = (*error.next, *map(manual_step, notes), manual_step("then run the same command again"))
+            raise NotBegun(f"{error.problem}; no server was stopped", place=error.place, remedy=remedy) from None
+
+    def _prepare_hosts(self, health: Health) -> None:
+        """Install and try the new servers beside the present ones. During an outage, only the first one is waited for."""
+        recovery = self.recovery
+        survey = health.topology.survey
+        self._prepare_host(recovery.host, recovery.founder, survey)
+        if not (recovery.restore and serves(health)):
+            return
+        # the additions decide again what these hosts get
+        inventory = self.ensemble.inventory
+        lines = dict(recovery.restore.cleared)
+        try:
+            for name in recovery.others:
+                apply_kept_setup(self.ensemble, self.begun, name)
+                release = self.first.host.release or ""
+                replace_host(self.ensemble, keeping_release(self.ensemble.inventory_host(name), release))
+                self._prepare_host(name, lines[name].with_role(Role.PARTICIPANT), survey)
+        finally:
+            self.ensemble.inventory = inventory
+
+    def _prepare_host(self, name: str, server: Server, survey: Survey) -> None:
+        self.raise_if_interrupted()
+        self.say(f"{name}: prepare the installation, and try the start")
+        self.meters.start("installing", name)
+        host = self.ensemble.host(name)
+        host.fence.take(self.holder)
+        host.new_server.prepare_install(self.holder)
+
+        verdict = try_rebuilt_server(self.ensemble, name, self.render_first_files(name, server, survey))
+        verdict = without_accepted(verdict, self.accepted)
+        if verdict.obstacles:
+            causes = "; ".join(obstacle.text for obstacle in verdict.obstacles)
+            accept = manual_step(f"if you know that it would start, add --accept {NEXT_START}")
+            raise NotHealthyError(
+                f"its new server might not start: {causes}", place=name, remedy=(*verdict.next, accept)
+            )
+        if verdict.unknown:
+            self.say(f"cannot determine whether {name} would start: {verdict.unknown[0]}")
+
     def _checked_copy(self) -> BackupCopy:
         copy = self.provide_copy()
         self.meters.start("comparing checksums", self.recovery.host)
@@ -185,6 +254,7 @@ class RebuildRun(FirstServerRun):
         self._advance(moving=True)
 
     def stop_server(self, host: Host) -> None:
+        self._has_stopped_server = True
         host.fence.take(self.holder)
         if host.service.is_active():
             self.say(f"{host.name}: stop")

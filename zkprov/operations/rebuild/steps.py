@@ -43,7 +43,7 @@ def rebuild(
     source = FromBackup if recovery.restore else FromDisk
     try:
         with recorded(runner, begun, options, say) as announce, resumable(again):
-            run = source(runner, begun, announce)
+            run = source(runner, begun, announce, options.accepted)
             run.rebuild()
     except InterruptedRun as error:
         if error.place in recovery.hosts:

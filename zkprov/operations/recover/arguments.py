@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import OLDER_DATA
@@ -9,6 +11,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.confirmations import Attested
+from zkprov.operations.rebuild.unfit_hosts import Unfit
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -17,12 +20,14 @@ class RecoverRequest(msgspec.Struct, frozen=True):
 
     `older_data`: whether newer copies may be given up
     `recorded`: the members after the last finished run on this machine
+    `unfit`: host → what it lacks for a new server
     """
 
     attested: Attested = Attested()
     data_of: str = ""
     older_data: bool = False
     recorded: Members | None = None
+    unfit: Mapping[str, Unfit] = {}
 
     @property
     def unconfirmed_command(self) -> str:

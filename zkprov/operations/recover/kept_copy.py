@@ -12,18 +12,28 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.rebuild.unfit_hosts import can_start, refuse_unfit
 from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.plan.plan import Refusal
 
 
 def choose_copy(copies: Copies, usable: Sequence[Copy], request: RecoverRequest) -> Copy | Refusal:
-    """The one that the operator names, otherwise the newest disk of a member. Raises BadInput for another host.
+    """The one that the operator names, otherwise the newest disk of a member. Its host must be able to start a server.
+
+    Raises BadInput if the operator names another host.
 
     `usable`: the disks with which a server can start; at least one
     """
     ranked = newest_first(usable)
     newest = next((copy for copy in ranked if copy.is_member), ranked[0])
     kept = _named(ranked, request.data_of) if request.data_of else newest
+    if not can_start(kept.name, request.unfit):
+        fit = [copy for copy in ranked if copy.is_member and can_start(copy.name, request.unfit)]
+        equal = [copy for copy in fit if not kept.is_ahead_of(copy) and _version(copy) >= _version(kept)]
+        if request.data_of or not equal:
+            instead = [_suggest_keeping(copies, copy, request) for copy in fit[:1]]
+            return refuse_unfit([kept.name], request.unfit, request.again, *instead)
+        kept = equal[0]
 
     if not request.older_data and copies.ahead_of(kept):
         return _refuse_loss(copies, kept, usable, request)

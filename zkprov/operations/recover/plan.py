@@ -41,6 +41,7 @@ from zkprov.operations.rebuild.confirmations import (
     describe_missing,
 )
 from zkprov.operations.rebuild.one_quorum import prove_one_quorum
+from zkprov.operations.rebuild.unfit_hosts import fit_hosts_first, unfit_notes
 from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.operations.recover.kept_copy import choose_copy
 from zkprov.operations.recover.unusable_disks import RECOVER, refuse_damaged, refuse_half_disk, refuse_unread
@@ -195,6 +196,8 @@ class _RecoveryPlanner:
         # if the first server dies, its substitute must not bring back what the operator has given up
         next_best.sort(key=lambda copy: copy.is_ahead_of(kept))
         with_files = [copy.name for copy in clearing.cleared if copy.disk is not None and copy != kept]
+        others = clearing.joiners(kept)
+        unfit = self.request.unfit
         return Recovery(
             ensemble=self.inventory.ensemble,
             base=self.base,
@@ -204,10 +207,10 @@ class _RecoveryPlanner:
             gone=clearing.gone,
             dead_others=clearing.dead_others,
             hosts=(kept.name, *with_files),
-            others=clearing.joiners(kept),
+            others=fit_hosts_first(others, unfit),
             proof=proof,
             copies=copies_table(self.copies, kept),
-            notes=(*self._notes(kept), *clearing.notes(kept, self.base)),
+            notes=(*self._notes(kept), *clearing.notes(kept, self.base), *unfit_notes((kept.name, *others), unfit)),
         )
 
     def _notes(self, kept: Copy) -> Iterator[str]:

@@ -6,6 +6,7 @@ import msgspec
 
 from zkprov.checks.cluster.unread_hosts import check_later_members_read
 from zkprov.checks.copies.all_copies import BeyondSurvey
+from zkprov.checks.copies.copy import was_read
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable
@@ -18,6 +19,7 @@ from zkprov.model.repair.recovery import Recovery
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.rebuild.data_settings import read_present_properties
 from zkprov.operations.rebuild.first_host import with_kept_setups
+from zkprov.operations.rebuild.readiness import find_unfit_hosts
 from zkprov.operations.rebuild.reading import read_beyond_survey
 from zkprov.operations.rebuild.release import keeping_release, with_release
 from zkprov.operations.recover.arguments import RecoverRequest
@@ -40,15 +42,19 @@ def request_recovery(ensemble: Ensemble, request: RecoverRequest) -> Recovery | 
     health = check_health(with_signs_of_life(ensemble, with_backups(ensemble, survey)), earlier=earlier)
 
     known = BeyondSurvey()
+    on_hosts: dict[str, str] = {}
     if not any(facts.serving for facts in survey.servers):
         known = read_beyond_survey(ensemble, health.topology, request.recorded.servers if request.recorded else ())
+        members = [facts.name for facts in health.topology.members if was_read(facts)]
+        on_hosts = {name: release_on(ensemble, name) for name in dict.fromkeys((*members, *known.extents))}
+        request = msgspec.structs.replace(request, unfit=find_unfit_hosts(ensemble, on_hosts))
     planned = plan_recovery(health, known, ensemble.inventory, request)
     if planned is None:
         check_later_members_read(health.topology)
     if not isinstance(planned, Recovery):
         return planned
     check_configurable(ensemble, (planned.host, *planned.others))
-    releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
+    releases = {survivor.host: on_hosts.get(survivor.host, "") for survivor in planned.survivors}
     listed = ensemble.inventory_host(planned.host)
     planned = with_release(planned, releases, listed.release or "")
     replace_host(ensemble, keeping_release(listed, planned.release))

@@ -14,6 +14,7 @@ from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.confirmations import OTHER_HISTORY, Attested
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+from zkprov.operations.rebuild.unfit_hosts import Unfit
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -27,6 +28,7 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     `histories`: host → the identity of the data that it has now, where that is known
     `releases`: host → the release that it would start; empty if unknown
     `free`: host → free bytes on the disk of its data, where that is known
+    `unfit`: host → what it lacks for a new server
     """
 
     content: BackupContent
@@ -38,6 +40,7 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     histories: Mapping[str, HistoryIdentity] = {}
     releases: Mapping[str, str] = {}
     free: Mapping[str, int] = {}
+    unfit: Mapping[str, Unfit] = {}
     known: BeyondSurvey = msgspec.field(default_factory=BeyondSurvey)
 
     @property

@@ -1,7 +1,7 @@
 """Decides whether and how an ensemble can start again from a backup.
 
 Each server is cleared or confirmed as lost (`rebuild/clearing.py`), also those of the configuration in the backup. The
-voter with the lowest id starts first.
+first server is the voter with the lowest id that can start.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ from zkprov.operations.rebuild.clearing import is_unrelated, order_of_start, pla
 from zkprov.operations.rebuild.first_epoch import highest_epoch
 from zkprov.operations.rebuild.one_quorum import prove_one_quorum
 from zkprov.operations.rebuild.progress import serves, surveyed_config
+from zkprov.operations.rebuild.unfit_hosts import can_start, fit_hosts_first, refuse_unfit, unfit_notes
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import former_members, newest_known_config
 from zkprov.plan.plan import Refusal
@@ -132,8 +133,12 @@ class _RestorePlanner:
                     ),
                 ),
             )
-        first = returning[0]
-        if refusal := _refuse_unreadable(first, self.request) or _refuse_without_space(returning, self.request):
+        first = next((copy for copy in returning if can_start(copy.name, request.unfit)), returning[0])
+        others = clearing.joiners(first)
+        needed = (first.name, *others) if serves(self.health) or not can_start(first.name, request.unfit) else ()
+        if unfit := [name for name in needed if not can_start(name, request.unfit)]:
+            return refuse_unfit(unfit, request.unfit, request.again)
+        if refusal := _refuse_unreadable(first, request) or _refuse_without_space(first, returning, request):
             return refusal
 
         founder = first.line.with_role(Role.PARTICIPANT)
@@ -143,6 +148,7 @@ class _RestorePlanner:
         unmeasured = [copy.name for copy in returning if copy.name not in request.free]
         notes = [*self._backup_notes(), *self._better_ways(), *clearing.notes(first, self.base)]
         notes += [f"the free disk space of {name} is unknown" for name in unmeasured]
+        notes += unfit_notes((first.name, *others), request.unfit)
         restore = _restore(request, self.health, self.base, clearing.cleared)
         return Recovery(
             ensemble=self.inventory.ensemble,
@@ -153,7 +159,7 @@ class _RestorePlanner:
             gone=clearing.gone,
             dead_others=clearing.dead_others,
             hosts=tuple(copy.name for copy in clearing.cleared),
-            others=clearing.joiners(first),
+            others=fit_hosts_first(others, request.unfit),
             proof=proof,
             copies=copies_table(self.copies, self.kept),
             notes=tuple(notes),
@@ -299,12 +305,12 @@ def _refuse_unreadable(first: Copy, request: RestoreRequest) -> Refusal | None:
     )
 
 
-def _refuse_without_space(returning: list[Copy], request: RestoreRequest) -> Refusal | None:
+def _refuse_without_space(first: Copy, returning: list[Copy], request: RestoreRequest) -> Refusal | None:
     """The present data stays. The first server needs space for the backup's data, and for a snapshot of its own."""
     evidence = []
     for holder in returning:
         copies = 1
-        if holder is returning[0]:
+        if holder is first:
             copies = 3 if needs_sending(request.content, holder.name) else 2
         need = copies * request.content.backup.size + RESERVE
         free = request.free.get(holder.name)

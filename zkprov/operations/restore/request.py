@@ -23,6 +23,7 @@ from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.operations.rebuild.fences import read_fences
 from zkprov.operations.rebuild.first_host import with_kept_setups
 from zkprov.operations.rebuild.progress import health_without_unrelated, reachable_hosts, serves, why_outdated
+from zkprov.operations.rebuild.readiness import find_unfit_hosts
 from zkprov.operations.rebuild.reading import read_beyond_survey
 from zkprov.operations.rebuild.release import with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
@@ -72,11 +73,13 @@ def _with_host_facts(asked: RestoreRequest, ensemble: Ensemble, survey: Survey, 
     earlier_release = asked.replaces.recovery.release if asked.replaces else ""
     configs = (asked.content.members, asked.recorded, asked.replaces.recovery.base if asked.replaces else None)
     known = read_beyond_survey(ensemble, health.topology, [line for one in configs if one for line in one.servers])
+    releases = {name: release_on(ensemble, name) or earlier_release for name in reachable}
     return msgspec.structs.replace(
         asked,
         known=known,
         histories=_members_histories(health, known),
-        releases={name: release_on(ensemble, name) or earlier_release for name in reachable},
+        releases=releases,
+        unfit=find_unfit_hosts(ensemble, releases),
         free={name: capacity.free for name, capacity in capacities.items() if capacity.free is not None},
     )
 

@@ -9,13 +9,23 @@ from ..process.fence import check_fence
 from ..process.programs import answer_of
 from ..process.service import expect_server
 from ..software.releases import check_java_version, check_starts_current, current, is_installed, releases, switch
+from ..software.requirements import problem_with, read_requirements
+
+
+def check_installable(arguments: Dict[str, Any]) -> None:
+    """Raises `Problem` if the playbook `install` would refuse the host, once zkprov's unit replaces the present one."""
+    problem = problem_with(dict(arguments, start_command=""), dict(read_requirements(arguments), foreign_unit=False))
+    if problem:
+        raise problem
 
 
 def run_act(arguments: Dict[str, Any]) -> Any:
-    """Does what `arguments["act"]` names: `releases`, `current`, `has_release` or `switch`."""
+    """Does what `arguments["act"]` names: `releases`, `current`, `has_release`, `switch` or `installable`."""
     act = arguments["act"]
     install_dir = arguments["install_dir"]
     expect_server(arguments["user"], arguments["data_folders"])
+    if act == "installable":
+        return check_installable(arguments)
     zoo_cfg = own_zoo_cfg(arguments["control"], zoo_cfg_in_use(arguments))
 
     if act in ("has_release", "switch"):

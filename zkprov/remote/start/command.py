@@ -54,11 +54,13 @@ class StartCommand:
     """`facts`: the fields of `StartFacts`, as far as they have been read. `planned`: name → text of each file that the step writes.
 
     `own_start`: the unit's start without any mounts. `mounts_release`: whether zkprov's drop-in shows it other jars.
+    `awaits_install`: whether an installation comes first, which writes the planned unit and creates the folders.
     """
 
     def __init__(self, wanted: "Dict[str, Any]") -> None:
         self.wanted = wanted
         self.planned = wanted["files"]  # type: Dict[str, str]
+        self.awaits_install = wanted["is_new"] and "unit" in self.planned
         self.zoo_cfg = zoo_cfg_in_use(wanted)
         users = server_users(self.zoo_cfg, wanted["user"], wanted["data_folders"])
         self.server = next(servers_on(self.zoo_cfg, users), None)
@@ -136,8 +138,14 @@ class StartCommand:
         if wanted["unknown_start"]:
             self.add_unknown(wanted["unknown_start"])
             return None
+        if self.awaits_install:
+            return self.start_by_new_unit(wanted["unit"])
         if wanted["unit"] and not self.has_usable_unit(wanted["unit"]):
             return None
+        return self.start_by_present_means()
+
+    def start_by_present_means(self) -> "Optional[JavaStart]":
+        wanted = self.wanted
         environment = dict(os.environ, PWD=os.getcwd())
         if wanted["java_command"]:
             return start_of_command(wanted["java_command"], dict(environment, PWD=wanted["log_dir"]))
@@ -165,6 +173,19 @@ class StartCommand:
         else:
             return True
         return False
+
+    def start_by_new_unit(self, unit: str) -> "JavaStart":
+        """A new server loses the drop-ins of an adoption. Its folders need not exist yet."""
+        self.unit = unit
+        self.settings = unit_settings(unit, without=RELEASE_DROP_INS, planned=self.planned["unit"])
+        writable = " ".join(self.settings.get("ReadWritePaths", [])).split()
+        self.settings["ReadWritePaths"] = ["-" + path.lstrip("-") for path in writable]
+        self.settings["WorkingDirectory"] = ["/"]
+        self.preparation = Preparation(unit, self.settings)
+        start = start_of_unit(unit, self.settings, manager_environment())
+        if self.wanted["release"] and start.classpath:
+            self.switch_release(start, unit)
+        return start
 
     def start_by_unit(self, unit: str) -> "Optional[JavaStart]":
         self.unit = unit

@@ -144,7 +144,7 @@ class StartSurvey(StartCommand):
         self.note_left_out_options(start)
         data = [folder for folder in data_folders_in(self.next_settings()) or () if os.path.exists(folder)]
         # the trial would end at a folder that is still closed, and hide all other faults
-        folders = [folder for folder in data if not self.awaits_access(folder, self.account)]
+        folders = [folder for folder in data if not (self.awaits_install or self.awaits_access(folder, self.account))]
         folders += self.check_log_places(start, self.account)
         if not self.has_obstacle():
             self.judge_trial(Trial(start, self.account, self.files_of_trial(), folders))
@@ -164,10 +164,12 @@ class StartSurvey(StartCommand):
         java_major = java_major_of(start.java_path)
         if 0 < java_major < 9:
             return []
-        by_systemd = [os.path.normpath(with_specifiers(folder, self.unit)) for folder in own_folders(self.settings)]
+        made_later = [os.path.normpath(with_specifiers(folder, self.unit)) for folder in own_folders(self.settings)]
+        if self.awaits_install:
+            made_later.append(self.wanted["log_dir"])
         usable = []
         for place in log_places(start.options, start.working_folder):
-            if os.path.normpath(place) in by_systemd:
+            if os.path.normpath(place) in made_later:
                 continue
             is_missing = file_test("-e", place) is False
             why = place + " does not exist" if is_missing else why_closed(place, MAY_CHANGE, account)

@@ -8,8 +8,8 @@ import jinja2
 import pytest
 import yaml
 
-from tests.unit.hosts.test_release_module import ansible_module
 from zkprov.model.release.release import TABLE
+from zkprov.remote.software.requirements import missing_java
 
 DEFAULTS = Path(__file__).parents[4] / "playbooks/roles/zkprov/defaults/main.yml"
 
@@ -45,10 +45,9 @@ def test_no_known_release_needs_a_newer_java_than_these_packages_have() -> None:
 def test_the_preflight_refuses_a_host_on_which_java_cannot_be_installed(
     manager: str, is_refused: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    look = ansible_module("zkprov_look", monkeypatch)
     (tmp_path / manager).touch(mode=0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    problems = look.missing_java({"java": "java", "least_java": 17, "java_comes": True}, {"path": ""})
+    problems = missing_java({"java": "java", "least_java": 17, "java_comes": True}, {"path": ""})
     refusal = (
         "no executable java, and zkprov installs Java only with apt-get, dnf, yum",
         "install Java 17 or later, or name it with zkprov_java",

@@ -119,6 +119,7 @@ def test_no_disk_is_moved_before_the_first_backup_is_checked(
         return found
 
     monkeypatch.setattr(backups, "seal", sealed)
+    monkeypatch.setattr(FromDisk, "_prepare_hosts", lambda *_: None)  # these hosts have no software
     refused: Fact[Any] = Fact("srvr", FactOutcome.REFUSED)
     disks = {f"zk{n}": Fact("disk", FactOutcome.OK, disk_of(n, two, active=False)) for n in (1, 2)}
     servers = tuple(ServerFacts(name, None, srvr=refused, disk=disk) for name, disk in disks.items())

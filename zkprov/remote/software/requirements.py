@@ -1,0 +1,89 @@
+"""What a host must have so that the playbook `install` can set up a server."""
+
+import os
+import shutil
+
+from ..problem import Problem
+from ..process.java import java_of
+from ..process.systemd import unit_state
+from .releases import current, is_installed
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+
+PACKAGE_MANAGERS = ("apt-get", "dnf", "yum")
+"""Those with which install.yml installs Java."""
+
+
+def free_mb(folder: str) -> int:
+    while not os.path.exists(folder):
+        folder = os.path.dirname(folder)
+    return shutil.disk_usage(folder).free // 1_000_000
+
+
+def read_requirements(arguments: "dict[str, Any]") -> "dict[str, Any]":
+    state = unit_state(arguments["unit"])
+    folders = (arguments["install_dir"], arguments["data_dir"], arguments["data_log_dir"], arguments["log_dir"])
+    return {
+        "java": java_of(arguments["java"]),
+        "systemd": bool(state),
+        "unit": state,
+        "release_there": bool(arguments["release"]) and is_installed(arguments["install_dir"], arguments["release"]),
+        "current": current(arguments["install_dir"]),
+        "free_mb": {folder: free_mb(folder) for folder in folders},
+    }
+
+
+def problem_with(arguments: "dict[str, Any]", seen: "dict[str, Any]") -> "Problem | None":
+    """One problem that names all that is missing. `seen`: `read_requirements`, and `foreign_unit`."""
+    problems = missing(arguments, seen)
+    if len(problems) > 1:
+        return Problem("unhealthy", "; ".join(f"{problem} ({remedy})" for problem, remedy in problems))
+    return Problem("unhealthy", *problems[0]) if problems else None
+
+
+def missing(arguments: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
+    """(problem, remedy) for each thing without which no server can be installed or started."""
+    if arguments["start_command"]:
+        return []
+    problems = []
+    if not seen["systemd"]:
+        problems.append(("no systemd", "set zkprov_start_command, zkprov_stop_command and zkprov_is_active_command"))
+    problems += missing_java(arguments, seen["java"])
+    problems += missing_release(arguments, seen)
+    for folder, megabytes in seen["free_mb"].items():
+        if megabytes < 100:
+            problems.append((f"less than 100 MB are free at {folder}", "free disk space there"))
+    return problems
+
+
+def missing_java(arguments: "dict[str, Any]", java: "dict[str, Any]") -> "list[tuple[str, str]]":
+    """With `java_comes`, the playbook installs Java if there is none."""
+    remedy = f"install Java {arguments['least_java']} or later, or name it with zkprov_java"
+    if not java["path"]:
+        problem = f"no executable {arguments['java']}"
+        if not arguments["java_comes"]:
+            return [(problem, remedy)]
+        if any(map(shutil.which, PACKAGE_MANAGERS)):
+            return []
+        return [(f"{problem}, and zkprov installs Java only with {', '.join(PACKAGE_MANAGERS)}", remedy)]
+    if java["major"] >= arguments["least_java"]:
+        return []
+    version = f"Java {java['major']}" if java["major"] else "no Java"
+    return [(f"{java['path']} is {version}", remedy)]
+
+
+def missing_release(arguments: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
+    if seen["foreign_unit"] or arguments["classpath"] or seen["release_there"]:
+        return []
+    if not arguments["release"]:
+        return [] if seen["current"] else [("no release is set", "set zkprov_release")]
+    if arguments["archive"]:
+        return []
+
+    remedy = "set zkprov_archive to an URL, or to a path on the machine that runs Ansible"
+    if seen["unit"].get("LoadState") != "loaded":
+        remedy += f", or correct zkprov_unit: there is no unit {arguments['unit']} here"
+    return [(f"ZooKeeper {arguments['release']} is not in {arguments['install_dir']}", remedy)]

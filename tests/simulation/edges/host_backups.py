@@ -10,6 +10,7 @@ import base64
 import hashlib
 import json
 from dataclasses import replace
+from fnmatch import fnmatch
 from itertools import pairwise, takewhile
 from typing import Any
 
@@ -159,6 +160,10 @@ def disk_files(machine: Machine, data: str, log: str) -> list[dict[str, Any]]:
     if found is None or found.snapshot is None:
         raise Problem("no-data", f"no ZooKeeper snapshot or transaction log in {data}", REMEDY)
     return [{"path": f"{data}/version-2/snapshot.{found.snapshot:x}", "size": SNAPSHOT_BYTES}]
+
+
+def moved_data(machine: Machine, patterns: list[str]) -> list[str]:
+    return sorted(place for place in machine.data_aside if any(fnmatch(place, pattern) for pattern in patterns))
 
 
 def receive(machine: Machine, world: World, path: str, piece: str) -> None:

@@ -159,4 +159,7 @@ class ProgramCall:
         return {"load": lambda: self._read(host_backups.load, self._given["name"])}
 
     def disk_files(self) -> Acts:
-        return {"disk_files": lambda: self._read(host_backups.disk_files, self._given["data"], self._given["log"])}
+        return {
+            "disk_files": lambda: self._read(host_backups.disk_files, self._given["data"], self._given["log"]),
+            "moved_data": lambda: self._read(host_backups.moved_data, self._given["patterns"]),
+        }

@@ -29,15 +29,17 @@ if TYPE_CHECKING:
 
 @click.command()
 @target_options()
-@founding_options("0s")
+@founding_options("0s", "older-data")
 @pass_arguments(FoundingArguments)
 def bootstrap(args: FoundingArguments) -> None:
     """Create an ensemble on empty hosts.
 
     zkprov uses the hosts of the inventory group. They must not run ZooKeeper, and must not hold ZooKeeper data.
+    If they have a backup of this ensemble, or data that a repair has moved aside, add --accept older-data.
 
     It starts one server, then adds the others one at a time. If it is interrupted, run the same command again.
     """
+    from zkprov.checks.changes.lost_quorum import OLDER_DATA
     from zkprov.operations.bootstrap.request import request_bootstrap
     from zkprov.operations.bootstrap.steps import bootstrap as carry_out
     from zkprov.operations.local_archives import check_new_hosts
@@ -47,8 +49,11 @@ def bootstrap(args: FoundingArguments) -> None:
     with ensemble_of(args.target) as ensemble:
         check_journal(ensemble)
         interrupted_run = _run_before_second_voter(ensemble)
+        gives_up_data = OLDER_DATA in args.steps.accepted
         with working("checking the hosts"):
-            plan, observation = request_bootstrap(ensemble, patient=interrupted_run is None)
+            plan, observation = request_bootstrap(
+                ensemble, patient=interrupted_run is None, gives_up_data=gives_up_data
+            )
 
         if isinstance(plan, Refusal) and interrupted_run is not None:
             _confirm_and_resume(ensemble, interrupted_run, args.run)

@@ -6,6 +6,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from zkprov.checks.changes.former_data import look_empty
 from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.changes.silent_quorum import silent_quorum
 from zkprov.checks.cluster.overwritten import overwritten
@@ -14,11 +15,13 @@ from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.copy import was_read
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.election_ports import possibly_open_election_ports, signs_of_life
-from zkprov.hosts.acts.backup import ListBackupsInOutage, ReadExtentInOutage
+from zkprov.hosts.acts.backup import FindMovedData, ListBackupsInOutage, ReadExtentInOutage
 from zkprov.hosts.host import Host
+from zkprov.hosts.paths import possible_places_aside
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.host.disk_facts import History, is_blank
 from zkprov.model.survey.facts import ServerFacts, Survey
+from zkprov.model.survey.ledger_entries import RECOVERED
 from zkprov.system.tasks import at_once
 
 
@@ -51,7 +54,13 @@ def with_signs_of_life(ensemble: Ensemble, survey: Survey) -> Survey:
 
 
 def with_backups(ensemble: Ensemble, survey: Survey) -> Survey:
-    """The survey with the backups of each host, if there is no quorum and a member can be started."""
+    """The survey with the backups of each host, if there is no quorum and a member can be started.
+
+    If the hosts look empty, it also has their `moved_data`.
+    """
+    if look_empty(survey):
+        survey = with_listed_backups(ensemble, survey)
+        return replace(survey, servers=tuple(at_once(ensemble.tasks, partial(_with_moved, ensemble), survey.servers)))
     topology = topology_of(survey)
     if not lacks_quorum(topology) or not ids_with(member_states(topology), MemberState.STARTABLE):
         return survey
@@ -71,6 +80,17 @@ def _with_backups(ensemble: Ensemble, facts: ServerFacts) -> ServerFacts:
     except ZkprovError as error:
         return replace(facts, why_backups_unread=error.problem)
     return replace(facts, backups=tuple(replace(backup, host=facts.name) for backup in backups))
+
+
+def _with_moved(ensemble: Ensemble, facts: ServerFacts) -> ServerFacts:
+    listed = ensemble.inventory.host(facts.name)
+    if listed is None or listed.is_pod or not was_read(facts):
+        return facts
+    find = FindMovedData(possible_places_aside(listed, f"{RECOVERED}*"))
+    try:
+        return replace(facts, moved_data=ensemble.host(facts.name).transport.perform(find))
+    except ZkprovError as error:
+        return replace(facts, why_backups_unread=error.problem)
 
 
 def _may_need_unseen_voter(topology: Topology) -> bool:

@@ -167,6 +167,14 @@ class ListDiskFiles(BackupAct[tuple[DiskFile, ...]], tag="disk_files", frozen=Tr
     log: str
 
 
+class FindMovedData(BackupAct[tuple[str, ...]], tag="moved_data", frozen=True):
+    """The folders with data that match one of the `patterns`. Each has one `*`, at the end of a folder's name."""
+
+    program = "disk_files"
+    limit_s = ListBackupsInOutage.limit_s
+    patterns: tuple[str, ...]
+
+
 class ReadDiskPiece(BackupAct[bytes], tag="disk_read", frozen=True):
     program = "disk_files"
     data: str

@@ -320,6 +320,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         If the live configuration has no line for such a host, the address in the inventory
     `may_vote_unseen`: whether it gives zkprov no answer, but another host may reach its election port. Asked only before a start
     `backups`: those on its host. Asked only while there is no quorum
+    `moved_data`: the folders to which a rebuild has moved data. Asked only if no server has any data in place
     """
 
     name: str
@@ -352,6 +353,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     may_vote_unseen: bool = False
     backups: tuple[Backup, ...] = ()
     why_backups_unread: str = ""
+    moved_data: tuple[str, ...] = ()
 
     @property
     def why_ending(self) -> str:

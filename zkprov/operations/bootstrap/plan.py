@@ -11,6 +11,8 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.checks.changes.former_data import former_data, unsearched_hosts, ways_to_former_data
+from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
@@ -20,8 +22,8 @@ from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step, step_then
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.suggestion import Suggestion, manual_step, only_if, step_then
+from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.admission import folders_text, refuse_unless_empty
 
@@ -159,6 +161,23 @@ def _adapt_to_disks(
         if refusal := _refuse_unless_bare(host, health):
             return refusal
     return _after_earlier_attempt(founder_of(inventory), plan, health) if has_our_fence else plan
+
+
+def refuse_former_data(survey: Survey) -> Refusal | None:
+    """Refuse to give clients an empty tree at the addresses of an ensemble whose data still exists."""
+    found = former_data(survey)
+    unsearched = unsearched_hosts(survey)
+    if not found and not unsearched:
+        return None
+    ways = ways_to_former_data(survey) if found else step_then("make these folders readable", "zkprov bootstrap")
+    accept = only_if("you want a new, empty ensemble on these hosts", f"zkprov bootstrap --accept {OLDER_DATA}")
+    return Refusal(
+        Rule.NO_OTHER_ENSEMBLE,
+        f"these hosts {'have' if found else 'may have'} data of {survey.ensemble}.",
+        evidence=(*found, *unsearched),
+        next=(*ways, *accept),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def has_server_or_data(host: InventoryHost, health: Health) -> bool:

@@ -9,6 +9,7 @@ from zkprov.checks.security.certificates import founders_certificates
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable, next_container
 from zkprov.ensemble.server_files import with_super_user
+from zkprov.ensemble.surveys.checked_data import with_backups
 from zkprov.ensemble.surveys.host_files import read_stores
 from zkprov.ensemble.surveys.host_folders import read_new_folders
 from zkprov.ensemble.surveys.observation import Decision, Observation
@@ -19,7 +20,14 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
+from zkprov.operations.bootstrap.plan import (
+    BootstrapPlan,
+    Stage,
+    founder_of,
+    plan_bootstrap,
+    refuse_former_data,
+    starting_members,
+)
 from zkprov.operations.rebuild.first_server import FOUNDER_S
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_unfit_container
@@ -33,10 +41,13 @@ SURVEY_EVERY_S = 0.5
 """Seconds between two surveys of servers that run, but do not serve yet."""
 
 
-def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> Decision[BootstrapPlan | Refusal | None]:
+def request_bootstrap(
+    ensemble: Ensemble, *, patient: bool = True, gives_up_data: bool = False
+) -> Decision[BootstrapPlan | Refusal | None]:
     """What a bootstrap has to do (`plan_bootstrap`).
 
     `patient`: whether to wait for servers that run, but do not serve yet, such as after a reboot
+    `gives_up_data`: whether the operator wants an empty ensemble beside the backups and the moved data of a former one
 
     Raises BadInput, also if no super user could change the new ensemble.
     """
@@ -64,6 +75,8 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> Decision[B
     if isinstance(planned, BootstrapPlan) and planned.stage is Stage.BARE:
         places = read_new_folders(ensemble, (planned.host, *planned.others))
         planned = refuse_volatile_folders(places, "zkprov bootstrap") or planned
+    if isinstance(planned, BootstrapPlan) and planned.stage is Stage.BARE and not gives_up_data:
+        planned = refuse_former_data(with_backups(ensemble, survey)) or planned
     has_super_user = _has_super_user(ensemble.inventory, founder)
     if isinstance(planned, BootstrapPlan) and not has_super_user:
         problem = "no super user: without one, the members of the new ensemble could not be changed"

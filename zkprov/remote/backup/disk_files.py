@@ -9,6 +9,7 @@ from typing import Any, Dict, List
 from ..files.safe_files import entries, follow_no_links_in, is_there, status_of
 from ..files.vote_barrier import without_barrier
 from ..problem import Problem, access_problem, result_of
+from ..server.data_folders import holds_data
 from .files import LOG, SNAPSHOT, opened, saved_size, size_in_bytes
 
 VERSION = "version-2"
@@ -57,12 +58,22 @@ def read_piece(request: Dict[str, Any]) -> str:
         return base64.b64encode(file.read(request["most"])).decode()
 
 
-ACTS = {"disk_files": list_files, "disk_read": read_piece}
+def find_moved_data(request: Dict[str, Any]) -> List[str]:
+    found = []
+    for pattern in request["patterns"]:
+        beginning, _, below = pattern.rpartition("*")
+        parent, prefix = os.path.split(beginning)
+        found += [os.path.join(parent, name) + below for name in entries(parent) if name.startswith(prefix)]
+    return sorted(filter(holds_data, found))
+
+
+ACTS = {"disk_files": list_files, "disk_read": read_piece, "moved_data": find_moved_data}
 
 
 def answer(request: Dict[str, Any]) -> Dict[str, Any]:
     follow_no_links_in(request.get("mounted_folders", []))
-    return result_of(lambda: ACTS[request["act"]](request), lambda error: access_problem(error, request["data"]))
+    folder = request["data"] if "data" in request else request["data_dir"]
+    return result_of(lambda: ACTS[request["act"]](request), lambda error: access_problem(error, folder))
 
 
 if "ARGUMENTS" in globals():

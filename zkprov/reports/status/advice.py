@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.changes.former_data import former_data, look_empty, unsearched_hosts, ways_to_former_data
 from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum, ways_to_repair_zoo_cfg, ways_without_start
 from zkprov.checks.changes.removed_servers import (
     can_finish_removal,
@@ -50,6 +51,7 @@ def status_advice(health: Health, here: RunsHere) -> list[Suggestion]:
         or _about_old_disks(health)
         or _about_blocking_run(health, here)
         or _about_outage_without_inventory(health, here)
+        or _about_former_data(health.topology.survey, here)
         or _about_silent_and_empty_hosts(health.topology, here)
         or _about_gates(health, here)
     )
@@ -105,6 +107,14 @@ def _about_outage_without_inventory(health: Health, here: RunsHere) -> list[Sugg
     return steps
 
 
+def _about_former_data(survey: Survey, here: RunsHere) -> list[Suggestion]:
+    """Hosts with moved data or a backup of this ensemble are not empty."""
+    if here.has_bootstrap_fence or not look_empty(survey) or not (found := former_data(survey)):
+        return []
+    silent = [facts.name for facts in survey.servers if facts.disk.is_unanswered and not facts.is_gone_as_wanted]
+    return [*map(manual_step, found), *suggest_reaching(silent), *ways_to_former_data(survey)]
+
+
 def _about_silent_and_empty_hosts(topology: Topology, here: RunsHere) -> list[Suggestion]:
     """No host that answers is a member, as when the first server of a rebuild is lost before another one has joined."""
     servers = [facts for facts in topology.survey.servers if not facts.is_gone_as_wanted]
@@ -157,6 +167,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[Suggestion]:
 def _about_new_hosts(survey: Survey) -> list[Suggestion]:
     if not _are_all_hosts_empty(survey):
         return []
+    if unsearched := unsearched_hosts(survey):
+        return list(map(manual_step, unsearched))
     return [
         manual_step("these hosts are empty, and no server answers"),
         Suggestion("zkprov bootstrap", "creates an ensemble on them"),

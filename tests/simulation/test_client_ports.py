@@ -108,3 +108,9 @@ def test_another_port_than_that_in_zoo_cfg_is_still_refused():
 def test_a_member_that_is_down_gets_no_advice_that_is_refused():
     status = Scene(*MIXED, "crash zk1", "wait 20s").play("status")
     assert not any(command.startswith("set-address") for command in status.commands)
+
+
+@pytest.mark.parametrize("change", ["replace zk3 zk4", "absent zk3|sync"])
+def test_the_lines_are_not_mixed_again_after_the_only_known_server_has_died(change):
+    scene = Scene(*MIXED, "power off zk3", "wait 20s")
+    assert scene.play(*change.split("|")).exit_code == 0 and not ids_with_port(scene)

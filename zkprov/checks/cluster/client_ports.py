@@ -19,6 +19,10 @@ from zkprov.model.survey.facts import ServerFacts
 
 def lines_take_client_port(topology: Topology) -> bool:
     """Whether a line that zkprov writes gets the client port. Otherwise, the server has that port in its zoo.cfg."""
+    if _are_mixed(topology):
+        # a member that is down is removed before a server joins, and the lines may then have no port
+        members = map(topology.member, _with_port(topology))
+        return any(facts is not None and facts.serving for facts in members)
     return bool(_with_port(topology)) or not topology.live_servers
 
 

@@ -114,3 +114,9 @@ def test_a_member_that_is_down_gets_no_advice_that_is_refused():
 def test_the_lines_are_not_mixed_again_after_the_only_known_server_has_died(change):
     scene = Scene(*MIXED, "power off zk3", "wait 20s")
     assert scene.play(*change.split("|")).exit_code == 0 and not ids_with_port(scene)
+
+
+@pytest.mark.parametrize("command", ["zkprov set-address zk1", "sync"])
+def test_a_line_gets_its_port_without_a_spare_voter(command):
+    scene = Scene("adopted 2", "manually add zk2", "wait 5s")
+    assert scene.play(command).exit_code == 0 and ids_with_port(scene) == {1, 2}

@@ -316,6 +316,8 @@ def _refuse_taken_address(moved: Moved, live: Members) -> Refusal | None:
 def why_not_now(health: Health, live: Members, moved: Moved, options: Options, in_sync: Set[int]) -> Reason | None:
     """Why a member cannot move now: it leads, or the others are no quorum without it, unless R4 is overridden."""
     server = moved.server
+    if moved.to.only_adds_client_port(server):
+        return None
     names = names_in(health.topology)
     name = listed([server.id], names)
     if leader_in(health) == server.id and changes_quorum_address(moved):

@@ -120,3 +120,9 @@ def test_the_lines_are_not_mixed_again_after_the_only_known_server_has_died(chan
 def test_a_line_gets_its_port_without_a_spare_voter(command):
     scene = Scene("adopted 2", "manually add zk2", "wait 5s")
     assert scene.play(command).exit_code == 0 and ids_with_port(scene) == {1, 2}
+
+
+@pytest.mark.parametrize("lines", ["unlist zk1|status", "unlist zk3|status", "zkprov status --connect 192.0.2.1:2181"])
+def test_a_member_outside_the_inventory_leads_to_no_advice_that_is_refused(lines):
+    status = Scene(*MIXED).play(*lines.split("|"))
+    assert not status.commands and "an inventory of all members" in status.text

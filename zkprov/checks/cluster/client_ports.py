@@ -51,8 +51,8 @@ def suggest_unmixing(topology: Topology) -> list[Suggestion]:
         return []
     if not topology.live.version:
         steps = [manual_step("end every server line with its client port, as in ;2181, then restart the members")]
-    elif topology.survey.from_connect:
-        steps = [manual_step("run zkprov check with an inventory; it shows how to correct these server lines")]
+    elif any("inventory" not in facts.known_as for facts in topology.members):
+        steps = [manual_step("run zkprov check with an inventory of all members; it shows how to correct the lines")]
     else:
         names = map(topology.name_of, _lacking_port(topology))
         steps = [Suggestion(f"zkprov set-address {name}", "adds its client port to its line") for name in names]

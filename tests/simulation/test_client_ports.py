@@ -93,6 +93,19 @@ def test_other_plans_warn_of_mixed_lines(plan):
     assert any(WARNING in warning for warning in Scene(*MIXED).play(f"zkprov plan {plan}").plan.warnings)
 
 
+def test_the_only_server_that_curator_knows_is_removed_after_the_correction():
+    scene = Scene("adopted 4", "manually add zk3", "wait 5s")
+    refused = scene.play("remove zk3")
+    assert refused.exit_code == 4 and WARNING in refused.text
+    assert [scene.play(f"zkprov {advised}").exit_code for advised in refused.commands] == [0] * 4
+    assert ids_with_port(scene) == {1, 2, 4}
+
+
+@pytest.mark.parametrize("removal", ["remove zk1", "crash zk3|wait 20s|remove zk3"])
+def test_mixed_lines_prevent_no_other_removal(removal):
+    assert Scene("adopted 4", "manually add zk3", "wait 5s").play(*removal.split("|")).exit_code == 0
+
+
 def test_an_abort_leaves_the_port_in_the_line():
     """ZooKeeper has deleted it from zoo.cfg."""
     scene = Scene(*MIXED, "zkprov set-address zk1", "at after reconfig: kill", "wait 30s")

@@ -55,6 +55,7 @@ from zkprov.plan.rules.backup import refuse_backup
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
 from zkprov.plan.rules.new_folders import may_be_repair, with_new_folders
 from zkprov.plan.rules.readiness import refuse_silence, risks_of_plan, with_readiness
+from zkprov.plan.rules.server_lines import refuse_last_known_server
 from zkprov.plan.rules.server_settings import with_server_settings
 from zkprov.plan.rules.start_checks import PlannedStart, with_start_checks
 from zkprov.plan.step_kinds import INSTALLING, RECONFIGURING, StepKind
@@ -133,7 +134,11 @@ def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Refusal:
 
 
 def _check_removable(topology: Topology, plan: Plan) -> Plan | Refusal:
-    return refuse_unremovable(plan, topology.survey, traits_of(plan).command(plan)) or plan
+    command = traits_of(plan).command(plan)
+    refusal = refuse_unremovable(plan, topology.survey, command)
+    if refusal is None and any(step.kind is StepKind.REMOVE for step in plan.steps):
+        refusal = refuse_last_known_server(plan, topology, command)
+    return refusal or plan
 
 
 def _check_backup(topology: Topology, plan: Plan) -> Plan | Refusal:

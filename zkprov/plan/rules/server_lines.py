@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from zkprov.checks.cluster.client_ports import mixed_lines_warning, suggest_unmixing
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -19,9 +20,10 @@ from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import MULTI_ADDRESS, MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import manual_step, step_then
+from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.plan.plan import Refusal
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.rules.refusals import AFTER_THAT
 
 
 def refuse_line(host: InventoryHost, server: Server, topology: Topology) -> Refusal | None:
@@ -93,6 +95,24 @@ def _why_one_address_only(member: ServerFacts) -> str:
 def with_several_addresses(members: Members) -> list[int]:
     """The ids of the members that have more than one address."""
     return [server.id for server in members.servers if len(server.addresses) > 1]
+
+
+def refuse_last_known_server(plan: Plan, topology: Topology, command: str) -> Refusal | None:
+    """Refuse to remove the only servers that Curator knows. It would keep their addresses for good.
+
+    While a member is down, the lines cannot be corrected, and the removal may be the repair.
+    """
+    warning = mixed_lines_warning(topology)
+    keeps_a_port = any(server.client for server in plan.final.servers)
+    if not warning or keeps_a_port or not all(facts.serving for facts in topology.members):
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline="this removal would cut off all clients that use Curator.",
+        evidence=(warning,),
+        next=(*suggest_unmixing(topology), Suggestion(command, AFTER_THAT)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def lost_address_notes(host: InventoryHost, before: Members) -> Iterator[str]:

@@ -162,5 +162,13 @@ def test_an_observer_needs_its_files_too(tmp_path: Path) -> None:
     assert exit_code_of(tmp_path, "zk4 4 {1,2,3}+4o") == 0
 
 
+def test_the_note_on_a_folder_of_no_server_leads_to_an_answer(tmp_path: Path) -> None:
+    (tmp_path / "backups").mkdir()
+    assert exit_code_of(tmp_path, *(f"zk{i} {i} {{1,2,3}}" for i in (1, 2, 3))) == 4
+    assert "belongs to no server: backups" in " ".join(CliRunner().invoke(prove, [str(tmp_path)]).output.split())
+    (tmp_path / "backups").rmdir()
+    assert exit_code_of(tmp_path) == 0
+
+
 def test_there_are_cases() -> None:
     assert len(FILES) >= 5

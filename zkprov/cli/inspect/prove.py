@@ -104,6 +104,7 @@ def prove(args: ProveArguments) -> None:
 def prove_folders(folder: Path, search_s: float = SEARCH_S) -> ProofDocument:
     """The proof for the servers whose folders are in `folder`. Raises `BadInput` if there are none."""
     from zkprov.checks.cluster.electorate import servers_on_disks, unread_servers
+    from zkprov.model.survey.facts import FactOutcome
 
     disks = _disks(folder)
     servers = servers_on_disks(disks)
@@ -114,6 +115,8 @@ def prove_folders(folder: Path, search_s: float = SEARCH_S) -> ProofDocument:
     to_fetch = _folders_to_fetch(servers, {name for name, _ in disks}, search.proof)
     notes = [problem for name, disk in read.items() if name not in to_fetch for problem in disk.problems]
     notes += [f"a server cannot start: {problem}" for disk in read.values() for problem in disk.start_problems]
+    if unused := ", ".join(name for name, fact in disks if fact.outcome is FactOutcome.ABSENT):
+        notes.append(f"move a folder away if it belongs to no server: {unused}")
     return _document(str(folder), search, tuple(notes))
 
 

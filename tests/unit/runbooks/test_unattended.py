@@ -306,6 +306,7 @@ def test_the_timer_notifies_of_an_inventory_that_cannot_be_read(tmp_path, hook, 
     assert [t["why"] for t in hook.heard] == ["blocked"]
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("options", [("--yes",), ("--dry-run",)])
 def test_a_run_warns_of_a_hook_that_no_step_runs(tmp_path, monkeypatch, options):
     monkeypatch.chdir(tmp_path)

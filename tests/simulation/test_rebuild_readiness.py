@@ -51,6 +51,13 @@ def test_a_serving_ensemble_needs_java_on_each_member(name):
     assert scene.play("follow").exit_code == 0
 
 
+@pytest.mark.parametrize("name", ["zk1", "zk3", "zk4"])
+def test_the_refusal_says_how_to_restore_without_a_broken_member(name):
+    scene = Scene("healthy 3 observers 1", *BACKED_UP[1:], f"lose java {name}", RESTORE)
+    assert f"or, to restore without {name}, set zkprov_state: absent" in scene.last.text
+    assert scene.play(f"absent {name}", f"zkprov {scene.last.commands[-1]}").exit_code == 0, scene.last
+
+
 def test_a_spare_host_needs_no_java():
     assert Scene("healthy 3", "spare zk4", *BACKED_UP[1:], "lose java zk4", RESTORE).last.exit_code == 0
 

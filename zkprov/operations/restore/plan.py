@@ -20,7 +20,7 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.repair.recovery import Recovery, Restore, needs_sending
 from zkprov.model.rules import Rule
@@ -137,7 +137,8 @@ class _RestorePlanner:
         others = clearing.joiners(first)
         needed = (first.name, *others) if serves(self.health) or not can_start(first.name, request.unfit) else ()
         if unfit := [name for name in needed if not can_start(name, request.unfit)]:
-            return refuse_unfit(unfit, request.unfit, request.again)
+            without = manual_step(f"or, to restore without {', '.join(unfit)}, set {STATE}: {ABSENT} there")
+            return refuse_unfit(unfit, request.unfit, *([] if first.name in unfit else [without]), request.again)
         if refusal := _refuse_unreadable(first, request) or _refuse_without_space(first, returning, request):
             return refusal
 

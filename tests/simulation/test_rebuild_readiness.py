@@ -12,6 +12,7 @@ from zkprov.remote.problem import Problem
 BACKED_UP = ("healthy 3", "zkprov backup create --data-of zk1", "wait 5s")
 RESTORE = "zkprov backup restore BACKUP"
 RECOVER = "zkprov recover --wiped zk2=new --wiped zk3=new"
+FIVE = "zkprov recover --wiped zk3=new --wiped zk4=new --wiped zk5=new"
 REBUILDS = {
     "restore while serving": ((), RESTORE),
     "restore in an outage": (("crash zk1, zk2, zk3",), RESTORE),
@@ -25,11 +26,11 @@ def assert_untouched(scene: Scene, cause: str) -> None:
     assert scene.acts == [] and not scene.fenced and not scene.has_unfinished_run
 
 
-def fail_downloads(patch: pytest.MonkeyPatch, name: str) -> None:
+def fail_downloads(patch: pytest.MonkeyPatch, *names: str) -> None:
     add_release = host_releases.add_release
 
     def download(machine, release):
-        if machine.name == name:
+        if machine.name in names:
             raise Problem("unhealthy", "cannot fetch the archive", "try again later")
         add_release(machine, release)
 
@@ -66,9 +67,10 @@ def test_a_spare_host_needs_no_java():
 def test_a_failed_download_needs_no_clean_up(disaster, command, monkeypatch):
     scene = Scene(*BACKED_UP, *disaster, checked=False)
     with monkeypatch.context() as patch:
-        fail_downloads(patch, "zk1")
+        fail_downloads(patch, "zk1", "zk2", "zk3")
         scene.play(command)
-    assert_untouched(scene, "cannot fetch the archive; no server was stopped")
+    assert_untouched(scene, "zk1: cannot fetch the archive")
+    assert "no server was stopped" in scene.last.text
     assert scene.play(command).exit_code == 0
 
 
@@ -87,7 +89,7 @@ def test_a_failed_copy_of_the_backup_needs_no_clean_up():
 
 @each_rebuild
 def test_the_start_is_tried_after_the_installation(disaster, command):
-    scene = Scene(*BACKED_UP, *disaster, command, "at after prepare-install zk1: lose java zk1")
+    scene = Scene(*BACKED_UP, *disaster, command, "at after prepare-install zk1: lose java zk1, zk2, zk3")
     assert_untouched(scene, "add --accept next-start")
 
 
@@ -111,6 +113,27 @@ def test_a_restore_ends_an_outage_without_a_host_that_cannot_start(broken, membe
     assert f"add-node {broken} --wait" in scene.last.commands
 
 
+@pytest.mark.parametrize("fault", ["download", "trial"])
+@pytest.mark.parametrize(
+    ("before", "command"),
+    [
+        ((*BACKED_UP, "crash zk1, zk2, zk3"), RESTORE),
+        (("healthy 5", "idle", "wipe zk3, zk4, zk5", "wait 15s"), FIVE),
+    ],
+    ids=["restore", "recover"],
+)
+def test_another_host_ends_the_outage_if_the_first_one_fails_in_the_run(before, command, fault, monkeypatch):
+    scene = Scene(*before)
+    first = "zk1" if "start zk1" in scene.play(f"{command} --dry-run").text else "zk2"
+    if fault == "download":
+        fail_downloads(monkeypatch, first)
+    else:
+        scene.play(f"withhold next-start of {first} failing")
+    assert scene.play(command).exit_code == 0, scene.last
+    assert f"{first} cannot be the first server" in scene.last.text and f"start {first}" not in scene.acts
+    assert not scene.fenced and not scene.has_unfinished_run
+
+
 def test_a_restore_that_has_moved_the_data_takes_another_first_server():
     scene = Scene(*BACKED_UP, RESTORE, "at before install zk1: lose java zk1; kill", "wait 15s", RESTORE)
     assert scene.last.exit_code == 0 and scene.stage.members() == "{2,3}"
@@ -121,9 +144,6 @@ def test_a_continued_restore_remains_unfinished_if_its_preparation_fails():
     assert "zk1: no executable" in scene.last.text
     assert scene.acts == [] and scene.has_unfinished_run
     assert scene.play("abort").exit_code == 0
-
-
-FIVE = "zkprov recover --wiped zk3=new --wiped zk4=new --wiped zk5=new"
 
 
 def test_recover_starts_an_equal_copy_instead():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
@@ -15,7 +15,14 @@ from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import season_option
 from zkprov.cli.options.target import target_options
 from zkprov.cli.repair.continuation import check_fences, continue_additions
-from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_copies, show_steps
+from zkprov.cli.repair.rebuild import (
+    LostServerOptions,
+    begun_here,
+    lost_server_options,
+    show_copies,
+    show_steps,
+    try_each_first_server,
+)
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
 from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
@@ -23,10 +30,13 @@ from zkprov.model.errors import ZkprovError
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.rebuild.confirmations import Attested
     from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+    from zkprov.operations.rebuild.unfit_hosts import Unfit
     from zkprov.plan.plan import Refusal
 
 
@@ -79,9 +89,7 @@ def restore(args: RestoreArguments) -> None:
     If it is interrupted, run the same command again. Add --dead for a host that has died since. While no server
     serves, a restore of another backup replaces the unfinished one.
     """
-    from zkprov.operations.rebuild.steps import rebuild as carry_out
     from zkprov.operations.restore.source import is_other_source
-    from zkprov.plan.plan import Refusal
 
     def is_same(begun: Recovery) -> bool:
         return begun.restore is not None and not is_other_source(begun, *args.source)
@@ -89,18 +97,27 @@ def restore(args: RestoreArguments) -> None:
     attested = args.lost.attested()
     with ensemble_of(args.founding.target) as ensemble:
         continue_additions(ensemble, args.founding, is_same)
-        begun = begun_here(ensemble)
-        plan: Recovery | UnfinishedRecovery | Refusal
-        if begun is None or begun.recovery.restore is None:
-            check_journal(ensemble)
-            check_fences(ensemble)
-            plan = _plan(ensemble, args, attested)
-        else:
-            plan = _continue_or_replace(ensemble, args, attested, begun)
-        if isinstance(plan, Refusal):
-            exit_refused(plan, "text")
-        show = partial(_show, wait=args.founding.steps.wait)
-        confirm_and_found(ensemble, args.founding, plan, show=show, carry_out=carry_out, kept_release=plan.release)
+        try_each_first_server(ensemble, partial(_plan_and_run, ensemble, args, attested))
+
+
+def _plan_and_run(
+    ensemble: Ensemble, args: RestoreArguments, attested: Attested, unfit: Mapping[str, Unfit]
+) -> NoReturn:
+    from zkprov.operations.rebuild.steps import rebuild as carry_out
+    from zkprov.plan.plan import Refusal
+
+    begun = begun_here(ensemble)
+    plan: Recovery | UnfinishedRecovery | Refusal
+    if begun is None or begun.recovery.restore is None:
+        check_journal(ensemble)
+        check_fences(ensemble)
+        plan = _plan(ensemble, args, attested, unfit=unfit)
+    else:
+        plan = _continue_or_replace(ensemble, args, attested, begun)
+    if isinstance(plan, Refusal):
+        exit_refused(plan, "text")
+    show = partial(_show, wait=args.founding.steps.wait)
+    confirm_and_found(ensemble, args.founding, plan, show=show, carry_out=carry_out, kept_release=plan.release)
 
 
 def _continue_or_replace(
@@ -138,7 +155,11 @@ def _continue_or_replace(
 
 
 def _plan(
-    ensemble: Ensemble, args: RestoreArguments, attested: Attested, replaces: UnfinishedRecovery | None = None
+    ensemble: Ensemble,
+    args: RestoreArguments,
+    attested: Attested,
+    replaces: UnfinishedRecovery | None = None,
+    unfit: Mapping[str, Unfit] | None = None,
 ) -> Recovery | Refusal:
     from zkprov.engine.journal.last_members import last_members
     from zkprov.model.repair.recovery import Recovery
@@ -161,6 +182,7 @@ def _plan(
         data_of=source.data_of,
         replaces=replaces,
         recorded=recorded,
+        unfit=unfit or {},
     )
     with working("checking the hosts"):
         plan = request_restore(ensemble, request)

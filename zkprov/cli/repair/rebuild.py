@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.rebuild.confirmations import Attested
     from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+    from zkprov.operations.rebuild.unfit_hosts import Unfit
 
 
 _LONGEST_STATEMENT = 500
@@ -67,6 +68,25 @@ def _reasons_by_host(option: str, statements: Sequence[str]) -> dict[str, str]:
             raise BadInput(f"{host} is named twice", place=option, remedy="name each host once")
         reasons[host] = why
     return reasons
+
+
+def try_each_first_server(ensemble: Ensemble, attempt: Callable[[Mapping[str, Unfit]], NoReturn]) -> NoReturn:
+    """Calls `attempt`, which plans and runs a rebuild, again while its first server turns out to be unable to start.
+
+    `attempt` gets the hosts that have failed so far. Its plan begins on another host, or is refused.
+    """
+    from zkprov.operations.rebuild.first_server import FirstServerUnfit
+    from zkprov.operations.rebuild.unfit_hosts import Unfit
+
+    listed = ensemble.inventory
+    failed: dict[str, Unfit] = {}
+    while True:
+        try:
+            attempt(failed)
+        except FirstServerUnfit as error:
+            say(f"{error.place} cannot be the first server; no server was stopped, and zkprov plans again", err=True)
+            failed[error.place] = Unfit(error.problem, error.next)
+            ensemble.inventory = listed  # a plan gives its first server the settings that it keeps
 
 
 def begun_here(ensemble: Ensemble) -> UnfinishedRecovery | None:

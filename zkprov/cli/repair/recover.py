@@ -16,7 +16,14 @@ from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import season_option
 from zkprov.cli.options.target import target_options
 from zkprov.cli.repair.continuation import check_fences, continue_additions
-from zkprov.cli.repair.rebuild import LostServerOptions, begun_here, lost_server_options, show_copies, show_steps
+from zkprov.cli.repair.rebuild import (
+    LostServerOptions,
+    begun_here,
+    lost_server_options,
+    show_copies,
+    show_steps,
+    try_each_first_server,
+)
 from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
 from zkprov.cli.running.plan_output import exit_refused
 from zkprov.cli.running.unfinished_run import check_journal
@@ -26,10 +33,13 @@ from zkprov.model.text.shell import shell_command
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.rebuild.confirmations import Attested
     from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+    from zkprov.operations.rebuild.unfit_hosts import Unfit
     from zkprov.plan.plan import Refusal
 
 
@@ -67,25 +77,29 @@ def recover(args: RecoverArguments) -> None:
 
     If it is interrupted, run the same command again. Add --dead for a host that has died since.
     """
-    from zkprov.operations.rebuild.steps import rebuild as carry_out
-    from zkprov.plan.plan import Refusal
-
     attested = args.lost.attested()
     with ensemble_of(args.founding.target) as ensemble:
         continue_additions(ensemble, args.founding, lambda begun: begun.restore is None)
-        recovery = _plan_or_continue(ensemble, args, attested)
-        if recovery is None:
-            _exit_nothing_to_recover(ensemble)
-        if isinstance(recovery, Refusal):
-            exit_refused(recovery, "text")
-        show = partial(_show, wait=args.founding.steps.wait)
-        confirm_and_found(
-            ensemble, args.founding, recovery, show=show, carry_out=carry_out, kept_release=recovery.release
-        )
+        try_each_first_server(ensemble, partial(_plan_and_run, ensemble, args, attested))
+
+
+def _plan_and_run(
+    ensemble: Ensemble, args: RecoverArguments, attested: Attested, unfit: Mapping[str, Unfit]
+) -> NoReturn:
+    from zkprov.operations.rebuild.steps import rebuild as carry_out
+    from zkprov.plan.plan import Refusal
+
+    recovery = _plan_or_continue(ensemble, args, attested, unfit)
+    if recovery is None:
+        _exit_nothing_to_recover(ensemble)
+    if isinstance(recovery, Refusal):
+        exit_refused(recovery, "text")
+    show = partial(_show, wait=args.founding.steps.wait)
+    confirm_and_found(ensemble, args.founding, recovery, show=show, carry_out=carry_out, kept_release=recovery.release)
 
 
 def _plan_or_continue(
-    ensemble: Ensemble, args: RecoverArguments, attested: Attested
+    ensemble: Ensemble, args: RecoverArguments, attested: Attested, unfit: Mapping[str, Unfit]
 ) -> Recovery | UnfinishedRecovery | Refusal | None:
     """The recovery that this machine has begun, otherwise a new one; None if a quorum serves."""
     from zkprov.checks.changes.lost_quorum import OLDER_DATA
@@ -103,7 +117,7 @@ def _plan_or_continue(
     check_fences(ensemble)
     with open_journal() as journal:
         recorded = last_members(journal, ensemble.inventory.ensemble)
-    request = RecoverRequest(attested, args.data_of, OLDER_DATA in args.founding.steps.accepted, recorded)
+    request = RecoverRequest(attested, args.data_of, OLDER_DATA in args.founding.steps.accepted, recorded, unfit)
     with working("checking the hosts"):
         return request_recovery(ensemble, request)
 

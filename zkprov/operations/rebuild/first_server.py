@@ -35,6 +35,10 @@ class NotBegun(NotHealthyError):
     """The run has failed before it stopped a server, and has ended. There is nothing to continue or to abort."""
 
 
+class FirstServerUnfit(NotBegun):
+    """The first server, which is `place`, could not be installed or failed its trial. Another host may end the outage."""
+
+
 class FirstSession(NamedTuple):
     """The ensemble while the first server is its only member, and its ledger."""
 

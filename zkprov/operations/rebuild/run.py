@@ -46,7 +46,7 @@ from zkprov.operations.rebuild.confirmations import BACKUPS
 from zkprov.operations.rebuild.fences import read_fences, release_hosts
 from zkprov.operations.rebuild.first_epoch import first_epoch, highest_epoch, with_version
 from zkprov.operations.rebuild.first_host import apply_kept_setup
-from zkprov.operations.rebuild.first_server import FirstServerRun, FirstSession, NotBegun
+from zkprov.operations.rebuild.first_server import FirstServerRun, FirstServerUnfit, FirstSession, NotBegun
 from zkprov.operations.rebuild.progress import (
     first_config,
     health_without_unrelated,
@@ -133,9 +133,11 @@ class RebuildRun(FirstServerRun):
         self._claim(health)
 
         if not self.begun.restored:
+            if not self.begun.moving:
+                with self._ending_before_first_stop(blames_first_host=not serves(health)):
+                    self._prepare_hosts(health)
             with self._ending_before_first_stop():
                 if not self.begun.moving:
-                    self._prepare_hosts(health)
                     self._check()  # a download may take minutes
                 copy = self._checked_copy()
             if not self.begun.moved:
@@ -181,7 +183,7 @@ class RebuildRun(FirstServerRun):
         self._advance(fenced=True)
 
     @contextlib.contextmanager
-    def _ending_before_first_stop(self) -> Iterator[None]:
+    def _ending_before_first_stop(self, *, blames_first_host: bool = False) -> Iterator[None]:
         """Ends a new run that fails before it has stopped a server, so that it blocks no other command."""
         try:
             yield
@@ -189,7 +191,10 @@ class RebuildRun(FirstServerRun):
             if not self.is_new or self._has_stopped_server:
                 raise
             notes = self._release(self._survey().topology.survey)
-            remedy = (*error.next, *map(manual_step, notes), manual_step("then run the same command again"))
+            remedy = (*error.next, *map(manual_step, notes))
+            if blames_first_host and isinstance(error, NotHealthyError):
+                raise FirstServerUnfit(error.problem, place=self.recovery.host, remedy=remedy) from None
+            remedy += (manual_step("then run the same command again"),)
             raise NotBegun(f"{error.problem}; no server was stopped", place=error.place, remedy=remedy) from None
 
     def _prepare_hosts(self, health: Health) -> None:

@@ -47,7 +47,7 @@ def request_recovery(ensemble: Ensemble, request: RecoverRequest) -> Recovery | 
         known = read_beyond_survey(ensemble, health.topology, request.recorded.servers if request.recorded else ())
         members = [facts.name for facts in health.topology.members if was_read(facts)]
         on_hosts = {name: release_on(ensemble, name) for name in dict.fromkeys((*members, *known.extents))}
-        request = msgspec.structs.replace(request, unfit=find_unfit_hosts(ensemble, on_hosts))
+        request = msgspec.structs.replace(request, unfit={**find_unfit_hosts(ensemble, on_hosts), **request.unfit})
     planned = plan_recovery(health, known, ensemble.inventory, request)
     if planned is None:
         check_later_members_read(health.topology)

@@ -79,7 +79,7 @@ def _with_host_facts(asked: RestoreRequest, ensemble: Ensemble, survey: Survey, 
         known=known,
         histories=_members_histories(health, known),
         releases=releases,
-        unfit=find_unfit_hosts(ensemble, releases),
+        unfit={**find_unfit_hosts(ensemble, releases), **asked.unfit},
         free={name: capacity.free for name, capacity in capacities.items() if capacity.free is not None},
     )
 

@@ -86,3 +86,18 @@ def test_a_restore_stops_no_server_before_the_new_ones_can_start(make_machines: 
         zkprov(*restore, *options, timeout_s=LONG_S).expect(4, cause)
         assert servers() == before, cause
     old.made.of(3)(*restore, timeout_s=LONG_S).expect(0, "has the members {1,2}")
+
+
+def test_a_restore_ends_an_outage_on_another_host_if_the_first_one_fails(adopted: Years, tmp_path: Path) -> None:
+    old = adopted
+    backup = re.search(r"\w+-by-hand-\w+", old.zkprov("backup", "create", timeout_s=LONG_S).expect(0).said)[0]
+    for machine in old.machines[:3]:
+        machine.shell("systemctl stop zookeeper")
+    hooks = tmp_path / "hooks"
+    hooks.mkdir()
+    (hooks / "before-install").write_text('#!/bin/sh\ntest "$ZKPROV_HOST" != zk1\n')
+    (hooks / "before-install").chmod(0o755)
+
+    restored = old.zkprov("backup", "restore", backup, "--playbooks", str(hooks), *QUICK, timeout_s=LONG_S)
+    restored.expect(0, "zk1 cannot be the first server", "has the members {2,3}", "zkprov add-node zk1")
+    old.zkprov("status").expect(0, "SAFE")

@@ -31,6 +31,23 @@ def test_a_pending_pod(namespace: Namespace, admin: User) -> None:
     assert {name: namespace.uids()[name] for name in ("zk-1", "zk-2")}.items() <= before.items()
 
 
+def test_no_member_restarts_for_a_fifth_pod_that_is_pending(namespace: Namespace, admin: User) -> None:
+    namespace.install(Chart(4))
+    before = namespace.uids()
+    too_large = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Pi"}}}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-zk-4"}, "spec": too_large}
+    namespace.apply(claim)
+    namespace.apply_chart(Chart(5))
+    namespace.wait_for(lambda: namespace.pods().get("zk-4", {}).get("status", {}).get("conditions"), "the scheduler")
+
+    admin.restart("--step-timeout", "10").expect(3, "the new server zk-4 is not in sync", "apply the former manifest")
+    admin.check(Chart(4)).expect(0)
+    namespace.apply_chart(Chart(4))
+    namespace.wait_until_serving(4)
+    admin("check").expect(0, "SAFE")
+    assert namespace.uids() == before
+
+
 def test_an_image_without_a_shell(namespace: Namespace, admin: User) -> None:
     namespace.install(Chart(kind="no-shell"))
     assert_not_healthy(admin("check"), "no shell")

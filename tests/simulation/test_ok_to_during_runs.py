@@ -95,3 +95,14 @@ def test_a_ledger_that_may_not_be_read_is_mentioned(outcome: FactOutcome, is_not
     health = made.health()
     answer = with_runs(quorum_allows_stop(health, ["zk1"]), health.topology, open_run=None, own_run=None)
     assert any("whether a run is active" in note for note in answer.notes) == is_noted
+
+
+@pytest.mark.parametrize("question", ["ok-to-stop zk3", "ok-to-remove zk3"])
+def test_another_machine_sees_a_restore_that_prepares_the_hosts(question):
+    scene = Scene(
+        "healthy 4", "zkprov backup create", "zkprov backup restore BACKUP", "at after prepare-install zk1: kill"
+    )
+    busy = scene.play(f"elsewhere zkprov {question}")
+    assert busy.exit_code == 5 and "run restore-zk1" in busy.text
+    assert any(command.startswith("abort restore-zk1") for command in scene.play("elsewhere status").commands)
+    assert scene.play("abort", f"elsewhere zkprov {question}").exit_code == 0

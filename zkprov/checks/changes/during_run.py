@@ -13,6 +13,7 @@ import msgspec
 from zkprov.checks.changes.stop_or_remove import BusyReason, Leave
 from zkprov.checks.cluster.newcomers import members_ledgers, pause_reason
 from zkprov.checks.cluster.topology import Topology
+from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import FactOutcome
@@ -41,6 +42,15 @@ def _busy_reason(topology: Topology, open_run: OpenRun | None, own_run: str | No
             return _busy_with(ledger.locking_run, f"the lock is held by {ledger.lock_holder}")
     if open_run is not None and open_run.running and open_run.run != own_run:
         return _busy_with(open_run.run, f"it was started on this machine by {open_run.who}")
+    return None if open_run else _rebuild_of_other_machine(topology, own_run)
+
+
+def _rebuild_of_other_machine(topology: Topology, own_run: str | None) -> BusyReason | None:
+    """A rebuild has no lock while it prepares the hosts of a serving ensemble. Only its fences show it."""
+    for facts in topology.members:
+        run = facts.disk.value.fence if facts.disk.value else ""
+        if run.startswith((FENCE, RESTORE_FENCE)) and run != own_run:
+            return _busy_with(run, f"it holds {facts.name}, and stops all servers unless it was interrupted")
     return None
 
 

@@ -10,8 +10,8 @@ from typing import Any
 
 from tests.simulation.edges import lock
 from tests.simulation.edges.client import SimulatedClient
-from tests.simulation.edges.survey import Surveyor
-from tests.simulation.edges.withheld import OUTCOMES
+from tests.simulation.edges.survey import ANSWER_S, Surveyor
+from tests.simulation.edges.withheld import OUTCOMES, in_survey
 from tests.simulation.process import Process
 from tests.simulation.world.tree import Tree
 from tests.simulation.world.withholding import LATE_S, Way
@@ -20,6 +20,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.connect.kazoo_client import no_session
 from zkprov.connect.keyring import Keyring
 from zkprov.ensemble.canary.pauses import WritePause
+from zkprov.ensemble.servers.client_look import _may_have_clients, _why_unlisted
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.view import EnsembleView
 from zkprov.model.cluster.server import HostPort
@@ -27,8 +28,8 @@ from zkprov.model.errors import InterruptedRun
 from zkprov.model.host.logins import AcceptedLogins, Mechanism
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.inventory.kafka import Broker, BrokerAccess, KafkaCluster
-from zkprov.model.survey.client_look import ClientSurvey
-from zkprov.model.survey.facts import IN_WORDS, Fact, FactOutcome, Mode, Survey
+from zkprov.model.survey.client_look import ClientSurvey, Connected
+from zkprov.model.survey.facts import IN_WORDS, ClientSession, Fact, FactOutcome, Mode, ServerFacts, Survey
 from zkprov.model.survey.znode_stats import Reading, Znode
 from zkprov.observe.dependents import Found
 
@@ -39,7 +40,7 @@ NOT_SIMULATED = "the simulation has no such system"
 
 
 class SimulatedServers:
-    """The servers as one process reaches them. The world's clients write, but have no sessions and run no Kafka."""
+    """The servers as one process reaches them. The world's clients have no znodes, and run no Kafka."""
 
     def __init__(self, process: Process) -> None:
         self._process = process
@@ -178,12 +179,49 @@ class SimulatedServers:
         self._process.check_alive()
         serving = [facts for facts in topology.members if facts.serving]
         leaders = (facts.name for facts in serving if facts.srvr.value and facts.srvr.value.mode is Mode.LEADER)
+        sessions, unlisted = self._list_sessions(topology, ensemble.timeout_s)
         return ClientSurvey(
+            sessions=sessions,
+            unlisted=unlisted,
             systems=tuple((dependent, DependentState(unread={"/": NOT_SIMULATED})) for dependent in dependents),
-            expired={facts.name: 0 for facts in serving},
+            expired={facts.name: self._expired_by(facts) for facts in serving},
             leader=next(leaders, ""),
             tick_s=max(map(tick_s, serving), default=2.0),
         )
+
+    def _list_sessions(self, topology: Topology, timeout_s: float) -> tuple[dict[int, Connected], dict[str, str]]:
+        """`ClientSurvey.sessions` and `unlisted`. In a world without clients, no server is asked."""
+        sessions: dict[int, Connected] = {}
+        unlisted: dict[str, str] = {}
+        if not self._world.clients.all:
+            return sessions, unlisted
+        took_s = ANSWER_S
+        for facts in _may_have_clients(topology):
+            answer = self._cons(facts.client) if facts.client else Fact("cons")
+            if answer.outcome is FactOutcome.TIMEOUT or answer.at > timeout_s:
+                answer = Fact(answer.source, FactOutcome.TIMEOUT, at=timeout_s)
+            took_s = max(took_s, answer.at)
+            if why := _why_unlisted(answer):
+                unlisted[facts.name] = why
+            for client in answer.value or ():
+                sessions[int(client.session, 16)] = Connected(facts.name, client.address.host, client.timeout_ms / 1000)
+        self._process.spend(took_s)
+        return sessions, unlisted
+
+    def _cons(self, at: HostPort) -> Fact[tuple[ClientSession, ...]]:
+        source = f"cons@{at}"
+        machine = self._world.machine_at(at.host)
+        server = self._world.server_at(at)
+        if machine is None or not machine.answers or (server is not None and server.frozen):
+            return Fact(source, FactOutcome.TIMEOUT)
+        if server is None or not server.serves:
+            return Fact(source, FactOutcome.NOT_SERVING if server else FactOutcome.REFUSED)
+        answer = Fact(source, FactOutcome.OK, self._world.clients.listed_by(server))
+        return in_survey(answer, self._world.answers.ask("cons", machine.name))
+
+    def _expired_by(self, facts: ServerFacts) -> int:
+        server = self._world.server_at(facts.client) if facts.client else None
+        return self._world.clients.expired_by[server.pid] if server else 0
 
     def ask_kafka(
         self, ensemble: EnsembleView, dependent: Dependent, access: BrokerAccess, hosts: Set[str]

@@ -282,9 +282,10 @@ def _mismatches(server: Server) -> int:
 
 def _word_answers(world: World, server: Server, words: Collection[str]) -> dict[str, Any]:
     mode = mode_of(server)
+    clients = world.clients.listed_by(server)
     answers: dict[str, Any] = {
-        "srvr": Srvr(mode, _zxid(server), server.release, 1, len(server.applied.tree)),
-        "cons": server.machine.sessions,
+        "srvr": Srvr(mode, _zxid(server), server.release, 1 + len(clients), len(server.applied.tree)),
+        "cons": (*server.machine.sessions, *clients),
     }
     if "conf" in words:
         shown = {key: server.settings[key] for key in ("tickTime", "initLimit", "syncLimit") if key in server.settings}

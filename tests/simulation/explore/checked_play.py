@@ -44,17 +44,21 @@ class CheckedPlayer(Player):
         if isinstance(action, FollowAll):
             last = self.outcomes[-1] if self.outcomes else CommandOutcome(())
             story = follow_all(self.stage, last, self._run_silently)
-            self.lines.append(f"followed: {story}; members {self.stage.members()}")
+            self.lines.append(f"followed: {story}; members {self.state()}")
         elif isinstance(action, GetOut):
             story = WayOut(self.stage, partial(self._run_on, action.operator)).follow()
-            self.lines.append(f"got out: {story}; members {self.stage.members()}")
+            self.lines.append(f"got out: {story}; members {self.state()}")
         elif isinstance(action, Rescue):
             story = Rescuer(self.stage, self._play_silently, self.rescue_steps).follow()
-            self.lines.append(f"rescued: {story}; members {self.stage.members()}")
+            self.lines.append(f"rescued: {story}; members {self.state()}")
         elif isinstance(action, Command) and action.words and self.stage.world.answers.withheld and not running:
             self._run_withheld(action)
         else:
             super().do(action, running)
+
+    def state(self) -> str:
+        members = super().state()
+        return f"{members}; {view(self.stage, Show.CLIENTS)}" if self.stage.world.clients.all else members
 
     def _run_withheld(self, command: Command) -> None:
         """Also plays the command with all answers, on a copy."""

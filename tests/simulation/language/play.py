@@ -73,7 +73,11 @@ class Player:
             raise triggers.failure
         missed = "".join(f"; never reached: {trigger.written}" for trigger in triggers.pending)
         self.outcomes.append(outcome)
-        self.lines.append(label + summary(outcome, self.stage.members()) + missed)
+        self.lines.append(label + summary(outcome, self.state()) + missed)
+
+    def state(self) -> str:
+        """What follows the word `members` at the end of a line."""
+        return self.stage.members()
 
     def triggers_of(self, command: Command) -> Triggers:
         return Triggers(command.triggers, self.do)

@@ -18,6 +18,7 @@ Commands, each of which gives one summary line:
     The file `plan.json` lasts between commands: `zkprov plan add zk4 --out plan.json`, `zkprov apply plan.json`.
 Views, each of which gives one line (not on real servers):
     show acts           what the last command has done to servers, to their files and to the configuration
+    show clients        where the clients are, and how many of their sessions have expired
     show containers     the tag of each container's image, and whether its Compose file has changed since
     show differences    how the members, their roles, addresses, releases and settings differ from the inventory
     show fences         the hosts that have a fence
@@ -35,6 +36,12 @@ Edits of Compose files:
     compose zk2 TZ=UTC                         any other variable only makes the container outdated
 Edits of the StatefulSet:
     template heap=2g                           also `tag=3.9.5` and `members=4`
+Applications with client sessions (`world/clients.py`; not on real servers). Each outcome then says where they are:
+    client app knows zk2, zk1                  it connects to the first of them; for a running one, this is a restart
+    client app knows zk1 kind=curator          it follows the configuration; `kind=random` is behind a load balancer
+    client app knows zk1 count=50 timeout=6s   50 sessions with that timeout
+    client app ends                            it closes its sessions
+    hook before-remove                         the operator has this hook; `at before hook …: client …` gives it an effect
 Answers that zkprov does not get, until `mend` (`world/withholding.py` lists the questions and their groups):
     withhold disk of zk1 lost                  each time; the other ways are `late` and `failing`
     withhold host of zk1, zk2 failing #1       only the first answer to each question
@@ -54,6 +61,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum
 
+from tests.simulation.world.clients import TIMEOUT_S, Kind
 from tests.simulation.world.withholding import QUESTIONS, Way, Withholding
 from zkprov.cli.options.duration_types import Duration
 
@@ -169,12 +177,22 @@ class Setup:
 
 
 @dataclass(frozen=True)
+class Application:
+    name: str
+    kind: Kind = Kind.JAVA
+    count: int = 1
+    timeout_s: float = TIMEOUT_S
+
+
+@dataclass(frozen=True)
 class Fault:
     verb: str
     servers: tuple[str, ...] = ()
     seconds: float = 0.0
     variables: tuple[tuple[str, str], ...] = ()
     withholding: Withholding | None = None
+    application: Application | None = None
+    hook: str = ""
 
 
 @dataclass(frozen=True)
@@ -194,6 +212,7 @@ class Rescue:
 
 class Show(StrEnum):
     ACTS = "acts"
+    CLIENTS = "clients"
     CONTAINERS = "containers"
     DIFFERENCES = "differences"
     FENCES = "fences"
@@ -338,6 +357,10 @@ def _action(text: str, operator: Operator) -> Action:
         return Show(rest)
     if first == "wait":
         return Wait(_seconds(rest))
+    if first == "client":
+        return _client(rest)
+    if first == "hook" and re.fullmatch(r"(before|after)-[a-z]+", rest):
+        return Fault("hook", hook=rest)
     if first in tuple(Operator):
         return _command(rest, Operator(first))
     for verb in FAULTS:
@@ -385,6 +408,26 @@ def _withhold(arguments: str) -> Fault:
         raise ScriptError(f"there is no question {found[1]}; there are {', '.join(QUESTIONS)}")
     servers = (ALL,) if found[2] == ALL else _servers(found[2])
     return Fault("withhold", servers, withholding=Withholding(found[1], Way(found[3]), int(found[4] or 0)))
+
+
+def _client(arguments: str) -> Fault:
+    """An application that ends knows no server."""
+    if found := re.fullmatch(r"(\S+) ends", arguments):
+        return Fault("client", application=Application(found[1]))
+    found = re.fullmatch(r"(\S+) knows ([^=]+)((?: \w+=\S+)*)", arguments)
+    if not found:
+        raise ScriptError("write it as in `client app knows zk1, zk2`")
+    application = Application(found[1])
+    for name, _, value in (word.partition("=") for word in found[3].split()):
+        if name == "kind" and value in tuple(Kind):
+            application = replace(application, kind=Kind(value))
+        elif name == "count" and value.isdigit():
+            application = replace(application, count=int(value))
+        elif name == "timeout":
+            application = replace(application, timeout_s=_seconds(value))
+        else:
+            raise ScriptError(f"a client has `kind={'|'.join(Kind)}`, `count=50` and `timeout=6s`")
+    return Fault("client", _servers(found[2]), application=application)
 
 
 def _edit(verb: str, words: Sequence[str]) -> Fault:

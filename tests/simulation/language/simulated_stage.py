@@ -13,7 +13,7 @@ from unittest.mock import patch
 
 from tests.simulation.command import SimulatedCommand
 from tests.simulation.journal import JournalFile
-from tests.simulation.language.script import ALL, Fault, Operator, ScriptError, Setup, number_of
+from tests.simulation.language.script import ALL, Application, Fault, Operator, ScriptError, Setup, number_of
 from tests.simulation.language.stage import Listener
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.process import Process
@@ -22,6 +22,7 @@ from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.statefulset import StatefulSet, Template
 from tests.simulation.world.world import World
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
 
 PLAN_FILE = "plan.json"
@@ -166,6 +167,10 @@ class SimulatedStage:
             ON_WORLD[fault.verb](self.world)
         elif fault.verb == "slow answers":
             faults.slow_answers(self.world, fault.seconds)
+        elif fault.application is not None:
+            self._run_application(fault.application, machines)
+        elif fault.hook:
+            self.world.hooks.add(fault.hook)
         elif fault.verb == "template":
             self._edit_template(dict(fault.variables))
         elif fault.verb in ON_ALL_MACHINES:
@@ -173,6 +178,15 @@ class SimulatedStage:
         else:
             for machine in machines:
                 self._cause_on(machine, fault)
+
+    def _run_application(self, application: Application, machines: Sequence[Machine]) -> None:
+        """Its connect string has the addresses and ports that the inventory has now."""
+        clients = self.world.clients
+        if knows := list(dict.fromkeys(HostPort(m.host.address, m.host.listening_port) for m in machines)):
+            clients.start(application.name, knows, application.kind, application.count, application.timeout_s)
+        else:
+            clients.close(application.name)
+        self.world.react()
 
     def _edit_template(self, variables: dict[str, str]) -> None:
         if self.world.statefulset is None:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.differences import differences
 from tests.simulation.language.simulated_stage import SimulatedStage
+from tests.simulation.world.clients import Client
 from tests.simulation.world.compose import Compose
 from tests.simulation.world.machine import Machine
 from zkprov.model.survey.ledger_entries import LedgerMember
@@ -18,6 +20,21 @@ RECORDS = ("journal", "write ", "delete ", "transaction", "test of", "set the AC
 def acts(stage: SimulatedStage) -> list[str]:
     done = (point.removeprefix("after ") for point in stage.points if point.startswith("after "))
     return [act for act in done if not act.startswith((*RECORDS, "backup"))]
+
+
+def _clients(stage: SimulatedStage) -> list[str]:
+    applications: dict[str, list[Client]] = {}
+    for client in stage.world.clients.all:
+        applications.setdefault(client.name, []).append(client)
+    return [f"{name} {_state_of_application(clients)}" for name, clients in applications.items()]
+
+
+def _state_of_application(clients: list[Client]) -> str:
+    """For example `zk1`, `nowhere (1 expired)` or `zk1*3 zk2*5`."""
+    places = Counter(client.server.name if client.server else "nowhere" for client in clients)
+    where = " ".join(f"{place}*{places[place]}" if len(clients) > 1 else place for place in sorted(places))
+    expired = sum(client.expired for client in clients)
+    return f"{where} ({expired} expired)" if expired else where
 
 
 def _containers(stage: SimulatedStage) -> list[str]:
@@ -65,6 +82,7 @@ def _state_of_server(machine: Machine) -> str:
 
 VIEWS: dict[str, Callable[[SimulatedStage], list[str]]] = {
     "acts": acts,
+    "clients": _clients,
     "containers": _containers,
     "differences": _differences,
     "fences": _fences,

@@ -10,6 +10,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any
 
 from tests.simulation.world.broadcast import broadcast, establish
+from tests.simulation.world.clients import Clients
 from tests.simulation.world.election import tend_election
 from tests.simulation.world.history import Transaction
 from tests.simulation.world.links import end_role, look_for_leader, tend_leader, tend_learner
@@ -57,6 +58,7 @@ class World:
         self.now = BEGINNING
         self.machines: dict[str, Machine] = {}
         self.writes_per_s = WRITES_PER_S
+        self.clients = Clients(self, seed)
         self.cut: set[frozenset[str]] = set()
         self.mishap: Mishap | None = None
         self.acknowledged: list[Transaction] = []
@@ -93,7 +95,7 @@ class World:
     @property
     def next_event_at(self) -> float:
         """Until then nothing changes by itself, except that clients write; infinite if the world is at rest."""
-        return min(self._wake_at, min((at for at, _ in self._timers), default=inf))
+        return min(self._wake_at, self.clients.wake_at, min((at for at, _ in self._timers), default=inf))
 
     @property
     def is_at_rest(self) -> bool:
@@ -154,7 +156,8 @@ class World:
         while True:
             self._wake_at = inf
             if not any(self._tend(machine) for machine in self.machines.values()) and not self._expire_sessions():
-                return
+                break
+        self.clients.tend()
 
     def _tend(self, machine: Machine) -> bool:
         """Returns whether something has changed to which others may react."""

@@ -25,7 +25,7 @@ GUARDS = {
     "service.start_with": (STOP,),
     "new_server.configure_and_start": (RECONFIG,),
     **dict.fromkeys(("reconfigurer.join", "send_reconfig"), (RECONFIG, VOTE)),
-    "reconfigurer.leave": (REMOVAL,),
+    **dict.fromkeys(("reconfigurer.leave", "send_removal"), (REMOVAL,)),
 }
 """An act → its guards. Any name of a guard counts."""
 OWN_GUARDS = {
@@ -43,12 +43,15 @@ EXEMPT = {
     ("engine/run/leader_watch.py:_carry_out", STOP): "no member serves",
     ("engine/steps/reconfiguration.py:send_reconfig", RECONFIG): "each call of it counts as the act",
     ("engine/steps/reconfiguration.py:send_reconfig", VOTE): "each call of it counts as the act",
+    ("engine/steps/reconfiguration.py:send_removal", REMOVAL): "each call of it counts as the act",
     ("engine/steps/uncommitted_reconfig.py:_restart_joiner", STOP): "the leader commits nothing",
     ("engine/steps/undo.py:give_vote_back", VOTE): "it returns the vote that the step took",
     ("operations/add_node/steps.py:_clear_earlier_attempt", STOP): "its server is no member",
     ("operations/add_node/undo.py:_clear_host", STOP): "its server is no member",
     ("operations/add_node/undo.py:_request_removal", REMOVAL): "its server has no vote",
     ("operations/bootstrap/run.py:_install", STOP): "there is no ensemble yet",
+    ("operations/remove_node/clients.py:_put_in", RECONFIG): "it restores a configuration, and changes no vote",
+    ("operations/remove_node/clients.py:_put_in", VOTE): "its server is an observer",
     ("operations/remove_node/steps.py:_reconfigure", VOTE): "it takes a vote away",
     ("operations/remove_node/steps.py:_stop_for_good", STOP): "its server is no member any more",
     ("operations/replace_node/empty_start.py:explaining_barrier", STOP): "its server has no data",

@@ -101,7 +101,7 @@ def _not_back_yet(plan: Plan, number: int) -> set[int]:
 def _excused_leavers(plan: Plan, number: int) -> set[int]:
     """The leavers that were down, the one that this step removes, and a replaced one once the new server is a member."""
     # a server that only gives up its vote remains a member, unless this step has stopped it for an election
-    demoted = {step.server for step in plan.steps if step.kind is StepKind.DEMOTE}
+    demoted = {step.server for step in plan.steps if step.kind is StepKind.DEMOTE} - plan.only_removed
     demoted -= {step.server for step in plan.steps if step.number == number and step.begun}
     leavers = [leaver for leaver in plan.leavers if leaver.server.id not in demoted]
     if _have_all_joined(plan, number):

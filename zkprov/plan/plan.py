@@ -22,12 +22,13 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import RECONFIGURING, TAKING_VOTE, StepKind
 
-FORMAT = 12
+FORMAT = 13
 """The highest format of plan documents.
 
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
 run all of it:
 
+13: it makes servers observers before it removes them
 12: it replaces only the data of a member
 11: it creates the container of a new static member
 10: it removes zkprov from the ensemble and its hosts
@@ -41,6 +42,7 @@ run all of it:
 2: it reboots hosts
 1: any other plan
 """
+DEMOTING_FORMAT = 13
 REFILLING_FORMAT = 12
 CREATING_FORMAT = 11
 LEAVING_FORMAT = 10
@@ -57,7 +59,7 @@ class Options(msgspec.Struct, frozen=True):
     """What the operator may set. Times are in seconds.
 
     `overrides`: rule → reason
-    `drain_s`: how long clients have to leave a server that is removed or stopped
+    `drain_s`: how long stranded clients have to leave a server that is removed, before the run stops
     `handover`: whether a leader hands over leadership before it is stopped
     `configure`: whether a restart writes the files that differ
     `reboot`: whether a restart reboots the host, within `reboot_timeout_s`

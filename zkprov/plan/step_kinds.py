@@ -16,9 +16,9 @@ class StepKind(StrEnum):
     SETTLE = "settle"  # wait until the ensemble has been healthy for a while
     SEASON = "season"  # wait until a server is no newcomer any more (R2)
     HAND_OVER = "hand-over"  # make a leader that is removed an observer, so that another leads without an election
-    DEMOTE = "demote"  # make a voter that remains a member an observer
-    REMOVE = "remove"  # remove a server from the configuration
-    RETIRE = "retire"  # wait for its clients, stop and disable it, move its data aside, record that (R7)
+    DEMOTE = "demote"  # make a voter an observer, for good or until a later step removes it
+    REMOVE = "remove"  # move a server's clients away, and remove it from the configuration
+    RETIRE = "retire"  # stop and disable a removed server, move its data aside, record that (R7)
     RESTART = "restart"  # stop a server (a leader hands over first), write files if asked, start it, wait for its sync
     CREATE = "create"  # create the container of a new static member, which has its members from its definition
     REVIVE = "revive"  # start a member that is down, with its own data, while there is no quorum

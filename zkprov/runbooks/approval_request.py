@@ -197,7 +197,9 @@ def substance_of(plan: Plan) -> str:
 
     It stays the same if another server leads, so that the order of the steps differs, and if a wait has become shorter.
     """
-    actions = [_action_of(step) for step in plan.steps if step.kind not in _OF_THE_MOMENT]
+    # whether a server becomes an observer before its removal depends on its clients, and on whether it leads
+    steps = [step for step in plan.steps if step.kind is not StepKind.DEMOTE or step.server not in plan.only_removed]
+    actions = [_action_of(step) for step in steps if step.kind not in _OF_THE_MOMENT]
     substance: dict[str, object] = {
         "kind": plan.kind,
         "members before": plan.base.lines,

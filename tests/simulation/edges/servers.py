@@ -20,7 +20,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.connect.kazoo_client import no_session
 from zkprov.connect.keyring import Keyring
 from zkprov.ensemble.canary.pauses import WritePause
-from zkprov.ensemble.servers.client_look import _may_have_clients, _why_unlisted
+from zkprov.ensemble.servers.client_look import ALLOW_CONS, _may_have_clients, _why_unlisted
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.view import EnsembleView
 from zkprov.model.cluster.server import HostPort
@@ -183,6 +183,7 @@ class SimulatedServers:
         return ClientSurvey(
             sessions=sessions,
             unlisted=unlisted,
+            unanswered=frozenset(name for name, why in unlisted.items() if why != ALLOW_CONS),
             systems=tuple((dependent, DependentState(unread={"/": NOT_SIMULATED})) for dependent in dependents),
             expired={facts.name: self._expired_by(facts) for facts in serving},
             leader=next(leaders, ""),

@@ -43,11 +43,14 @@ _definition = ChangeDefinition(
     own_options=_options,
     own_arguments=RemoveNodeArguments,
     make_plan=_make_plan,
+    risks=("stranded-clients",),
     plan_help="Plan to remove servers, one at a time.",
     run_help=(
         "SERVER is a host name or an id. zkprov shows the plan, asks for confirmation and runs it.\n\n"
         "A leader hands over leadership first. A removed server is stopped and disabled. Its data is moved aside, never "
         "deleted.\n\n"
+        "Before the removal, the server closes its client connections. If a client knows no server that stays, the run "
+        "stops, and the server keeps serving it.\n\n"
         "If zkprov cannot reach the host of a removed server, that server may return with its old data. Run the same command "
         "again when the host is back. If its disk is wiped or destroyed, say so with `zkprov retired attest`."
     ),

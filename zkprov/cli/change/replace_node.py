@@ -48,6 +48,7 @@ _definition = ChangeDefinition(
     own_options=_options,
     own_arguments=ReplaceNodeArguments,
     make_plan=_make_plan,
+    risks=("stranded-clients",),
     plan_help="Plan to replace a server, or its disk.",
     run_help=(
         "OLD is a member (host name or id), NEW a host of the inventory. zkprov shows the plan, asks for confirmation and runs "

@@ -13,6 +13,7 @@ from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.general import output_option, with_options, yes_option_with
 from zkprov.cli.options.run import RunOptions, ci_options, events_option
 from zkprov.cli.options.selected_ensemble import ensemble_of
+from zkprov.cli.options.steps import accept_option
 from zkprov.cli.options.target import TargetOptions, source_options, target_options
 from zkprov.cli.running.run_command import run_with_journal
 from zkprov.cli.running.unfinished_run import check_journal
@@ -54,6 +55,7 @@ class OpenRunArguments(NamedTuple):
 class ResumeArguments(NamedTuple):
     shared: OpenRunArguments
     reboot_timeout_s: float | None
+    accepted: tuple[str, ...]
     only_run: str
 
 
@@ -65,6 +67,7 @@ class ResumeArguments(NamedTuple):
     type=Duration(),
     help="A new time limit for a host to return from its reboot. [default: that of the run]",
 )
+@accept_option("stranded-clients")
 @events_option
 @click.option("--run", "only_run", default="", hidden=True, help="Only this run; exit 5 if another one is unfinished.")
 @ci_options
@@ -83,7 +86,7 @@ def resume(args: ResumeArguments) -> None:
     from zkprov.engine.run.time_limit import NewLimits
 
     shared = args.shared
-    limits = NewLimits(shared.step_timeout_s, args.reboot_timeout_s)
+    limits = NewLimits(shared.step_timeout_s, args.reboot_timeout_s, args.accepted)
 
     def resume_run(runner: Runner) -> Result | None:
         runner.limits = limits
@@ -125,8 +128,8 @@ class AbortArguments(NamedTuple):
 def abort(args: AbortArguments) -> None:
     """End an interrupted run and undo what is safe to undo.
 
-    A server that was being added and has no vote yet is removed and stopped, and its data is moved aside. A former leader
-    that is still an observer gets its vote back. Completed steps remain.
+    A server that was being added and has no vote yet is removed and stopped, and its data is moved aside. A server that was
+    to be removed and is still an observer gets its vote back. Completed steps remain.
 
     If the run is an upgrade, members return to the former release one at a time, if it can read the new data. If it is an
     adoption that changed units, they return to the former units too.

@@ -70,6 +70,7 @@ _definition = ChangeDefinition(
     own_options=_options,
     own_arguments=SyncArguments,
     make_plan=_make_plan,
+    risks=("stranded-clients",),
     supports_fleet=True,
     finds_drift=True,
     unchanged="in sync",

@@ -27,6 +27,7 @@ RISKS = {
     "older-data": "acknowledged writes may be lost",
     "silent-hosts": "hosts that give no answer may have a leader",
     "other-history": "the backup belongs to another ensemble",
+    "stranded-clients": "clients that know no server which stays are cut off",
     "data-loss": "a server would start without a setting that its data needs",
     "digest-md5": "the release rejects clients that log in with DIGEST-MD5",
     "next-start": "a server might not start again, or not join the others",
@@ -139,9 +140,9 @@ def season_option(newcomers: str = "a new voter") -> Decorator:
 def drain_option(server: str) -> Decorator:
     return duration_option(
         "--drain",
-        "30s",
-        f"Before {server} stops, wait at most this long for its clients to leave. "
-        "This has no effect on a leader that is stopped without a handover.",
+        "0s",
+        f"If clients of {server} know no server that stays, wait at most this long for them to leave, "
+        "before the run stops.",
     )
 
 

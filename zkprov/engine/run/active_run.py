@@ -30,6 +30,7 @@ from zkprov.engine.journal.events import Event, Events, longest_write_pause_s
 from zkprov.engine.journal.progress import Meters, ProgressMeter
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.client_watch import ClientWatch
 from zkprov.engine.run.early_install import EarlyInstall
 from zkprov.engine.run.gates import GateWaiter
 from zkprov.engine.run.leader_watch import LeaderWatch
@@ -384,6 +385,7 @@ class ActiveRun(PlanRun):
         self.client = client
         self.ledger = ledger
         self.gates = GateWaiter(self)
+        self.clients = ClientWatch(self)
         ledger.call_while_waiting(self.leader_watch.check_during_request)
         self.canary: RunCanary | None = None
         self.early_install: EarlyInstall | None = None

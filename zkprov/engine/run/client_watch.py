@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -16,6 +16,7 @@ from zkprov.checks.dependents.lost_clients import (
     undecided_s,
     without_closed_sessions,
 )
+from zkprov.checks.dependents.stranded_clients import Whereabouts
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import ClientWarning, SessionsExpiring, WatchingClients
 from zkprov.engine.journal.progress import ProgressMeter
@@ -46,6 +47,7 @@ class ClientWatch:
 
     `systems`: the dependents that are watched
     `accepted`: the last reading that was accepted
+    `whereabouts`: where all readings have shown each session
     `warnings`, `unchecked`: for the result of the run
     `evidence`: more about the losses that have stopped the run
     """
@@ -54,8 +56,10 @@ class ClientWatch:
         self._run = run
         self.systems: tuple[Dependent, ...] = ()
         self.accepted = ClientSurvey()
+        self.whereabouts = Whereabouts()
         self.warnings: list[str] = []
         self.evidence: list[str] = []
+        self._given_up: set[int] = set()
         self._unchecked: list[str] = []
         self._unlisted: dict[str, str] = {}
         self._accepted_at = float("-inf")
@@ -107,7 +111,7 @@ class ClientWatch:
     def confirm(self, *, stops_next: bool) -> None:
         """Waits until all clients have returned, or until waiting does not help any more.
 
-        `stops_next`: whether the next step stops a server, whose sessions must be known before
+        `stops_next`: whether the next step closes the connections of a server, whose sessions must be known before
 
         Raises `InterruptedRun` if a loss stops the run.
         """
@@ -120,8 +124,7 @@ class ClientWatch:
         losses = self._wait_for_clients()
         for loss in losses:
             if not loss.stops:
-                self.warnings.append(str(loss))
-                self._run.events.emit(ClientWarning(what=str(loss)))
+                self._warn(str(loss))
         self._accept(self._interval.now)
         if stopping := [loss for loss in losses if loss.stops]:
             raise self._stop_for(stopping)
@@ -161,10 +164,31 @@ class ClientWatch:
             run.pause(max(POLL_S, run.clock.monotonic() - asked_at))
             run.raise_if_interrupted()
 
-    def _read_again(self) -> Interval:
+    def read(self) -> ClientSurvey:
+        """Reads the sessions, and adds them to `whereabouts`."""
         ensemble = self._run.ensemble
         reading = ensemble.servers.look_at_clients(ensemble, topology_of(self._run.judged_survey), self.systems)
-        self._interval = self._interval.until(reading)
+        if self._given_up:
+            sessions = {session: on for session, on in reading.sessions.items() if session not in self._given_up}
+            reading = msgspec.structs.replace(reading, sessions=sessions)
+        self.whereabouts = self.whereabouts.after(reading, self._run.clock.monotonic())
+        return reading
+
+    def give_up(self, sessions: Set[int], warning: str) -> None:
+        """Stops watching these sessions and their systems, because the operator has accepted their loss."""
+        systems = self.whereabouts.reading.systems
+        self.systems = tuple(dependent for dependent, state in systems if not state.holders.keys() & sessions)
+        self._given_up |= sessions
+        self.whereabouts = self.whereabouts.without(sessions)
+        self._accept(self.read())
+        self._warn(warning)
+
+    def _warn(self, warning: str) -> None:
+        self.warnings.append(warning)
+        self._run.events.emit(ClientWarning(what=warning))
+
+    def _read_again(self) -> Interval:
+        self._interval = self._interval.until(self.read())
         return self._interval
 
     def _accept(self, reading: ClientSurvey) -> None:

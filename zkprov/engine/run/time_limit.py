@@ -88,13 +88,17 @@ def time_limit(run: _Run) -> TimeLimit:
 
 
 class NewLimits(msgspec.Struct, frozen=True):
-    """Time limits that `resume` or `abort` uses in place of the plan's, in seconds. None keeps that of the plan."""
+    """Time limits that `resume` or `abort` uses in place of the plan's, in seconds. None keeps that of the plan.
+
+    `accepted`: more words for `--accept`
+    """
 
     step_timeout_s: float | None = None
     reboot_timeout_s: float | None = None
+    accepted: tuple[str, ...] = ()
 
     def applied_to(self, plan: Plan) -> Plan:
-        limits = msgspec.structs.asdict(self)
-        changes = {name: seconds for name, seconds in limits.items() if seconds is not None}
+        changes = {name: value for name, value in msgspec.structs.asdict(self).items() if value is not None}
+        changes["accepted"] = tuple(dict.fromkeys((*plan.options.accepted, *self.accepted)))
         options = msgspec.structs.replace(plan.options, **changes)
         return msgspec.structs.replace(plan, options=options)

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.dependents.stray_clients import clients_on_members
 from zkprov.engine.journal.progress import ProgressMeter
-from zkprov.engine.run.client_watch import ClientWatch
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.engine.run.time_limit import time_limit
@@ -19,7 +18,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.suggestion import RESUME, Suggestion, manual_step, without_commands
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import ADDING, PASSIVE, STOPPING, StepKind
+from zkprov.plan.step_kinds import ADDING, PASSIVE, STOPPING, TAKING_VOTE, StepKind
 from zkprov.plan.summary.watching import COMMAND_S
 from zkprov.system.subprocesses import run as execute
 
@@ -39,7 +38,7 @@ class DependentChecks:
 
     def __init__(self, run: ActiveRun) -> None:
         self._run = run
-        self.clients = ClientWatch(run)
+        self.clients = run.clients
         self._has_begun = False
         self._may_have_strays = True
         """Whether a server that is no member may have clients: at first, and after each removal."""
@@ -79,7 +78,7 @@ class DependentChecks:
             self.clients.glance()
             return
         if self._has_begun:
-            self.clients.confirm(stops_next=step.kind in STOPPING)
+            self.clients.confirm(stops_next=step.kind in STOPPING | TAKING_VOTE)
             if not _adds_member(step):
                 self._check_strays(step)
         self._ask_commands()

@@ -53,6 +53,14 @@ def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> No
     await_reconfig(run, step, outcome)
 
 
+def send_removal(run: ActiveRun, step: Step, live: Members) -> None:
+    """Removes the step's server from the configuration `live`. Raises like `await_reconfig`."""
+    what = f"reconfig leaving {step.server} from config {live.version_hex}"
+    run.events.emit(Acting(what=what, from_config=live.version_hex))
+    outcome = run.reconfigurer.leave(step.server, live)
+    await_reconfig(run, step, outcome)
+
+
 def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.ReconfigReply) -> None:
     """Handles the reply to a reconfig. If the reply was lost, waits until the reconfig is decided.
 

@@ -76,6 +76,7 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
     return ClientSurvey(
         sessions=_connected_clients(answers, own_ids=ensemble.clients.own_session_ids()),
         unlisted={name: why for name, answer in answers.items() if (why := _why_unlisted(answer))},
+        unanswered=frozenset(name for name, answer in answers.items() if answer.is_lost and _why_unlisted(answer)),
         one_port=frozenset(server.name for server in servers if _lacks_a_port(server, answers[server.name])),
         systems=systems,
         expired={name: count for name, values in metrics.items() if (count := number_in(values, EXPIRED)) is not None},

@@ -24,6 +24,7 @@ class ClientSurvey(msgspec.Struct, frozen=True):
     """`sessions`: id → connection, without zkprov's own sessions.
 
     `unlisted`: server → why its sessions are unknown
+    `unanswered`: those of `unlisted` that have failed to answer, and have not refused to
     `one_port`: the servers that may have clients on a second port, which their list lacks
     `systems`: each dependent with its state on one member
     `expired`: server → how many sessions it has expired since its start, if it reports that
@@ -36,6 +37,7 @@ class ClientSurvey(msgspec.Struct, frozen=True):
 
     sessions: dict[int, Connected] = {}
     unlisted: dict[str, str] = {}
+    unanswered: frozenset[str] = frozenset()
     one_port: frozenset[str] = frozenset()
     systems: tuple[tuple[Dependent, DependentState], ...] = ()
     expired: dict[str, int] = {}

@@ -1,5 +1,8 @@
 """Plans to remove servers, one at a time: observers, then voters that are down, then the others, the leader last.
 
+If several servers leave that may have clients, all of them become observers before the first is removed. Only then can the
+run tell a client that knows a server which stays from one that knows only servers which leave (`clients.py`).
+
 In every planned state there is only one quorum (R1), also after a crash, and even if a removed disk
 is started. Newcomers are a quorum of no configuration (R2), and each step changes one vote (R3). The
 remaining voters in sync are a quorum, and tolerate one failure or as many as before (R4).
@@ -7,7 +10,7 @@ remaining voters in sync are a quorum, and tolerate one failure or as many as be
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 
@@ -50,7 +53,7 @@ from zkprov.plan.provenance import Request
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
 from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running
 from zkprov.plan.rules.ways_out import replace_members
-from zkprov.plan.step_kinds import StepKind
+from zkprov.plan.step_kinds import LEAVING, StepKind
 from zkprov.plan.traits import Traits
 
 ATTEST_WHEN = "when that disk is wiped; --destroyed if it no longer exists"
@@ -84,7 +87,7 @@ def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Refusal | N
         return refusal
 
     reasons: list[Reason] = []
-    for named in servers:
+    for named, append_steps in _stages(draft, servers):
         if leaver := _never_stopped(named, draft.health.topology, draft.inventory):
             _append_retirement(draft, leaver)
             continue
@@ -96,10 +99,35 @@ def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Refusal | N
         # a reason that remains after all newcomer periods is more important
         if lasting := [reason for reason in reasons if reason.rule != Rule.NEWCOMERS]:
             return refusal_for(lasting[0], draft.command)
-        _append_removal(draft, named, server)
+        append_steps(draft, named, server)
         if refusal := refuse_two_quorums(draft.steps):
             return refusal
     return refusal_for(reasons[0], draft.command) if reasons else _refuse_stranded_observers(draft)
+
+
+def _stages(
+    draft: Draft, servers: Sequence[NamedServer]
+) -> Iterator[tuple[NamedServer, Callable[[Draft, NamedServer, Server], None]]]:
+    """Each server, with what appends its next steps. A voter that first becomes an observer has two stages."""
+    running = [named for named in servers if named.up and named.is_member]
+    if not _observe_first(draft, running):
+        yield from ((named, _append_removal_and_wait) for named in servers)
+        return
+    voters = [named for named in running if named.id in draft.members.voters]
+    yield from ((named, _append_removal_and_wait) for named in servers if named not in running)
+    yield from ((named, _append_demotion_and_wait) for named in voters[:-1])
+    yield from ((named, _append_demotion) for named in voters[-1:])
+    yield from ((named, _append_removal) for named in running[:-1])
+    yield running[-1], _append_removal_and_wait
+
+
+def _observe_first(draft: Draft, running: Sequence[NamedServer]) -> bool:
+    """A single server needs no step for that, unless it is a leader that must stop, and start again for its clients."""
+    topology = draft.health.topology
+    if not any(facts.cons.value for facts in topology.members):
+        return False
+    leaders = [named.id for named in running if named.part == "leader" and named.id is not None]
+    return len(running) > 1 or any(why_may_stall(topology, draft.members, leader) for leader in leaders)
 
 
 def append_demotion(draft: Draft, named: NamedServer, server: Server) -> Refusal | None:
@@ -254,7 +282,9 @@ def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after:
         overrides=set(draft.options.overrides),
         name=named.name,
     )
-    removed = ", ".join(step.host or f"server {step.server}" for step in draft.steps if step.kind is StepKind.RETIRE)
+    only_demoted = {leaver.server.id for leaver in draft.leavers} & draft.members.ids
+    leaving = [step for step in draft.steps if step.kind in LEAVING and step.server not in only_demoted]
+    removed = ", ".join(dict.fromkeys(step.host or f"server {step.server}" for step in leaving))
     if not removed:
         return reasons
     return [
@@ -267,17 +297,36 @@ def _host_of(draft: Draft, named: NamedServer) -> str:
     return named.name if draft.inventory.host(named.name) else ""
 
 
+def _append_demotion(draft: Draft, named: NamedServer, server: Server) -> None:
+    """For a voter that a later step removes."""
+    leaver = Leaver(_host_of(draft, named), server, up=True)
+    hands_over = named.part == "leader" and not _plan_election(draft, leaver, is_removed=False)
+    observer = server.with_role(Role.OBSERVER)
+    kind = StepKind.HAND_OVER if hands_over else StepKind.DEMOTE
+    _append_reconfig(draft, kind, leaver, observer, draft.members.with_server(observer))
+
+
+def _append_demotion_and_wait(draft: Draft, named: NamedServer, server: Server) -> None:
+    _append_demotion(draft, named, server)
+    draft.settle()
+
+
 def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
     keeps_running = is_out_of_reach(draft.health.topology.member(server.id))
-    leaver = Leaver(_host_of(draft, named), server, up=named.up, keeps_running=keeps_running)
+    former_line = draft.live.get(server.id) or server
+    leaver = Leaver(_host_of(draft, named), former_line, up=named.up, keeps_running=keeps_running)
     without_it = draft.members.without(server.id)
-    if named.part == "leader" and not _plan_election(draft, leaver, is_removed=True):
+    if named.part == "leader" and server.votes and not _plan_election(draft, leaver, is_removed=True):
         observer = server.with_role(Role.OBSERVER)
         _append_reconfig(draft, StepKind.HAND_OVER, leaver, observer, draft.members.with_server(observer))
     _append_reconfig(draft, StepKind.REMOVE, leaver, server, without_it)
     _append_retirement(draft, leaver)
+
+
+def _append_removal_and_wait(draft: Draft, named: NamedServer, server: Server) -> None:
+    _append_removal(draft, named, server)
     # the removal of a member that is down moves no client, and leaves the same voters in sync
-    if leaver.up:
+    if named.up:
         draft.settle()
 
 

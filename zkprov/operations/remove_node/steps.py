@@ -18,11 +18,12 @@ from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary, UndoCause
-from zkprov.engine.journal.event_kinds import Acting, Draining
+from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.client_moves import move_clients
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
@@ -30,11 +31,11 @@ from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import (
     PLAN_AGAIN,
     agreement_text,
-    await_reconfig,
     check_one_quorum,
     live_of,
     members_changed,
     send_reconfig,
+    send_removal,
 )
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.host import Host
@@ -49,20 +50,15 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, STATUS, Suggestion, Suggestions, manual_step, only_if
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
-from zkprov.model.text.durations import short_duration
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
+from zkprov.operations.remove_node.clients import TRIES, finish_interrupted_try, move_clients_of
 from zkprov.operations.remove_node.election import Election, start_observer
-from zkprov.operations.remove_node.plan import describe_sessions
-from zkprov.operations.remove_node.undo import start_again, undo_leaver
+from zkprov.operations.remove_node.undo import earlier_demotions, start_again, undo_demotions, undo_leaver
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import LEAVING, StepKind
-from zkprov.system.waiting import Deadline
 
-TRIES = 3
-"""Attempts at a reconfig that had no effect. The answer is usually lost if a leader is removed."""
-DRAIN_POLL_S = 1.0
 DISK_POLL_S = 1.0
 
 
@@ -93,7 +89,9 @@ def _forget_newcomer(run: ActiveRun, health: Health, server_id: int) -> None:
 
 
 def remove(run: ActiveRun, step: Step) -> str:
-    """Remove the server from the configuration. Returns once all members have the new one in memory and on disk."""
+    """Move the server's clients away, and remove it. Returns once all members have that configuration in memory and on disk."""
+    if run.is_resumed_at(step):
+        finish_interrupted_try(run, step)
     _reconfigure(run, step)
     health = _await_removal(run, step)
     run.forget_server_state()
@@ -106,6 +104,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
     samples = run.plan.options.samples
     election = Election(run, step)
     tries = 0
+    may_have_clients = step.kind is StepKind.REMOVE
     while True:
         health = run.gates.wait_until_passed(samples=samples, also=ReadinessGate(run, step))
         samples = 1
@@ -118,6 +117,11 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         becomes_observer = present.votes and (_leads(health, step) or step.server in step.after.ids)
         after = live.with_server(observer) if becomes_observer else live.without(step.server)
         _check_rules(run, health, live, after, present)
+        had_clients = may_have_clients and move_clients_of(run, step, demote=hand_over)
+        may_have_clients = False
+        if had_clients:
+            deadline = time_limit(run).deadline
+            continue
         elects = election.is_needed(health)
         if elects:
             election.prepare()
@@ -138,7 +142,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         elif becomes_observer:
             send_reconfig(run, step, observer, live)
         else:
-            _send_removal(run, step, live)
+            send_removal(run, step, live)
 
 
 def _leads(health: Health, step: Step) -> bool:
@@ -156,13 +160,6 @@ def _line_to_change(run: ActiveRun, step: Step, live: Members) -> Server | None:
     if not live.same_list(step.before) and not live.same_list(after_hand_over):
         raise members_changed(step, live)
     return present
-
-
-def _send_removal(run: ActiveRun, step: Step, live: Members) -> None:
-    request = f"reconfig leaving {step.server} from config {live.version_hex}"
-    run.events.emit(Acting(what=request, from_config=live.version_hex))
-    outcome = run.reconfigurer.leave(step.server, live)
-    await_reconfig(run, step, outcome)
 
 
 def _await_removal(run: ActiveRun, step: Step) -> Health:
@@ -255,12 +252,14 @@ def _retire_on_host(run: ActiveRun, host: Host, topology: Topology, entry: Retir
     if not was_checked and (why := why_not_its_disk(disk, leaver.server, left=True)):
         return _leave_foreign_disk(leaver, why, facts)
 
+    if leaver.server.id not in run.plan.base.ids and facts is not None and facts.serving:
+        # an earlier run has removed it, so no step of this one has asked its clients
+        move_clients(run, [leaver.host], close=None)
     take_fence(run, host, step)
-    clients_left = _drain(run, leaver) if facts is not None and facts.serving else ""
     disk_after_stop = _stop_for_good(run, host, step)
     last_config = _config_on(disk_after_stop) or _config_on(disk) or entry.last_list
     folder = _move_data_aside(run, host, step, msgspec.structs.replace(entry, last_list=last_config))
-    return f"stopped and disabled{clients_left}; its data was moved to {folder}"
+    return f"stopped and disabled; its data was moved to {folder}"
 
 
 def _wait_for_disk(run: ActiveRun, host: Host) -> ServerFacts:
@@ -397,27 +396,9 @@ def _host_of(run: ActiveRun, leaver: Leaver, facts: ServerFacts | None) -> Host 
     return host
 
 
-def _drain(run: ActiveRun, leaver: Leaver) -> str:
-    """Wait until the server has no clients, for at most `drain_s` seconds. Returns how many are left, in words."""
-    drain_s = run.plan.options.drain_s
-    deadline = Deadline(drain_s, run.clock)
-    while True:
-        sessions = run.ensemble.survey([leaver.host]).servers[0].cons.value
-        if sessions is None:
-            return "; number of its clients unknown"
-        if not sessions:
-            return ""
-
-        left_s = deadline.left_s
-        if left_s <= 0:
-            return f"; {describe_sessions(len(sessions))} still open after {short_duration(drain_s)}"
-        run.events.emit(Draining(clients=len(sessions), left_s=round(left_s, 1), of_s=drain_s))
-        run.raise_if_interrupted()
-        run.pause(min(left_s, DRAIN_POLL_S))
-
-
 STEPS = {
     StepKind.HAND_OVER: StepHandler(hand_over, undo_leaver),
+    StepKind.DEMOTE: StepHandler(hand_over, undo_leaver),
     StepKind.REMOVE: StepHandler(remove, undo_leaver),
     StepKind.RETIRE: StepHandler(retire, undo_leaver),
 }
@@ -443,6 +424,11 @@ class RemoveHandler(Handler):
         clean_up = manual_step(f"remove {names} from {inventory.path}, or add-node --all-missing adds it again")
         return Summary(next=(*switch_off, clean_up))
 
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+        if cause is UndoCause.ABORT:
+            finish_interrupted_try(run, step)
+        return undo_demotions(run, step, cause, undone=super().undo(run, step, cause))
+
     def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
         with contextlib.suppress(ZkprovError, GateFailed):
             if step.server in run.plan.stopped_leaders and step.server in run.ledger.live().ids:
@@ -451,6 +437,10 @@ class RemoveHandler(Handler):
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         name = server_name(run.plan, step.server)
+        if earlier_demotions(run.plan, step):
+            with contextlib.suppress(ZkprovError):
+                if step.server in (live := run.ledger.live()).ids:
+                    return f"members {live}"
         if step.kind in LEAVING:
             with contextlib.suppress(ZkprovError):
                 live = run.ledger.live()

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
 from zkprov.operations.remove_node.election import as_restart
 from zkprov.operations.restart.undo import restart_as_before
+from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
 
 
 def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
@@ -24,6 +28,34 @@ def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     if present.role is planned.role:
         return NOTHING_CHANGED
     return give_vote_back(run, step, live, planned) if cause is UndoCause.ABORT else None
+
+
+def earlier_demotions(plan: Plan, step: Step) -> list[Step]:
+    """The steps that have taken the votes of servers which are yet to be removed, unless `undo_leaver` covers them in `step`."""
+    waiting = plan.only_removed & step.before.ids
+    if step.kind is not StepKind.SETTLE:
+        waiting -= {step.server}
+    earlier = plan.steps_before(step.number)
+    return [
+        other for other in earlier if other.kind in (StepKind.DEMOTE, StepKind.HAND_OVER) and other.server in waiting
+    ]
+
+
+def undo_demotions(run: ActiveRun, step: Step, cause: UndoCause, undone: str | None) -> str | None:
+    """Gives these votes back too, if the operator aborts the run. `undone`: what the undo of `step` itself has returned."""
+    demotions = earlier_demotions(run.plan, step)
+    if not demotions:
+        return undone
+    if cause is not UndoCause.ABORT:
+        return None
+
+    results = {step.server: undone}
+    for demotion in reversed(demotions):
+        # the run's record stays at `step`
+        results[demotion.server] = undo_leaver(run, msgspec.structs.replace(demotion, number=step.number), cause)
+    if results[step.server] is None:
+        return None
+    return "; ".join(text for text in results.values() if text and text != NOTHING_CHANGED) or NOTHING_CHANGED
 
 
 def start_again(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:

@@ -64,7 +64,8 @@ class SyncDraft(Draft):
         plan = super().as_plan(kind)
         has_backup = len(plan.steps) > len(self.steps)
         parts = _after_new_first_step(self.parts) if has_backup else tuple(self.parts)
-        return msgspec.structs.replace(plan, format=SASL_FORMAT if switches_sasl(plan) else PARTS_FORMAT, parts=parts)
+        least_format = SASL_FORMAT if switches_sasl(plan) else PARTS_FORMAT
+        return msgspec.structs.replace(plan, format=max(plan.format, least_format), parts=parts)
 
 
 def _after_new_first_step(parts: list[Part]) -> tuple[Part, ...]:

@@ -8,6 +8,7 @@ import msgspec
 
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.dependents.complete import gaps_in, member_names, nothing_registered
+from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.verdict import GateResult, Verdict, listed
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.survey.client_look import ClientSurvey
@@ -34,7 +35,7 @@ def stops_servers(plan: Plan) -> bool:
 def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -> Plan:
     """The plan with `watched`, `waits` and `unchecked`. `unchecked`: further lines for that."""
     return msgspec.structs.replace(
-        plan,
+        plan.with_notes(*_note_on_tries(plan, clients)),
         watched=tuple(_watched(clients)),
         waits=tuple(_waits(plan, clients)),
         unchecked=(
@@ -44,6 +45,21 @@ def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -
             *unchecked_clients(plan, clients),
         ),
     )
+
+
+def _removed_with_clients(plan: Plan, clients: ClientSurvey) -> set[str]:
+    removed = {step.host for step in plan.steps if step.kind is StepKind.RETIRE}
+    return removed & {connection.server for connection in clients.sessions.values()}
+
+
+def _note_on_tries(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
+    names = _removed_with_clients(plan, clients)
+    members = names & {step.host for step in plan.steps if step.kind is StepKind.REMOVE}
+    result = "is cut off" if STRANDED_CLIENTS in plan.options.accepted else "stops the run"
+    if members:
+        yield f"the clients of {listed(sorted(members))} must reconnect first; one that knows no server that stays {result}"
+    if others := names - members:
+        yield f"the clients of {listed(sorted(others))} cannot be tried, as it is no member; one that does not leave {result}"
 
 
 def _watched(clients: ClientSurvey) -> Iterator[str]:
@@ -60,8 +76,8 @@ def _watched(clients: ClientSurvey) -> Iterator[str]:
 
 def _waits(plan: Plan, clients: ClientSurvey) -> Iterator[Wait]:
     limit_s = plan.options.step_timeout_s
-    if plan.options.drain_s and any(step.kind is StepKind.RETIRE for step in plan.steps):
-        yield Wait(plan.options.drain_s, "before a removed server stops", "for its clients to leave")
+    if _removed_with_clients(plan, clients):
+        yield Wait(max(limit_s, plan.options.drain_s), "before a server is removed", "for its clients to move")
     if stops_servers(plan) and clients.has_hidden_members:
         length_s = min(limit_s, clients.expiry_s(clients.longest_session_s))
         reason = f"until lost sessions of {_hidden_systems(clients)} have expired (by maxSessionTimeout)"
@@ -88,9 +104,11 @@ def unlisted_clients(plan: Plan, unlisted: Mapping[str, str]) -> Iterator[str]:
     """What a run of `plan` cannot find out about the servers in `unlisted` (name → why its sessions are unknown)."""
     if not stops_servers(plan):
         return
+    removed = {step.host for step in plan.steps if step.kind is StepKind.RETIRE}
     for why in dict.fromkeys(unlisted.values()):
-        servers = listed(name for name, other in unlisted.items() if other == why)
-        yield f"whether the clients on {servers} reconnect: {why}"
+        servers = [name for name, other in unlisted.items() if other == why]
+        question = "know a server that stays" if removed.intersection(servers) else "reconnect"
+        yield f"whether the clients on {listed(servers)} {question}: {why}"
 
 
 def unchecked_clients(plan: Plan, clients: ClientSurvey) -> Iterator[str]:

@@ -1,0 +1,114 @@
+"""Finds the clients that know no server which stays, by where their sessions appear.
+
+zkprov cannot read the connect string of a client. So a server closes its connections, and each client shows what it
+knows: it appears on another server, or it comes back. A client that picks at random may come back by chance, so only
+several returns in a row count.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Mapping, Set
+from typing import NamedTuple
+
+import msgspec
+
+from zkprov.model.survey.client_look import ClientSurvey, Connected
+
+STRANDED_CLIENTS = "stranded-clients"
+"""The word with which an operator gives such clients up."""
+RECONNECT_S = 5.0
+"""Clients need up to 2 s to reconnect (measured for Java's and kazoo). After this long, a new session may replace one."""
+FALSE_ALARMS = 0.002
+"""How likely it may be that a client which picks any member at random comes back in every try."""
+MOST_RETURNS = 10
+
+Sessions = Mapping[int, Connected]
+
+
+def returns_needed(leaving: int, staying: int) -> int:
+    """How many tries in a row must move no client before the others count as stranded."""
+    chance = leaving / (leaving + max(staying, 1))
+    return min(MOST_RETURNS, math.ceil(math.log(FALSE_ALARMS, chance)))
+
+
+class Sighting(NamedTuple):
+    """What the readings have shown of one session. Times are by the monotonic clock."""
+
+    connection: Connected
+    """The last one."""
+    servers: frozenset[str]
+    """All on which it has been."""
+    first_s: float
+    last_s: float
+
+
+class Whereabouts(msgspec.Struct, frozen=True):
+    """The sessions of all readings of a run, without those that have certainly ended."""
+
+    sightings: Mapping[int, Sighting] = {}
+    reading: ClientSurvey = ClientSurvey()
+    """The last one."""
+    read_at: float = -math.inf
+
+    def after(self, reading: ClientSurvey, now: float) -> Whereabouts:
+        sightings = {
+            session: sighting
+            for session, sighting in self.sightings.items()
+            if session in reading.sessions or now < sighting.last_s + reading.expiry_s(sighting.connection.timeout_s)
+        }
+        for session, connection in reading.sessions.items():
+            earlier = sightings.get(session, Sighting(connection, frozenset(), now, now))
+            sightings[session] = Sighting(connection, earlier.servers | {connection.server}, earlier.first_s, now)
+        return Whereabouts(sightings, reading, now)
+
+    def without(self, sessions: Set[int]) -> Whereabouts:
+        sightings = {session: sighting for session, sighting in self.sightings.items() if session not in sessions}
+        return msgspec.structs.replace(self, sightings=sightings)
+
+    def in_doubt(self, leaving: Set[str], staying: Set[str]) -> dict[int, Connected]:
+        """The sessions that were last seen on one of `leaving`, and never on one of `staying`. Some may be on no server now."""
+        return {
+            session: sighting.connection
+            for session, sighting in self.sightings.items()
+            if sighting.connection.server in leaving and not sighting.servers & staying
+        }
+
+    def away(self, sessions: Sessions) -> set[int]:
+        """Those of `sessions` that are on no server now, and have not expired yet."""
+        return (sessions.keys() & self.sightings.keys()) - self.reading.sessions.keys()
+
+    def are_replaced(self, sessions: Set[int]) -> bool:
+        """Whether the host of each of these sessions has opened another one since, as after a restart of its client."""
+        newest_s: dict[tuple[str, float], float] = {}
+        for sighting in self.sightings.values():
+            kind = sighting.connection.kind
+            newest_s[kind] = max(sighting.first_s, newest_s.get(kind, -math.inf))
+        away = (self.sightings[session] for session in sessions)
+        return all(newest_s[sighting.connection.kind] > sighting.last_s for sighting in away)
+
+
+class Try(NamedTuple):
+    """One try to move `sessions` from the servers `leaving` to those of `staying`. `began_at`: their last reading before it."""
+
+    sessions: Sessions
+    leaving: Set[str]
+    staying: Set[str]
+    began_at: float
+
+    def not_moved(self, whereabouts: Whereabouts, serving: Set[str]) -> dict[int, Connected]:
+        """The clients that came back, also with a new session, and those that could not because their server is down.
+
+        `whereabouts`: after the try, without the sessions that are still away. `serving`: those of `leaving` that serve.
+        """
+        in_doubt = whereabouts.in_doubt(self.leaving, self.staying)
+        returned = {session: connection for session, connection in in_doubt.items() if session in self.sessions}
+        ended = {session: was for session, was in self.sessions.items() if session not in whereabouts.sightings}
+        new = {session: seen for session, seen in whereabouts.sightings.items() if seen.first_s > self.began_at}
+
+        unaccounted = Counter(was.kind for was in ended.values())
+        unaccounted -= Counter(seen.connection.kind for session, seen in new.items() if session not in in_doubt)
+        renewed = {session: in_doubt[session] for session in new.keys() & in_doubt.keys()}
+        cut_off = {session: was for session, was in ended.items() if was.server not in serving}
+        return returned | {session: its for session, its in (renewed | cut_off).items() if its.kind in unaccounted}

@@ -1,0 +1,152 @@
+"""Moves the clients off servers that go for good, and stops the run if a client knows no other server."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from typing import TYPE_CHECKING
+
+from zkprov.checks.dependents.client_names import name_clients
+from zkprov.checks.dependents.stranded_clients import RECONNECT_S, STRANDED_CLIENTS, Sessions, Try, returns_needed
+from zkprov.checks.verdict import listed
+from zkprov.engine.journal.event_kinds import Draining
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.model.errors import InterruptedRun
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.plan.rules.brokers import connect_string
+from zkprov.system.waiting import Deadline
+
+if TYPE_CHECKING:
+    from zkprov.engine.run.active_run import ActiveRun
+
+POLL_S = 0.3
+DRAIN_POLL_S = 1.0
+WAYS_ON = (
+    Suggestion("zkprov resume", "tries again"),
+    Suggestion(f"zkprov resume --accept {STRANDED_CLIENTS}", "cuts them off"),
+    Suggestion("zkprov abort", "ends the change"),
+)
+
+Close = Callable[[Sequence[str]], None]
+"""Makes these servers close their client connections. Returns once they serve again, or will not."""
+
+
+def move_clients(run: ActiveRun, servers: Collection[str], close: Close | None) -> int:
+    """Returns how many sessions were in doubt at first; with 0, it has only read them. `close`: None if that is impossible.
+
+    Raises `InterruptedRun` if clients stay, unless the operator gives them up.
+    """
+    move = _Move(run, servers)
+    in_doubt = move.read_sessions()
+    if not in_doubt:
+        return 0
+
+    stranded = move.await_reconnects(in_doubt)
+    if close is not None:
+        stranded = move.try_while_clients_leave(stranded, close)
+    stranded = move.drain(stranded)
+    if stranded:
+        move.stop_or_give_up(stranded)
+    return len(in_doubt)
+
+
+class _Move:
+    def __init__(self, run: ActiveRun, servers: Collection[str]) -> None:
+        plan = run.whole_plan
+        self._run = run
+        self._clients = run.clients
+        self._leaving = frozenset(servers)
+        self._staying = frozenset(map(plan.name_of, plan.final.ids)) - self._leaving
+        self._serving = self._leaving
+        self._tries = 0
+        self._drain_end = Deadline(plan.options.drain_s, run.clock)
+
+    def read_sessions(self) -> Sessions:
+        """The sessions that may be stranded."""
+        self._read()
+        return self._clients.whereabouts.in_doubt(self._leaving, self._staying)
+
+    def _read(self) -> None:
+        """Raises `InterruptedRun` if a server that would list its sessions keeps failing to."""
+        for _ in self._run.polls(timeout_s=self._run.step_limit_s, every_s=POLL_S):
+            reading = self._clients.read()
+            silent = self._leaving & reading.unanswered
+            if not silent or STRANDED_CLIENTS in self._run.plan.options.accepted:
+                return
+        name = min(silent)
+        raise InterruptedRun(f"cannot list the clients of {name} ({reading.unlisted[name]})", remedy=WAYS_ON)
+
+    def try_while_clients_leave(self, sessions: Sessions, close: Close) -> Sessions:
+        """Returns the sessions that came back so often that it was no chance."""
+        needed = returns_needed(len(self._leaving), len(self._staying))
+        fewest = len(sessions)
+        returns = 0
+        while sessions and returns < needed and _servers_of(sessions) <= self._serving:
+            close(sorted(_servers_of(sessions)))
+            self._tries += 1
+            sessions = self.await_reconnects(sessions, is_read=False)
+            returns = 0 if len(sessions) < fewest else returns + 1
+            fewest = min(fewest, len(sessions))
+        return sessions
+
+    def await_reconnects(self, sessions: Sessions, *, is_read: bool = True) -> Sessions:
+        """Waits until each session is on a server, or has ended. Returns the clients that have not moved.
+
+        `is_read`: whether the last reading is still true
+        """
+        run = self._run
+        clients = self._clients
+        attempt = Try(sessions, self._leaving, self._staying, clients.whereabouts.read_at)
+        limit = time_limit(run)
+        meter = run.meters.start(f"waiting for the clients of {listed(sorted(self._leaving))}", limit_s=limit.seconds)
+        replaceable = Deadline(RECONNECT_S, run.clock)
+        while True:
+            if not is_read:
+                self._look()
+            is_read = False
+            away = clients.whereabouts.away(sessions)
+            if not away or limit.is_over or (replaceable.is_over and clients.whereabouts.are_replaced(away)):
+                clients.whereabouts = clients.whereabouts.without(away)
+                return attempt.not_moved(clients.whereabouts, self._serving)
+            meter.report("waiting for clients to reconnect")
+            run.raise_if_interrupted()
+            run.pause(POLL_S)
+
+    def _look(self) -> None:
+        """Surveys first, because a reading leaves out the servers that the last survey has found silent."""
+        members = self._run.gates.survey_and_judge().topology.survey.servers
+        self._serving = self._leaving & {facts.name for facts in members if facts.serving}
+        self._read()
+
+    def drain(self, sessions: Sessions) -> Sessions:
+        """Gives the clients what is left of `--drain`, in which their operator may move them."""
+        run = self._run
+        while sessions and (left_s := self._drain_end.left_s) > 0:
+            run.events.emit(Draining(clients=len(sessions), left_s=round(left_s, 1), of_s=run.plan.options.drain_s))
+            run.raise_if_interrupted()
+            run.pause(min(left_s, DRAIN_POLL_S))
+            sessions = self.await_reconnects(sessions, is_read=False)
+        return sessions
+
+    def stop_or_give_up(self, sessions: Sessions) -> None:
+        run = self._run
+        servers = listed(sorted(self._leaving))
+        names = name_clients(self._clients.whereabouts.reading, sessions)
+        if STRANDED_CLIENTS in run.plan.options.accepted:
+            self._clients.give_up(sessions.keys(), f"clients of {servers} are cut off, as accepted: {'; '.join(names)}")
+            return
+
+        self._clients.evidence += [*names, self._why_stranded(sessions)]
+        connect = connect_string(run.whole_plan, run.ensemble.inventory.hosts)
+        advice = manual_step(f"give them this connect string, with their chroot: {connect}")
+        raise InterruptedRun(f"clients of {servers} did not move to a server that stays", remedy=(advice, *WAYS_ON))
+
+    def _why_stranded(self, sessions: Sessions) -> str:
+        if down := _servers_of(sessions) - self._serving:
+            return f"they may know only {listed(sorted(down))}, which does not serve"
+        if not self._tries:
+            return "zkprov cannot close their connections, to see whether they know another server"
+        return f"their connections were closed {self._tries} times, and they always came back"
+
+
+def _servers_of(sessions: Sessions) -> set[str]:
+    return {connection.server for connection in sessions.values()}

@@ -1,0 +1,136 @@
+"""Makes the clients of a server show that they know another one, before that server is removed.
+
+A server closes its client connections whenever its role changes, and serves again a moment later. So a voter becomes an
+observer. An observer leaves the configuration and joins it again at once, which changes no vote.
+
+A restart would show the same. But with much data it takes longer than a session lasts, and it would leave the stranded
+clients without a server if zkprov were killed meanwhile.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+
+import msgspec
+
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import failed_gate, listed
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.client_moves import move_clients
+from zkprov.engine.steps.intent import record_intent_and_confirm_survey
+from zkprov.engine.steps.reconfiguration import check_one_quorum, live_of, members_changed, send_reconfig, send_removal
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role
+from zkprov.model.suggestion import STATUS
+from zkprov.model.survey.facts import Mode, Survey
+from zkprov.plan.plan import Leaver
+from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
+
+TRIES = 3
+"""Attempts at a reconfig that had no effect. The answer is usually lost if a leader is removed."""
+
+Demote = Callable[[ActiveRun, Step], object]
+
+
+def move_clients_of(run: ActiveRun, step: Step, demote: Demote) -> int:
+    """Like `move_clients`, for the server that `step` removes. `demote`: runs a step that makes it an observer."""
+    facts = run.judged_survey.by_name(step.host)
+    is_down = not run.plan.leaver(step.server).up and (facts is None or not facts.serving)
+    if is_down or not step.host:
+        return 0
+    hosts = [leaver.host for leaver in _tried_in(run, step)]
+    return move_clients(run, hosts, partial(_close_connections, run, step, demote))
+
+
+def _tried_in(run: ActiveRun, step: Step) -> list[Leaver]:
+    """The step's server, and the observers that later steps remove. A client that moves to one of those is not safe yet."""
+    observers = step.before.ids - step.before.voters
+    later = observers & run.plan.only_removed
+    return [leaver for leaver in run.plan.leavers if leaver.server.id == step.server or leaver.server.id in later]
+
+
+def _all_observing(run: ActiveRun, step: Step) -> Members:
+    """The configuration between two tries."""
+    return step.before.with_server(run.plan.server(step.server).with_role(Role.OBSERVER))
+
+
+def _close_connections(run: ActiveRun, step: Step, demote: Demote, names: Sequence[str]) -> None:
+    observing = _all_observing(run, step)
+    observers = [leaver for leaver in _tried_in(run, step) if leaver.host in names]
+    if step.server in run.ledger.live().voters:
+        demote(run, msgspec.structs.replace(step, kind=StepKind.DEMOTE, after=observing))
+        observers = [leaver for leaver in observers if leaver.server.id != step.server]
+
+    hosts = [leaver.host for leaver in _tried_in(run, step)]
+    run.server_state = f"{listed(hosts)} {'is an observer' if len(hosts) == 1 else 'are observers'}"
+    for leaver in observers:
+        _take_out(run, _about(step, leaver), observing)
+        _put_in(run, _about(step, leaver), observing)
+    run.survey_until(partial(_have_returned, names, run.ledger.live()))
+
+
+def _about(step: Step, leaver: Leaver) -> Step:
+    return msgspec.structs.replace(step, server=leaver.server.id, host=leaver.host)
+
+
+def _take_out(run: ActiveRun, step: Step, observing: Members) -> None:
+    deadline = time_limit(run).deadline
+    while True:
+        health = run.gates.wait_until_passed()
+        live = live_of(health)
+        observer = live.get(step.server)
+        if observer is None or not live.same_list(observing):
+            raise members_changed(step, live)
+        check_one_quorum(health.topology, live, live.without(step.server), observer)
+        if record_intent_and_confirm_survey(run, step, deadline, health):
+            send_removal(run, step, live)
+            return
+
+
+def _put_in(run: ActiveRun, step: Step, observing: Members) -> None:
+    """Waits for no gate: a server cannot start while its own configuration lacks it."""
+    observer = run.plan.server(step.server).with_role(Role.OBSERVER)
+    for _ in range(TRIES):
+        live = run.ledger.live()
+        if step.server in live.ids:
+            return
+        if not live.same_list(observing.without(step.server)):
+            raise members_changed(step, live)
+        send_reconfig(run, msgspec.structs.replace(step, after=observing), observer, live)
+        run.flush_session(step)
+    summary = f"{step.host} is not an observer again after {TRIES} tries"
+    raise GateFailed(failed_gate(Gate.RECONFIG, summary, remedy=STATUS))
+
+
+def _have_returned(names: Sequence[str], live: Members, survey: Survey) -> bool:
+    """Whether each server that runs is an observer of `live`. Then it has closed its connections, and accepts new ones."""
+    running = [facts for facts in topology_of(survey).members if facts.name in names and facts.up]
+    return all(
+        facts.srvr.value is not None
+        and facts.srvr.value.mode is Mode.OBSERVER
+        and (facts.config.value is None or facts.config.value.version >= live.version)
+        for facts in running
+    )
+
+
+def finish_interrupted_try(run: ActiveRun, step: Step) -> None:
+    """Puts an observer back that an earlier attempt has taken out. The step's own server stays out if it has no clients."""
+    if step.kind is not StepKind.REMOVE:
+        return
+    run.flush_session(step)
+    live = run.ledger.live()
+    observing = _all_observing(run, step)
+    for leaver in _tried_in(run, step):
+        is_out = leaver.host and live.same_list(observing.without(leaver.server.id))
+        if is_out and (leaver.server.id != step.server or _has_clients(run, leaver)):
+            _put_in(run, _about(step, leaver), observing)
+            run.gates.drop_kept()
+
+
+def _has_clients(run: ActiveRun, leaver: Leaver) -> bool:
+    return leaver.up and bool(run.ensemble.survey([leaver.host]).servers[0].cons.value)

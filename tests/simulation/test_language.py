@@ -8,6 +8,7 @@ from tests.simulation.language import simulated_stage
 from tests.simulation.language.options import with_usual_options
 from tests.simulation.language.script import (
     FAULTS,
+    Application,
     Command,
     Fault,
     Operator,
@@ -19,6 +20,7 @@ from tests.simulation.language.script import (
     parse,
 )
 from tests.simulation.world.build import inventory_of
+from tests.simulation.world.clients import Kind
 
 
 def test_reads_the_set_up():
@@ -37,6 +39,15 @@ def test_reads_the_set_up():
         ("slow sync zk4 2m", Fault("slow sync", ("zk4",), 120)),
         ("mend", Fault("mend")),
         ("wait 16m", Wait(960)),
+        ("client app ends", Fault("client", application=Application("app"))),
+        (
+            "client app knows zk2, zk1 kind=curator count=5 timeout=6s",
+            Fault("client", ("zk2", "zk1"), application=Application("app", Kind.CURATOR, 5, 6)),
+        ),
+        (
+            "hook before-remove: client app knows zk4",
+            Fault("hook", hook="before-remove", effect=Fault("client", ("zk4",), application=Application("app"))),
+        ),
     ],
 )
 def test_reads_an_action(line, action):
@@ -55,7 +66,10 @@ def test_triggers_belong_to_the_command_above_them():
 
 @pytest.mark.parametrize(
     "line",
-    ["spare zk4", "kill", "explode zk1", "crash", "crash 2", "mend zk1", "wait long", "before step 1: kill", "zkprov"],
+    [
+        *("spare zk4", "kill", "explode zk1", "crash", "crash 2", "mend zk1", "wait long", "before step 1: kill"),
+        *("zkprov", "client app", "client app knows zk1 kind=go", "hook soon"),
+    ],
 )
 def test_a_wrong_line_is_quoted(line):
     with pytest.raises(ScriptError, match=f"^'{line}': "):

@@ -13,11 +13,13 @@ from tests.simulation.explore import truth
 from tests.simulation.explore.kept_writes import KeptWrites, acknowledged_on_disks
 from tests.simulation.explore.owed_writes import Copy, OwedWrites, readable_hosts
 from tests.simulation.explore.restored_data import RestoredData, chosen_part
+from tests.simulation.explore.served_clients import ServedClients, accepts_stranded, names_of
 from tests.simulation.explore.splits import SeenLeaders, is_proposal_wrong, right_servers
 from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
 from tests.simulation.outcome import CommandOutcome
+from tests.simulation.world.clients import Client
 from tests.simulation.world.machine import Data
 from tests.simulation.world.oracle import (
     has_lost_writes,
@@ -38,6 +40,8 @@ from zkprov.plan.step_kinds import StepKind
 FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list", "move back"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
 DAMAGED_FILES = frozenset({"lose myid", "outdate config"})
+HARMLESS = frozenset({"client", "hook", "absent", "present", "edit", "new port", "new setting", "quorum groups"})
+"""The words that are played as faults, but disturb no server."""
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
 REBUILDS = frozenset({"recover", "restore"})
@@ -74,6 +78,8 @@ class Promise(StrEnum):
     CLIENT_PORTS = "only some server lines have a client port"
     QUORUM_KEPT = "the quorum is lost"
     SPARE_KEPT = "no failure is tolerated any more"
+    CLIENTS_KEPT = "a client has lost its last server"
+    SESSIONS_KEPT = "a session expires without a fault"
     NO_FALSE_ALARM = "false alarm"
     TRUE_RESULT = "wrong result"
     NO_DEAD_END = "dead end"
@@ -138,6 +144,11 @@ class CheckedStage(SimulatedStage):
         self._kept_side: frozenset[int] = frozenset()
         self._kept_divergence = 0
         self._kept_writes = KeptWrites()
+        self._clients = ServedClients(self.world)
+        self._accepts_stranded = False
+        """Whether the operator has given up the clients that the present run strands."""
+        self._final: Members | None = None
+        """The members at the end of the last plan."""
         self._restored: RestoredData | None = None
         self._is_founding = setup.empty
         # only a static configuration and ZooKeeper 3.5 excuse an empty server that votes; R5 forbids it elsewhere
@@ -231,6 +242,7 @@ class CheckedStage(SimulatedStage):
     def wait(self, seconds: float) -> None:
         super().wait(seconds)
         self._check_writes()
+        self._check_sessions()
 
     def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         world = self.world
@@ -257,7 +269,9 @@ class CheckedStage(SimulatedStage):
         ends = tuple(world.acknowledged)
         if words[0] == "recover" and truth.has_unfinished_recovery(self.journals[operator]):
             on_disks = self._kept_writes.still_kept(on_disks)
+        with_member = self._clients.visible() - self._clients.without_member(config_before)
         outcome = super().run(words, operator, watcher)
+        self._final = outcome.plan.final if outcome.plan else self._final
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends, divergences)
             if outcome.name == "recover":
@@ -275,14 +289,35 @@ class CheckedStage(SimulatedStage):
         if (outcome.exit_code or not outcome.events) and not watcher.was_interrupted:
             self.faults_seen = len(self.faults)
         self._check_writes()
+        self._check_sessions()
         _check_split(outcome, right, watcher.leaders)
         was_alone = len(self.faults) == faults_before and self.commands == commands_before + 1
         # a fault or a second command may have changed the world since zkprov wrote its result
         if was_alone and not outcome.killed:
             self._check_result(outcome, operator, config_before, watcher.acts)
-            if was_well and not watcher.was_interrupted:
+            self._check_clients(outcome, with_member)
+            if was_well and not watcher.was_interrupted and not _names_stranded_clients(outcome):
                 _check_no_false_alarm(outcome)
         return outcome
+
+    @property
+    def _may_strand_clients(self) -> bool:
+        """A repair chooses its members by their data. With `--same-host`, the server returns."""
+        is_repair = bool(self._purpose) and self._purpose[0] in REPAIRS
+        return self._accepts_stranded or is_repair or "--same-host" in self._purpose
+
+    def _check_clients(self, outcome: CommandOutcome, with_member: set[Client]) -> None:
+        """For a command without a fault. `with_member`: the clients that knew a working member when it began."""
+        left_outside = with_member & self._clients.without_member(live_config(self.world))
+        if left_outside and not self._may_strand_clients:
+            raise Violation(Promise.CLIENTS_KEPT, f"{names_of(left_outside)} knows no member after {outcome.name}")
+        if _names_stranded_clients(outcome) and self._final and not self._clients.without_working_member(self._final):
+            raise Violation(Promise.NO_FALSE_ALARM, "each client knows a server that stays")
+
+    def _check_sessions(self) -> None:
+        expired = self._clients.expired_beside_server()
+        if expired and all(fault.verb in HARMLESS for fault in self.faults):
+            raise Violation(Promise.SESSIONS_KEPT, names_of(expired))
 
     def _is_dead_to_zkprov(self, name: str) -> bool:
         """Whether the operator has confirmed the host as dead, and it does not answer zkprov."""
@@ -302,6 +337,7 @@ class CheckedStage(SimulatedStage):
         self._violation = Violation(Promise.NO_DEAD_END, "the command does not end")
 
     def note_purpose(self, words: Sequence[str]) -> None:
+        self._accepts_stranded = accepts_stranded(words) or (self._accepts_stranded and words[0] in ("resume", "abort"))
         if words[0] not in ("resume", "abort"):
             is_founding_sync = words[0] in ("sync", "apply") and self._is_being_founded
             is_continued = words[0] == "recover" and any(map(truth.has_unfinished_recovery, self.journals.values()))
@@ -375,6 +411,7 @@ class CheckedStage(SimulatedStage):
         if self.world.is_at_rest and self.world.surveys > self._surveys_at_fault:
             self._owed_writes.note_act(self._hosts_to_respect())
         self.newcomers.note(founders=not truth.has_ledger(self.world))
+        self._clients.before_act()
         self._before = self._now()
 
     def after_act(self, act: str) -> bool:
@@ -387,6 +424,9 @@ class CheckedStage(SimulatedStage):
             self._note_first_server(act.removeprefix("start "), purpose)
         if self._violation is None and (promise := self._broken_by(act, purpose, before, after)):
             self._violation = Violation(promise, f"after {act}")
+        stranded = self._clients.stranded_by_act()
+        if self._violation is None and stranded and not self._may_strand_clients:
+            self._violation = Violation(Promise.CLIENTS_KEPT, f"{names_of(stranded)} after {act}")
         return self._violation is None
 
     def _broken_by(self, act: str, purpose: str, before: Moment, after: Moment) -> Promise | None:
@@ -536,6 +576,11 @@ class CheckedStage(SimulatedStage):
         # zkprov has no address for a host that the inventory lacks
         held = [name for name in held if name not in world.unlisted]
         _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
+
+
+def _names_stranded_clients(outcome: CommandOutcome) -> bool:
+    """Whether the command has failed, and offers to give clients up."""
+    return bool(outcome.exit_code) and accepts_stranded(outcome.commands)
 
 
 def _has_mixed_lines(config: Members | None) -> bool:

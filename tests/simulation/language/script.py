@@ -41,7 +41,8 @@ Applications with client sessions (`world/clients.py`; not on real servers). Eac
     client app knows zk1 kind=curator          it follows the configuration; `kind=random` is behind a load balancer
     client app knows zk1 count=50 timeout=6s   50 sessions with that timeout
     client app ends                            it closes its sessions
-    hook before-remove                         the operator has this hook; `at before hook …: client …` gives it an effect
+    hook before-remove                         the operator has this hook, which only takes time
+    hook before-remove: client app knows zk4   the hook does that each time it runs
 Answers that zkprov does not get, until `mend` (`world/withholding.py` lists the questions and their groups):
     withhold disk of zk1 lost                  each time; the other ways are `late` and `failing`
     withhold host of zk1, zk2 failing #1       only the first answer to each question
@@ -147,6 +148,7 @@ FAULTS = {
     "ignore detach": "SERVERS",
     "ignore erase": "SERVERS",
     "new setting": "",
+    "quorum groups": "",
     "repair": "",
 }
 """Verb → its arguments. `world/faults.py` and `world/edits.py` say what each does."""
@@ -186,6 +188,8 @@ class Application:
 
 @dataclass(frozen=True)
 class Fault:
+    """`hook`: the name of a hook that the operator has from now on. `effect`: what that hook does."""
+
     verb: str
     servers: tuple[str, ...] = ()
     seconds: float = 0.0
@@ -193,6 +197,7 @@ class Fault:
     withholding: Withholding | None = None
     application: Application | None = None
     hook: str = ""
+    effect: Fault | None = None
 
 
 @dataclass(frozen=True)
@@ -359,8 +364,8 @@ def _action(text: str, operator: Operator) -> Action:
         return Wait(_seconds(rest))
     if first == "client":
         return _client(rest)
-    if first == "hook" and re.fullmatch(r"(before|after)-[a-z]+", rest):
-        return Fault("hook", hook=rest)
+    if found := re.fullmatch(r"hook ((?:before|after)-[a-z]+)(?:: client (.+))?", text):
+        return Fault("hook", hook=found[1], effect=_client(found[2]) if found[2] else None)
     if first in tuple(Operator):
         return _command(rest, Operator(first))
     for verb in FAULTS:

@@ -81,6 +81,7 @@ ON_WORLD = {
     "lose answer": faults.lose_answer,
     "lose request": faults.lose_request,
     "new setting": faults.new_setting,
+    "quorum groups": faults.quorum_groups,
     "repair": faults.repair,
 }
 
@@ -125,11 +126,12 @@ class SimulatedStage:
         self.points: list[str] = []
         self._saved_plan = b""
         self._backups: dict[str, faults.DiskImage] = {}
+        self._hook_effects: dict[str, Fault | None] = {}
 
     def copy(self) -> SimulatedStage:
         """A stage with the same world and journals, without what a subclass adds."""
         copied = SimulatedStage.__new__(SimulatedStage)
-        own = ("world", "journals", "points", "_variables", "_saved_plan", "_backups")
+        own = ("world", "journals", "points", "_variables", "_saved_plan", "_backups", "_hook_effects")
         vars(copied).update(deepcopy({name: getattr(self, name) for name in own}))
         return copied
 
@@ -142,6 +144,8 @@ class SimulatedStage:
         process = Process(self.world)
         command = SimulatedCommand(process, self.journals[operator], words)
         command.readers.append(lambda event: listener.on_event(event, command))
+        if self._hook_effects:
+            process.watchers.append(self._let_hook_act)
         process.watchers.append(lambda point: listener.on_point(point, command))
         for seconds in listener.times:
             command.after(seconds, partial(listener.on_time, seconds, command))
@@ -149,6 +153,12 @@ class SimulatedStage:
             outcome = command.run()
         self.points = process.points
         return outcome
+
+    def _let_hook_act(self, point: str) -> None:
+        """What a hook does is part of the run, so a subclass does not see it as a fault."""
+        for name, effect in self._hook_effects.items():
+            if effect is not None and point.startswith(f"after hook {name} "):
+                SimulatedStage.cause(self, effect)
 
     def _run_with_plan_file(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         """The file is on disk only while the command runs."""
@@ -171,6 +181,7 @@ class SimulatedStage:
             self._run_application(fault.application, machines)
         elif fault.hook:
             self.world.hooks.add(fault.hook)
+            self._hook_effects[fault.hook] = fault.effect
         elif fault.verb == "template":
             self._edit_template(dict(fault.variables))
         elif fault.verb in ON_ALL_MACHINES:

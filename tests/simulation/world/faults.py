@@ -357,6 +357,19 @@ def _reconfig(world: World, joining: str | None, leaving: str | None) -> None:
         world.reconfig(leader, joining, leaving, None, ANY_CONFIG)
 
 
+def quorum_groups(world: World) -> None:
+    """No fault: the operator deals all hosts to three quorum groups, in the inventory and in the configuration."""
+    (leader,) = world.leaders
+    groups: dict[int, list[str]] = {}
+    for number, machine in enumerate(world.machines.values()):
+        group = number % 3 + 1
+        machine.host = replace(machine.host, quorum_group=group)
+        if machine.host.id in leader.config.voters:
+            groups.setdefault(group, []).append(str(machine.host.id))
+    lines = (*leader.config.lines, *(f"group.{group}={':'.join(ids)}" for group, ids in groups.items()))
+    world.reconfig(leader, None, None, ",".join(lines), ANY_CONFIG)
+
+
 def new_port(world: World, machine: Machine) -> None:
     """No fault: the operator gives the host another quorum port in the inventory."""
     machine.host = replace(machine.host, quorum_port=machine.host.quorum_port + 1)

@@ -40,14 +40,16 @@ class JavaSessions:
 
 @contextmanager
 def java_sessions(connect_string: str, count: int, folder: Path, timeout_s: float = 30) -> Iterator[JavaSessions]:
-    """The sessions, once they are connected. `folder` gets the class."""
+    """The sessions, once they are connected. `folder` gets the class and the log."""
     jars = classpath_of("zookeeper-client-3.9.3", [CLIENT])
     if not (folder / "JavaSessions.class").exists():
         compile_java(Path(__file__).with_name("JavaSessions.java"), jars, folder)
-    (folder / "logback.xml").write_text('<configuration><root level="OFF"/></configuration>')
     command = [java(), *SMALL_JVM, "-Xss256k", "-cp", f"{folder}:{jars}", "JavaSessions"]
     command += [connect_string, str(count), str(round(timeout_s * 1000))]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+    with (
+        (folder / "sessions.log").open("a") as log,
+        subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True) as process,
+    ):
         try:
             sessions = JavaSessions(process, count)
             assert sessions.settled().connected == count

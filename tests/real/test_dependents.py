@@ -72,12 +72,13 @@ def test_a_broker_that_knows_only_the_removed_server_stops_the_run(make_lab, tmp
     try:
         zkprov = Zkprov(lab, tmp_path / "run")
         done = zkprov("remove-node", "zk4", *QUICK, "--drain", "0", "--events", str(tmp_path / "events"))
-        done.expect(7, "kafka at /kafka: k2:9092 (/brokers/ids/2)", "was on zk4")
-        assert "must still be stopped" not in done.out + done.err
+        done.expect(7, "clients of zk4 did not move", "kafka at /kafka (k2:9092)")
+        assert brokers[1].client.exists("/brokers/ids/2")
         assert "watching" in {event["kind"] for event in events_in(tmp_path / "events")}
         declared = [{"preset": "kafka", "chroot": "/kafka", "members": ["k1:9092", "k2:9092"]}]
         inventory = edited_inventory(lab, tmp_path / "named.yml", everywhere={"zkprov_dependents": declared})
         named = zkprov.with_inventory(inventory)
+        brokers[1].client.stop()
         assert "k2:9092 is not registered" in named("check").expect(4).out
         brokers.append(Broker(2, *lab.founders[:3]))
         named("check").expect(0)
@@ -162,8 +163,9 @@ def test_sessions_distinguish_a_lost_client_from_one_that_has_ended(make_lab, tm
 
     lost = KazooClient(str(second.client), timeout=3)
     lost.start(patient(15))
+    lost.set_hosts(str(lab.host(9).client))
     try:
-        done = zkprov("remove-node", second.name, *QUICK[:-1], "60", "--drain", "0", "--output", "json").expect(0)
+        done = zkprov("restart", "--only", second.name, *QUICK[:-1], "60", "--output", "json").expect(0)
     finally:
         lost.stop()
     [warning] = json.loads(done.out)["result"]["warnings"]

@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Mapping, Set
+from collections.abc import Iterable, Mapping, Set
 from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.server_reports import uptime_s
 from zkprov.model.survey.client_look import ClientSurvey, Connected
+from zkprov.model.survey.facts import ServerFacts
 
 STRANDED_CLIENTS = "stranded-clients"
 """The word with which an operator gives such clients up."""
@@ -33,6 +35,12 @@ def returns_needed(leaving: int, staying: int) -> int:
     return min(MOST_RETURNS, math.ceil(math.log(FALSE_ALARMS, chance)))
 
 
+def left_to_reconnect_s(servers: Iterable[ServerFacts]) -> float:
+    """How long clients may still be on their way back to servers that have only just begun to serve again."""
+    uptimes = [uptime for facts in servers if (uptime := uptime_s(facts)) is not None]
+    return max(0.0, RECONNECT_S - min(uptimes, default=RECONNECT_S))
+
+
 class Sighting(NamedTuple):
     """What the readings have shown of one session. Times are by the monotonic clock."""
 
@@ -42,6 +50,8 @@ class Sighting(NamedTuple):
     """All on which it has been."""
     first_s: float
     last_s: float
+    missed_s: float = math.inf
+    """The first reading since the last one that has it. The session may have been connected until just before that."""
 
 
 class Whereabouts(msgspec.Struct, frozen=True):
@@ -53,13 +63,14 @@ class Whereabouts(msgspec.Struct, frozen=True):
     read_at: float = -math.inf
 
     def after(self, reading: ClientSurvey, now: float) -> Whereabouts:
-        sightings = {
-            session: sighting
-            for session, sighting in self.sightings.items()
-            if session in reading.sessions or now < sighting.last_s + reading.expiry_s(sighting.connection.timeout_s)
-        }
+        sightings = {}
+        for session in self.sightings.keys() - reading.sessions.keys():
+            sighting = self.sightings[session]
+            missed_s = min(sighting.missed_s, now)
+            if now < missed_s + reading.expiry_s(sighting.connection.timeout_s):
+                sightings[session] = sighting._replace(missed_s=missed_s)
         for session, connection in reading.sessions.items():
-            earlier = sightings.get(session, Sighting(connection, frozenset(), now, now))
+            earlier = self.sightings.get(session, Sighting(connection, frozenset(), now, now))
             sightings[session] = Sighting(connection, earlier.servers | {connection.server}, earlier.first_s, now)
         return Whereabouts(sightings, reading, now)
 

@@ -26,7 +26,7 @@ from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.text.durations import short_duration
-from zkprov.plan.summary.watching import unchecked_clients, unlisted_clients
+from zkprov.plan.summary.watching import running_leavers, unchecked_clients, unlisted_clients
 
 if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun
@@ -73,7 +73,7 @@ class ClientWatch:
         """
         self.systems = tuple(systems)
         self._unchecked = list(gaps)
-        if not systems:
+        if not systems and not running_leavers(self._run.whole_plan):
             return
         self._accept(self._read_again().now)
         for dependent, state in self.accepted.systems:

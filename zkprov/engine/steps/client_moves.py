@@ -137,7 +137,7 @@ class _Move:
 
         self._clients.evidence += [*names, self._why_stranded(sessions)]
         connect = connect_string(run.whole_plan, run.ensemble.inventory.hosts)
-        advice = manual_step(f"give them this connect string, with their chroot: {connect}")
+        advice = manual_step(f"restart them with this connect string, and their chroot: {connect}")
         raise InterruptedRun(f"clients of {servers} did not move to a server that stays", remedy=(advice, *WAYS_ON))
 
     def _why_stranded(self, sessions: Sessions) -> str:

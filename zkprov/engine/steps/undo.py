@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from zkprov.checks.changes.stop_or_remove import current_blockers
+from zkprov.checks.changes.stop_or_remove import current_blockers, voters_in_sync
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Condition, Health
@@ -47,8 +47,10 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -
         raise signal_error(remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))
 
     run.record_head(step.number)  # after this write, the outcome of the reconfig is final
-    votes_again = run.ledger.live().get(step.server) == planned
-    return f"{step.host} votes again" if votes_again else None
+    if run.ledger.live().get(step.server) == planned:
+        return f"{step.host} votes again"
+    run.report_not_undone(f"{step.host} does not get its vote back: {outcome.why}")
+    return None
 
 
 def _why_no_vote(plan: Plan, step: Step, health: Health, live: Members, voter: Server) -> str:
@@ -83,10 +85,17 @@ def _await_stable(run: ActiveRun, step: Step) -> Health:
         backlog.see(health.topology.survey)
         if is_down or health.condition is Condition.UNSAFE or limit.is_over:
             return health
-        if has_caught_up and not current_blockers(health):
+        if has_caught_up and not current_blockers(health) and _running_voters_are_in_sync(health):
             return health
         trigger_new_digest(run.ensemble, health)
         run.pause(limit.pause_s(POLL_S))
+
+
+def _running_voters_are_in_sync(health: Health) -> bool:
+    """One that has just got its vote back connects to the leader again, and a further vote may need it for the quorum."""
+    topology = health.topology
+    running = {topology.member_id(facts) for facts in topology.members if facts.up}
+    return running & topology.live_voters <= voters_in_sync(health)
 
 
 def planned_server_in_config(plan: Plan, live: Members, server_id: int) -> Server | None:

@@ -119,7 +119,7 @@ def _have_returned(names: Sequence[str], live: Members, survey: Survey) -> bool:
 
 
 def finish_interrupted_try(run: ActiveRun, step: Step) -> None:
-    """Puts an observer back that an earlier attempt has taken out. The step's own server stays out if it has no clients."""
+    """Puts an observer back that an earlier attempt has taken out. Without clients, the step's own server stays out."""
     if step.kind is not StepKind.REMOVE:
         return
     run.flush_session(step)
@@ -127,10 +127,11 @@ def finish_interrupted_try(run: ActiveRun, step: Step) -> None:
     observing = _all_observing(run, step)
     for leaver in _tried_in(run, step):
         is_out = leaver.host and live.same_list(observing.without(leaver.server.id))
-        if is_out and (leaver.server.id != step.server or _has_clients(run, leaver)):
+        if is_out and (leaver.server.id != step.server or _have_clients(run, step)):
             _put_in(run, _about(step, leaver), observing)
             run.gates.drop_kept()
 
 
-def _has_clients(run: ActiveRun, leaver: Leaver) -> bool:
-    return leaver.up and bool(run.ensemble.survey([leaver.host]).servers[0].cons.value)
+def _have_clients(run: ActiveRun, step: Step) -> bool:
+    names = [leaver.host for leaver in _tried_in(run, step) if leaver.up]
+    return bool(names) and any(facts.cons.value for facts in run.ensemble.survey(names).servers)

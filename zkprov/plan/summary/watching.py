@@ -32,6 +32,11 @@ def stops_servers(plan: Plan) -> bool:
     return any(step.kind in STOPPING for step in plan.steps)
 
 
+def running_leavers(plan: Plan) -> set[str]:
+    """The hosts of the servers that the plan removes, and that served when it was made."""
+    return {leaver.host for leaver in plan.leavers if leaver.up and leaver.server.id in plan.only_removed}
+
+
 def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -> Plan:
     """The plan with `watched`, `waits` and `unchecked`. `unchecked`: further lines for that."""
     return msgspec.structs.replace(
@@ -48,8 +53,7 @@ def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -
 
 
 def _removed_with_clients(plan: Plan, clients: ClientSurvey) -> set[str]:
-    removed = {step.host for step in plan.steps if step.kind is StepKind.RETIRE}
-    return removed & {connection.server for connection in clients.sessions.values()}
+    return running_leavers(plan) & {connection.server for connection in clients.sessions.values()}
 
 
 def _note_on_tries(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
@@ -104,10 +108,9 @@ def unlisted_clients(plan: Plan, unlisted: Mapping[str, str]) -> Iterator[str]:
     """What a run of `plan` cannot find out about the servers in `unlisted` (name → why its sessions are unknown)."""
     if not stops_servers(plan):
         return
-    removed = {step.host for step in plan.steps if step.kind is StepKind.RETIRE}
     for why in dict.fromkeys(unlisted.values()):
         servers = [name for name, other in unlisted.items() if other == why]
-        question = "know a server that stays" if removed.intersection(servers) else "reconnect"
+        question = "know a server that stays" if running_leavers(plan).intersection(servers) else "reconnect"
         yield f"whether the clients on {listed(servers)} {question}: {why}"
 
 

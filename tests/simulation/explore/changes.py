@@ -6,16 +6,20 @@ from typing import NamedTuple
 
 
 class Change(NamedTuple):
-    """`before`: the lines of a scenario up to `command`. `servers`: those that faults hit; the others behave like them."""
+    """`before`: the lines of a scenario up to `command`. `servers`: those that faults hit; the others behave like them.
+
+    `exit_code`: of the command without a fault
+    """
 
     name: str
     before: tuple[str, ...]
     command: str
     servers: tuple[str, ...]
+    exit_code: int = 0
 
 
-def _change(name: str, before: str, command: str, servers: str) -> Change:
-    return Change(name, tuple(before.split("; ")), command, tuple(servers.split()))
+def _change(name: str, before: str, command: str, servers: str, exit_code: int = 0) -> Change:
+    return Change(name, tuple(before.split("; ")), command, tuple(servers.split()), exit_code)
 
 
 _ON_OWN_LAYOUT = (
@@ -98,6 +102,18 @@ _ON_OWN_LAYOUT = (
         "zk1 zk2 zk3",
     ),
 )
+_MOVE = "adopted 3; spare zk4, zk5, zk6; absent zk1, zk2, zk3; client app knows zk1, zk2, zk3 count=3"
+_STOPPED = 7
+_WITH_CLIENTS = (
+    _change("clients-move", "healthy 4; client app knows zk1, zk2, zk4 count=3", "remove zk1", "zk1 zk2 zk4"),
+    _change("clients-stay", "healthy 5; client app knows zk1", "remove zk1", "zk1 zk2 zk5", _STOPPED),
+    _change("clients-of-leader", "healthy 4; client app knows zk4", "remove zk4", "zk1 zk3 zk4", _STOPPED),
+    _change("clients-of-observer", "healthy 3 observers 1; client app knows zk4", "remove zk4", "zk1 zk3 zk4", _STOPPED),
+    _change("clients-of-two", "healthy 5; client app knows zk2, zk1", "remove zk1 zk2", "zk1 zk2 zk5", _STOPPED),
+    _change("clients-replace", "adopted 3; spare zk4; client app knows zk1", "replace zk1 zk4", "zk1 zk3 zk4", _STOPPED),
+    _change("clients-sync", f"{_MOVE}; hook before-remove: client app knows zk4, zk5, zk6", "sync", "zk1 zk3 zk4"),
+    _change("clients-sync-stay", _MOVE, "sync", "zk1 zk3 zk4", _STOPPED),
+)
 _ON_OTHER_LAYOUTS = {
     "adopted": ("add", "remove-dead", "replace", "replace-disk", "restart", "start", "sync-dead", "recover", "restore"),
     "static": ("replace-disk", "replace-data", "restart", "start", "upgrade"),
@@ -109,9 +125,10 @@ def _on_layout(change: Change, layout: str) -> Change:
     return change._replace(name=f"{change.name}-{layout}", before=(first.replace("healthy", layout), *rest))
 
 
-CHANGES = _ON_OWN_LAYOUT + tuple(
+_ON_EACH_LAYOUT = _ON_OWN_LAYOUT + tuple(
     _on_layout(change, layout)
     for layout, names in _ON_OTHER_LAYOUTS.items()
     for change in _ON_OWN_LAYOUT
     if change.name in names
 )
+CHANGES = _ON_EACH_LAYOUT + _WITH_CLIENTS

@@ -60,7 +60,8 @@ def numbered(points: Sequence[str]) -> list[str]:
 def points_of(change: Change) -> tuple[str, ...]:
     """The points of the change without a fault."""
     played = play_checked((*change.before, change.command))
-    assert played.violation is None and played.player.outcomes[-1].exit_code == 0, played.player.stage.outcomes[-1]
+    last = played.player.stage.outcomes[-1]
+    assert played.violation is None and last.exit_code == change.exit_code, last
     return tuple(numbered(played.player.stage.points))
 
 

@@ -49,6 +49,7 @@ class _Drawing:
         self._observers = names[voters : voters + observers]
         self._spares = names[voters + observers :]
         self._release = random.choice(RELEASES)
+        self._moved: list[str] = []
 
     def pair(self) -> Pair:
         first = tuple(self._first_inventory())
@@ -64,7 +65,14 @@ class _Drawing:
         if staying and self._happens(0.08):
             mistake, line = self._mistake(staying)
             return Pair(first, (*edits, line), command, mistake)
-        return Pair(first, tuple(edits), command)
+        return Pair(first, (*self._clients(leavers), *edits), command)
+
+    def _clients(self, leavers: list[str]) -> Iterator[str]:
+        """Each application begins on a member, and knows a server that stays where it is. So none may stop the sync."""
+        unmoved = [name for name in (*self._members, *self._spares) if name not in (*leavers, *self._moved)]
+        for name in self._members if unmoved and self._happens(0.5) else ():
+            kind = self._random.choice(("java", "curator"))
+            yield f"client on-{name} knows {', '.join((name, *leavers, self._random.choice(unmoved)))} kind={kind}"
 
     def _happens(self, chance: float) -> bool:
         return self._random.random() < chance
@@ -115,7 +123,8 @@ class _Drawing:
             yield f"edit {name} role={'observer' if name in observers else 'participant'}"
 
     def _addresses(self, staying: list[str]) -> Iterator[str]:
-        for name in self._some(staying, weights=(7, 2, 1)):
+        self._moved = self._some(staying, weights=(7, 2, 1))
+        for name in self._moved:
             yield self._random.choice(MOVES).format(name)
             yield "wait 20s"
 

@@ -24,6 +24,11 @@ ON_MEMBERS = (
     "replace {member} --same-host",
 )
 WITH_SPARES = ("add {spare}", "add {spare} --wait", "add {spare} --role observer", "replace {member} {spare}")
+CLIENTS = (
+    "client one knows {member}",
+    "client two knows {member}, {any} count=3",
+    "client curator knows {member} kind=curator",
+)
 ACTS = ("reconfig", "write /zkprov/run", "journal advance")
 
 FAULTS = st.sampled_from((*(f"{fault} {{any}}" for fault in FAULTS_OF_A_SERVER), *OTHER_FAULTS))
@@ -80,6 +85,10 @@ class Sequences(RuleBasedStateMachine):
     @rule(fault=FAULTS, picks=PICKS)
     def cause(self, fault: str, picks: tuple[int, int]) -> None:
         self._play(picks, fault)
+
+    @rule(line=st.sampled_from(CLIENTS), picks=PICKS)
+    def start_client(self, line: str, picks: tuple[int, int]) -> None:
+        self._play(picks, line)
 
     @rule(line=st.sampled_from(("status", "wait 15s", "wait 16m", "repair", "follow all")))
     def look_wait_or_repair(self, line: str) -> None:

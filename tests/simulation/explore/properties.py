@@ -311,7 +311,7 @@ class CheckedStage(SimulatedStage):
         left_outside = with_member & self._clients.without_member(live_config(self.world))
         if left_outside and not self._may_strand_clients:
             raise Violation(Promise.CLIENTS_KEPT, f"{names_of(left_outside)} knows no member after {outcome.name}")
-        if _names_stranded_clients(outcome) and self._final and not self._clients.without_working_member(self._final):
+        if _names_stranded_clients(outcome) and self._final and self._clients.can_all_move(self._final):
             raise Violation(Promise.NO_FALSE_ALARM, "each client knows a server that stays")
 
     def _check_sessions(self) -> None:

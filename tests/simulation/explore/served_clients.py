@@ -61,10 +61,17 @@ class ServedClients:
         clients = self._world.clients.all
         return {client for client in clients if not any(self._is_member(at, config) for at in client.knows)}
 
-    def without_working_member(self, config: Members) -> set[Client]:
-        """The clients that cannot appear on a member of that configuration now."""
-        clients = self._world.clients.all
-        return {client for client in clients if not any(self._is_working_member(at, config) for at in client.knows)}
+    def can_all_move(self, config: Members) -> bool:
+        """Whether each client can be made to appear on a member of that configuration now.
+
+        No change of its role closes the connections of a server that is no member any more.
+        """
+        live = live_config(self._world)
+        return all(
+            any(self._is_working_member(at, config) for at in client.knows)
+            and (client.server is None or (live is not None and client.server.id in live.ids))
+            for client in self._world.clients.all
+        )
 
     def visible(self) -> set[Client]:
         """The clients that know a server on which zkprov could see them."""
@@ -77,8 +84,13 @@ class ServedClients:
         return [client for client in self._world.clients.all if client.expired and client not in self._without_server]
 
     def _servers_of(self, client: Client, config: Members | None) -> set[Machine]:
-        usable = (at for at in client.knows if self._world.server_at(at) or self._is_member(at, config))
+        usable = (at for at in client.knows if self._runs_at(at) or self._is_member(at, config))
         return {machine for at in usable if (machine := self._world.machine_at(at.host))}
+
+    def _runs_at(self, at: HostPort) -> bool:
+        """Whether a server listens there, or will once it has started."""
+        machine = self._world.machine_at(at.host)
+        return machine is not None and machine.server is not None and machine.server.client_port == at.port
 
     def _is_member(self, at: HostPort, config: Members | None) -> bool:
         """Whether a member of that configuration listens there while it runs."""

@@ -69,8 +69,7 @@ def _close_connections(run: ActiveRun, step: Step, demote: Demote, names: Sequen
     hosts = [leaver.host for leaver in _tried_in(run, step)]
     run.server_state = f"{listed(hosts)} {'is an observer' if len(hosts) == 1 else 'are observers'}"
     for leaver in observers:
-        _take_out(run, _about(step, leaver), observing)
-        _put_in(run, _about(step, leaver), observing)
+        _leave_and_join(run, _about(step, leaver), observing)
     run.survey_until(partial(_have_returned, names, run.ledger.live()))
 
 
@@ -78,7 +77,7 @@ def _about(step: Step, leaver: Leaver) -> Step:
     return msgspec.structs.replace(step, server=leaver.server.id, host=leaver.host)
 
 
-def _take_out(run: ActiveRun, step: Step, observing: Members) -> None:
+def _leave_and_join(run: ActiveRun, step: Step, observing: Members) -> None:
     deadline = time_limit(run).deadline
     while True:
         health = run.gates.wait_until_passed()
@@ -88,8 +87,11 @@ def _take_out(run: ActiveRun, step: Step, observing: Members) -> None:
             raise members_changed(step, live)
         check_one_quorum(health.topology, live, live.without(step.server), observer)
         if record_intent_and_confirm_survey(run, step, deadline, health):
-            send_removal(run, step, live)
-            return
+            break
+    try:
+        send_removal(run, step, live)
+    finally:
+        _put_in(run, step, observing)  # also after a signal
 
 
 def _put_in(run: ActiveRun, step: Step, observing: Members) -> None:

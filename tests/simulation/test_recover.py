@@ -213,3 +213,11 @@ def test_the_plan_names_newer_data_that_an_earlier_recovery_has_saved() -> None:
     assert restore in scene.play(f"zkprov recover {lost} --dry-run").text
     assert scene.play(restore).exit_code == 0, scene.last
     assert scene["zk1"].data.last.contains(last_write)
+
+
+def test_a_recovery_says_in_its_plan_and_at_its_end_that_clients_must_restart() -> None:
+    scene = Scene("healthy 5", "power off zk3, zk4, zk5", "wait 15s")
+    assert "then restart all clients" in scene.play(f"{RECOVER} --dry-run").text
+    _, after_first_server = scene.play(RECOVER).text.split("is rebuilt")
+    at_once, _, at_the_end = after_first_server.partition("Done")
+    assert "restart all clients" in at_once and "restart all clients" in at_the_end

@@ -115,6 +115,7 @@ def show_copies(recovery: Recovery, *, is_begun: bool) -> None:
 
 def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *, wait: bool) -> None:
     """Print the steps up to the start of the first server, those that add the others, and the proof."""
+    from zkprov.operations.rebuild.additions import RESTART_CLIENTS
     from zkprov.operations.rebuild.joins import joins_of
 
     steps = list(first_steps)
@@ -130,6 +131,7 @@ def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *
     for line in unit_notes(recovery.hosts, ensemble.inventory):
         say(f"  {line}")
     say("  nothing is deleted; each added server is a newcomer (R2)")
+    say(f"  then {RESTART_CLIENTS}")
     say(f"  {recovery.proof}")
     sys.stdout.flush()
 

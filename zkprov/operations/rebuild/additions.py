@@ -39,7 +39,7 @@ from zkprov.plan.run_state import OPEN_STATES, State
 CONTINUES_S = 24 * 3600
 """After this time, the same command is taken for a new one."""
 HEAL = Suggestion("zkprov heal --plan", "compares the sides and shows the repair")
-RESTART_CLIENTS = "restart all clients: they remember sessions and data from before the restore"
+RESTART_CLIENTS = "restart all clients: they may remember sessions and data that are gone"
 
 
 class Rebuilt(msgspec.Struct, frozen=True):
@@ -126,7 +126,7 @@ def add_members(
         raise Unsafe(f"rebuilt, but not safe: {health.headline}", place=recovery.ensemble, remedy=HEAL)
     if result is not None and joins.later:
         result = _with_later_voters(runner, result, joins.later, health.topology.survey)
-    if result is not None and recovery.restore:
+    if result is not None:
         result = msgspec.structs.replace(result, next=(*result.next, RESTART_CLIENTS))
     return result
 

@@ -25,6 +25,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.backup.copy_progress import copy_progress
+from zkprov.operations.rebuild.additions import RESTART_CLIENTS
 from zkprov.operations.rebuild.first_server import FirstSession
 from zkprov.operations.rebuild.progress import describe_return, hosts_moved_aside, returned_servers, why_disk_changed
 from zkprov.operations.rebuild.run import RebuildRun
@@ -136,6 +137,7 @@ class FromDisk(RebuildRun):
             ledger.remove_member(retired.id)
         ledger.clear_retired(self.recovery.founder.id)
         self.say(f"{self.recovery.ensemble} is rebuilt: members {live}, config {live.version_hex}")
+        self.say(RESTART_CLIENTS)
 
     def _retired(self) -> Iterator[Retired]:
         """The ledger's entries for all former voters except the first server."""

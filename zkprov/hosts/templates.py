@@ -24,7 +24,13 @@ from zkprov.model.config.starting import PURGE
 from zkprov.model.config.zoo_cfg import OF_VOTERS, RULES, why_not_settable
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, adopted_settings, may_be_adopted
+from zkprov.model.inventory.adopted_settings import (
+    ADMIN_ENABLED,
+    LISTEN_ON_ALL,
+    adopted_settings,
+    may_be_adopted,
+    whitelist_with_ruok,
+)
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import TooLarge
 from zkprov.model.release.release import Release
@@ -50,7 +56,10 @@ DEFAULTS = {
     "autopurge.snapRetainCount": "3",
     "autopurge.purgeInterval": "1",
 }
-"""Settings that `zkprov_settings` in the inventory can replace. Without the whitelist, a survey gets only `srvr`."""
+"""Settings that `zkprov_settings` in the inventory can replace. Without the whitelist, a survey gets only `srvr`.
+
+A new ensemble also allows `ruok`: see `whitelist_with_ruok`.
+"""
 _REQUIRED = ("initLimit", "syncLimit", "4lw.commands.whitelist")
 
 
@@ -70,13 +79,14 @@ def render_host(  # noqa: PLR0913 - optional inputs, by keyword
     the server's disk. A configuration on it stays (R10, R12): the new zoo.cfg gets its `dynamicConfigFile` line; or, if it is static, its
     server lines, `reconfigEnabled` and `standaloneEnabled`. `server_id`: used if the inventory has none.
     `peers`: the disks of the members. If adopted members keep all old snapshots and logs, so does a new server.
+    It also has their default whitelist.
 
     Raises `BadInput` for an invalid template, for values with line breaks, and for settings that a rule or another variable decides.
     """
     server = _own_server(host, members, server_id)
     _check_values(host)
     has_configuration = live is not None and live.start_config is not None and bool(live.start_config.members.servers)
-    variables = _variables(host, members, release, server, live if has_configuration else None)
+    variables = _variables(host, members, release, server, live if has_configuration else None, peers=peers)
     keeps_old_files = bool(peers) and all(_was_left_out(PURGE, host, disk) for disk in peers)
     if keeps_old_files and not has_configuration:
         for key in {PURGE, "autopurge.snapRetainCount"} - host.settings.keys():
@@ -122,8 +132,8 @@ def _check_values(host: InventoryHost) -> None:
             raise BadInput(f"zkprov_settings: {key} cannot be set ({why})", place=host.name, remedy="Remove it.")
 
 
-def _variables(
-    host: InventoryHost, members: Members, release: Release, server: Server, live: Disk | None
+def _variables(  # noqa: PLR0913 - the inputs of `render_host`
+    host: InventoryHost, members: Members, release: Release, server: Server, live: Disk | None, *, peers: Sequence[Disk]
 ) -> dict[str, Any]:
     """What the templates get. `live`: the server's disk, if it has a configuration."""
     rules = {key: value for key, value in RULES.items() if key != "db.autocreate"}
@@ -143,7 +153,7 @@ def _variables(
         "members": members,
         "release": release,
         "rules": rules,
-        "settings": _settings(host, release, live),
+        "settings": _settings(host, release, live, peers),
         "names_log_dir": host.data_log_dir != host.data_dir or not _was_left_out("dataLogDir", host, live),
         "client_settings": _client_settings(host, server, live),
         "dynamic_config_file": dynamic_file,
@@ -172,9 +182,10 @@ def _client_settings(host: InventoryHost, server: Server, live: Disk | None) -> 
     return settings
 
 
-def _settings(host: InventoryHost, release: Release, live: Disk | None) -> dict[str, str]:
+def _settings(host: InventoryHost, release: Release, live: Disk | None, peers: Sequence[Disk]) -> dict[str, str]:
     """Our defaults, overridden by the inventory, and by what an adopted server must keep."""
-    settings = dict(DEFAULTS)
+    models = peers if live is None else [live]
+    settings = DEFAULTS | whitelist_with_ruok([disk.settings for disk in models])
     if host.role is Role.PARTICIPANT:
         settings |= OF_VOTERS
     settings = {key: value for key, value in settings.items() if key in _REQUIRED or not _was_left_out(key, host, live)}

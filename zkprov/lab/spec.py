@@ -22,7 +22,7 @@ from zkprov.model.security.tls_mode import TlsMode
 DEFAULT_NAME = "lab"
 DEFAULT_SERVERS = 3
 DEFAULT_TICK_MS = 2000
-DEFAULT_WHITELIST = "srvr,mntr,conf,cons,isro"
+DEFAULT_WHITELIST = "srvr,mntr,conf,cons,isro,ruok"
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -399,3 +399,36 @@ def test_what_is_shown_hides_secrets() -> None:
 def test_by_default_the_admin_server_listens_on_the_host_itself():
     files = render_host(HOST, WISH, release=Release.parse("3.9.5"))
     assert "admin.serverAddress=127.0.0.1" in files["zoo.cfg"].splitlines()
+
+
+FORMER_WORDS = "srvr, mntr, conf, cons, isro"
+NEW_WORDS = f"{FORMER_WORDS}, ruok"
+
+
+def with_words(whitelist: str) -> Disk:
+    settings = {"4lw.commands.whitelist": whitelist, "dynamicConfigFile": "/etc/zookeeper/zoo.cfg.dynamic"}
+    return Disk(my_id=4, settings=settings, start_config=ConfigOnDisk(LIVE, "zoo.cfg.dynamic"))
+
+
+@pytest.mark.parametrize(
+    ("own", "of_members", "written"),
+    [
+        (None, [], NEW_WORDS),
+        (None, [NEW_WORDS], NEW_WORDS),
+        (None, [FORMER_WORDS, FORMER_WORDS], FORMER_WORDS),
+        (NEW_WORDS, [NEW_WORDS, FORMER_WORDS], NEW_WORDS),
+        (FORMER_WORDS, [NEW_WORDS], FORMER_WORDS),
+        ("ruok, stat", [], FORMER_WORDS),  # as a plan of 1.14 has shown it
+    ],
+)
+def test_only_a_new_ensemble_gets_ruok(own: str | None, of_members: list[str], written: str) -> None:
+    live = with_words(own) if own else None
+    files = render_host(HOST, WISH, release=NOW, live=live, peers=[with_words(words) for words in of_members])
+    assert parse_zoo_cfg(files["zoo.cfg"], "zoo.cfg").settings["4lw.commands.whitelist"] == written
+
+
+def test_the_manual_lists_each_line_of_a_new_zoo_cfg() -> None:
+    page = (Path(__file__).parents[3] / "docs/reference/settings.md").read_text()
+    files = render_host(InventoryHost("zk4", "zk4.example", id=4), WISH, release=NOW)
+    for key, value in parse_zoo_cfg(files["zoo.cfg"], "zoo.cfg").settings.items():
+        assert f"`{key}={value}`" in page or (value.startswith("/") and f"`{key}`" in page)

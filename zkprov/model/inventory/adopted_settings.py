@@ -22,6 +22,17 @@ def is_opened(whitelist: str, former: str) -> bool:
     return set(words_in(whitelist)) == {*words_in(former), *OPENED}
 
 
+def whitelist_with_ruok(present: Sequence[Mapping[str, str]]) -> dict[str, str]:
+    """The default whitelist of a new ensemble. Nothing if one of the `present` zoo.cfg has another, and would need a restart.
+
+    Solr's status page needs `ruok`.
+    """
+    whitelist = (*OPENED, "ruok")
+    if all(words_in(settings.get(WHITELIST, "")) == whitelist for settings in present):
+        return {WHITELIST: ", ".join(whitelist)}
+    return {}
+
+
 def adopted_whitelist(host: InventoryHost, present: Mapping[str, str]) -> dict[str, str]:
     """The whitelist in `present`, if an adoption has made it from the one in the inventory; otherwise nothing."""
     former = host.settings.get(WHITELIST)

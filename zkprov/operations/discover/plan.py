@@ -14,7 +14,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.disclosure import HIDDEN, public_value, without_passwords
-from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, adopted_settings
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, adopted_settings, whitelist_with_ruok
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost, variable_of
 from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import TlsMode
@@ -480,6 +480,7 @@ def _missing_commands(host: InventoryHost, member: Member) -> Iterator[WrongValu
 
 def _wrong_settings(host: InventoryHost, running: dict[str, str], usual: Mapping[str, str]) -> Iterator[WrongValue]:
     """The members' settings that a zoo.cfg from this inventory would not have."""
+    usual = {**usual, **whitelist_with_ruok([running])}
     written = {**usual, **host.posture_settings, **host.settings, **adopted_settings(host, running, [LISTEN_ON_ALL])}
     for key, value in running.items():
         is_kept = key in host.kept_settings and key not in written

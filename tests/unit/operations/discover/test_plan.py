@@ -354,6 +354,15 @@ def test_missing_settings_are_wrong_too() -> None:
     assert told == {("zkprov_settings: tickTime", "2000", "1000")}
 
 
+@pytest.mark.parametrize("words", ["srvr, mntr, conf, cons, isro", "srvr, mntr, conf, cons, isro, ruok"])
+def test_the_default_whitelist_of_any_zkprov_is_right(words: str) -> None:
+    def with_words(one: ServerSetup) -> ServerSetup:
+        return msgspec.structs.replace(one, settings={**one.settings, "4lw.commands.whitelist": words})
+
+    hosts = [(host, member) for (host, _), member in zip(inventory(), three(with_words), strict=True)]
+    assert wrong_values(hosts, LIVE, GivenAccess(), USUAL) == ()
+
+
 def test_a_link_to_the_configuration_is_right() -> None:
     hosts = inventory(config_dir="/etc/zookeeper/conf")
     linked = [

@@ -113,8 +113,6 @@ def test_every_fact_of_three_servers_is_read_and_they_agree(lab: Lab, client) ->
         assert server.srvr.value is not None and server.srvr.value.release == lab.release
     clients = [c.session for s in survey.servers for c in s.cons.value or ()]
     assert clients == [own], "the application's session, and none of ours"
-    hidden = take_survey(targets(lab), ensemble="t", own_sessions=[own])
-    assert [c for s in hidden.servers for c in s.cons.value or ()] == []
 
 
 def test_one_address_finds_all_servers_with_only_srvr_allowed(make_lab) -> None:

@@ -15,7 +15,6 @@ pytestmark = pytest.mark.real
 def test_a_waiting_run_is_not_reported_as_a_lost_client(make_lab: MakeLab, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0)
     options = (*QUICK, "--timeout", "10", "--lock-timeout", "3m")
-    # a run that is still planning has sessions like any client
     with client(*lab.founders, lab=lab) as session, session.Lock("/zkprov/lock", "her@there run 77"):
         runs = [Zkprov(lab, tmp_path / name).start("restart", name, *options) for name in ("zk1", "zk2", "zk3")]
         wait_for(lambda: all("waiting for the lock" in run.err for run in runs), 90, "all runs to wait")

@@ -22,8 +22,6 @@ from zkprov.model.survey.facts import Fact, Survey
 class FixedServers:
     """Each survey finds the same. Without `found`, a survey fails the test."""
 
-    own_session_ids = frozenset[str]()
-
     def __init__(self, found: Survey | None = None) -> None:
         self.found = found
 

@@ -91,7 +91,22 @@ def connect(  # noqa: PLR0913 - independent options, each with a default
             "with DigestAuthenticationProvider.enabled=false, use zkprov_sasl_super or zkprov_super_dn, and no password"
         )
         raise NotAllowed(problem, place=_listed(servers), remedy=remedy)
+    _mark_each_connection(client)
     return client
+
+
+def _mark_each_connection(client: KazooClient) -> None:
+    """Send a request now and after each reconnection, because an idle connection shows no xid.
+
+    Call it after the authentication: a server that demands one ends the session at an earlier request.
+    """
+
+    def mark(_state: object = None) -> None:
+        if client.connected:
+            client.exists_async("/")
+
+    client.add_listener(mark)
+    mark()
 
 
 def _silent_logger() -> logging.Logger:
@@ -104,6 +119,8 @@ def _silent_logger() -> logging.Logger:
 def _new_client(handler: KazooHandler, timeout_s: float) -> KazooClient:
     from kazoo.client import KazooClient
 
+    from zkprov.connect.kazoo_connection import OwnConnection
+
     client = KazooClient(
         hosts=handler.hosts,
         timeout=timeout_s,
@@ -112,6 +129,7 @@ def _new_client(handler: KazooHandler, timeout_s: float) -> KazooClient:
         logger=_silent_logger(),
         handler=handler,
     )
+    client._connection = OwnConnection(client, client._conn_retry.copy(), logger=_silent_logger())
     if debug_log.is_on():
         log_requests(client, handler)
     return client

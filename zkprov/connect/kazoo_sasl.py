@@ -9,10 +9,10 @@ import threading
 from typing import TYPE_CHECKING
 
 from kazoo.exceptions import AuthFailedError, ConnectionDropped
-from kazoo.protocol.connection import ConnectionHandler
 from kazoo.protocol.serialization import SASL
 
 from zkprov.connect.digest_md5 import NOT_KNOWN, Refused
+from zkprov.connect.kazoo_connection import OwnConnection
 from zkprov.connect.keyring import Credentials
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 
-class SaslConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no types
+class SaslConnection(OwnConnection):
     """`settled`: set when the first attempt has ended. `refused`: why that one failed, or empty."""
 
     def __init__(self, client: KazooClient, credentials: Credentials, logger: logging.Logger) -> None:

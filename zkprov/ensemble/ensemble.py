@@ -139,7 +139,6 @@ class Ensemble:
             targets=SurveyTargets(self.hosts, self.machines, self.tunnels),
             compose=ComposeHosts(self.hosts),
             ask=lambda questions: self.servers.survey(questions, self.timeout_s),
-            own_session_ids=lambda: self.clients.own_session_ids(),  # noqa: PLW0108 - `clients` is made later
         )
         surveys.dependents = self.inventory.dependents
         return surveys

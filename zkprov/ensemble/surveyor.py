@@ -32,13 +32,7 @@ MembersReader = Callable[[Survey], Members | None]
 class Surveys:
     """`ensemble.surveys`. A full survey asks every known address; the others ask only some hosts."""
 
-    def __init__(
-        self,
-        targets: SurveyTargets,
-        compose: ComposeHosts,
-        ask: Callable[[Questions], Survey],
-        own_session_ids: Callable[[], frozenset[str]],
-    ) -> None:
+    def __init__(self, targets: SurveyTargets, compose: ComposeHosts, ask: Callable[[Questions], Survey]) -> None:
         self.targets = targets
         self.compose = compose
         self.dependents: tuple[Dependent, ...] = ()
@@ -53,7 +47,6 @@ class Surveys:
         self._size: DataSize | None = None
         self._secrets: dict[str, Withheld] = {}
         self._ask = ask
-        self._own_session_ids = own_session_ids
 
     def take(
         self,
@@ -117,7 +110,6 @@ class Surveys:
             self.targets.ensemble_name,
             words=WORDS if clients else WORDS_WITHOUT_CLIENTS,
             discover=is_full,
-            own_sessions=self._own_session_ids(),
             dependents=self.dependents,
         )
 

@@ -21,10 +21,6 @@ class SurveysView(Protocol):
     def take_once(self, *, clients: bool = True) -> Survey: ...
 
 
-class ClientsView(Protocol):
-    def own_session_ids(self) -> frozenset[str]: ...
-
-
 class CredentialsView(Protocol):
     def for_changes(self) -> Keyring: ...
 
@@ -41,9 +37,6 @@ class EnsembleView(Protocol):
 
     @property
     def surveys(self) -> SurveysView: ...
-
-    @property
-    def clients(self) -> ClientsView: ...
 
     @property
     def credentials(self) -> CredentialsView: ...

@@ -16,6 +16,7 @@ from typing import Annotated, TypeVar
 import msgspec
 
 from zkprov.connect.dial import Dialer, QuestionFailed
+from zkprov.connect.own_xids import OWN_XIDS
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import unsigned
@@ -79,6 +80,8 @@ class ConnectionInfo(msgspec.Struct):
     remote_socket_address: str | None = None
     session_id: Long = 0
     session_timeout: int = 0
+    last_cxid: int = -1
+    last_operation: str = ""
 
 
 class ConnectionsAnswer(AdminAnswer):
@@ -169,7 +172,7 @@ def parse_monitor(body: bytes) -> Srvr:
 
 
 def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
-    """The connections that have a session, on the plain and the secure port. Raises `QuestionFailed`."""
+    """The sessions that are not zkprov's, on the plain and the secure port. Raises `QuestionFailed`."""
     answer = decode(body, ConnectionsAnswer)
     if answer.connections is None:
         raise _not_an_answer("connections", body)
@@ -177,13 +180,14 @@ def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
     for connection in (*answer.connections, *answer.secure_connections):
         # a client that is disconnecting has no address any more
         host, _, port = (connection.remote_socket_address or "").rpartition(":")
-        if not connection.session_id or not host:
+        if not connection.session_id or not host or connection.last_cxid in OWN_XIDS:
             continue
         try:
             at = HostPort(host.strip("[]").partition("%")[0], int(port))
         except ValueError:
             raise QuestionFailed(FactOutcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
-        sessions.append(ClientSession(at, f"{unsigned(connection.session_id):#x}", connection.session_timeout))
+        session = f"{unsigned(connection.session_id):#x}"
+        sessions.append(ClientSession(at, session, connection.session_timeout, connection.last_operation))
     return tuple(sessions)
 
 

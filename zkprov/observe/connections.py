@@ -15,7 +15,7 @@ COMMAND = "connections"
 
 
 async def list_sessions(held: Sessions, dialer: Dialer, server: ServerFacts) -> Fact[tuple[ClientSession, ...]]:
-    """The connections of a server that a survey has shown, with those of zkprov."""
+    """The connections of a server that a survey has shown. Those of zkprov are among them only while they are new."""
     fact: Fact[tuple[ClientSession, ...]] = Fact("cons")
     if server.admin is not None and server.zabstate.value is not None:
         async with held.admin(server.admin) as connection:

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from zkprov.connect.dial import Dialer, QuestionFailed, read_all
+from zkprov.connect.own_xids import OWN_XIDS
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.dynamic_config import parse_members
@@ -158,7 +159,7 @@ CONNECTION = re.compile(
 
 
 def parse_cons(text: str) -> tuple[ClientSession, ...]:
-    """All connections, also those without a session, such as four-letter words. Raises Incomplete or ValueError."""
+    """The connections, also those of four-letter words, but not zkprov's sessions. Raises Incomplete or ValueError."""
     if text[:1] not in ("", " ", "\r", "\n"):
         raise ValueError(f"not an answer to cons: {excerpt(text)}")
     connections: list[ClientSession] = []
@@ -175,7 +176,9 @@ def parse_cons(text: str) -> tuple[ClientSession, ...]:
         if session and not re.fullmatch(r"0x[0-9a-f]{1,16}", session):
             raise ValueError(f"not a session id: {excerpt(session)}")
         timeout = decimal(fields["to"]) if "to" in fields else 0
-        connections.append(ClientSession(HostPort(match["host"], int(match["port"])), session, timeout))
+        address = HostPort(match["host"], int(match["port"]))
+        if hexadecimal(fields.get("lcxid", "0x0")) not in OWN_XIDS:
+            connections.append(ClientSession(address, session, timeout, fields.get("lop", "")))
     # the list ends with an empty line
     if lines[-2:] not in (["", ""], ["\r", ""]):
         raise Incomplete("ends before the last line")

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import ssl
 import struct
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -20,6 +22,7 @@ from zkprov.connect.dial import Dialer, QuestionFailed, unanswered
 from zkprov.connect.digest_md5 import NOT_KNOWN, DigestMd5, Refused
 from zkprov.connect.keyring import NO_KEYS, Credentials, Keyring
 from zkprov.connect.logged_requests import request_text
+from zkprov.connect.own_xids import own_xid
 from zkprov.connect.threads import in_thread
 from zkprov.connect.tunnels import TunnelBroken
 from zkprov.debug_log import Exchange, Shown
@@ -90,8 +93,9 @@ class Session:
         self.is_logged_in = False
         """Whether the server has accepted a login by SASL."""
         self._timeout_s = timeout_s
-        self._xid = 0
-        self._waiting: dict[int, asyncio.Future[bytes]] = {}
+        self._xids = map(own_xid, itertools.count())
+        self._waiting: dict[int, list[asyncio.Future[bytes]]] = {}
+        """The unanswered requests by xid, also cancelled ones. Numbers repeat, and a server answers in order."""
         self._tasks: list[asyncio.Task[None]] = []
         self._opened = asyncio.Event()
         self._failure: Exception | None = None
@@ -102,6 +106,10 @@ class Session:
     @property
     def alive(self) -> bool:
         return self._writer is not None and self._failure is None
+
+    def when_ended(self, call: Callable[[], None]) -> None:
+        """Call it after `open`, on the same loop."""
+        self._tasks[0].add_done_callback(lambda _: call())
 
     def moved_to(self, at: HostPort, keyring: Keyring) -> Session:
         """This session on another server. Its `open` raises `QuestionFailed` with ABSENT if it has expired."""
@@ -243,9 +251,13 @@ class Session:
             self.needs_authentication = True
             self.was_closed = True
             self._fail(ZooKeeperError(header.err))
-        future = self._waiting.pop(header.xid, None)
-        if future is None or future.done():
-            return  # the answer to a ping, or to a request that was cancelled
+        if header.xid not in self._waiting:
+            return  # the answer to a ping
+        future, *later = self._waiting.pop(header.xid)
+        if later:
+            self._waiting[header.xid] = later
+        if future.done():
+            return  # the request was cancelled
         if header.err:
             future.set_exception(ZooKeeperError(header.err))
         else:
@@ -255,7 +267,7 @@ class Session:
         self._failure = self._failure or reason
         self._opened.set()
         self._ended.set()
-        for future in self._waiting.values():
+        for future in itertools.chain(*self._waiting.values()):
             if not future.done():
                 future.set_exception(self._failure)
         self._waiting.clear()
@@ -268,17 +280,14 @@ class Session:
 
     async def _exchange(self, request: Any, xid: int | None) -> bytes:
         if xid is None:
-            self._xid = self._xid % 0x7FFFFFFF + 1
-            xid = self._xid
+            xid = next(self._xids)
         future: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        self._waiting[xid] = future
         try:
             self._send(wire.int_int_struct.pack(xid, request.type) + bytes(request.serialize()))
+            self._waiting.setdefault(xid, []).append(future)
             return await future
         except ZooKeeperError as error:
             raise ZooKeeperError(error.code, getattr(request, "path", "")) from None
-        finally:
-            self._waiting.pop(xid, None)
 
     async def _ask(self, request: Any) -> Any:
         """The decoded reply, or None if there is no such znode."""
@@ -334,7 +343,7 @@ class Session:
         if self.alive:
             self.was_closed = True
             with contextlib.suppress(Exception):
-                self._send(wire.int_int_struct.pack(1, wire.Close.type))
+                self._send(wire.int_int_struct.pack(next(self._xids), wire.Close.type))
                 async with asyncio.timeout(CLOSE_S):
                     await self._ended.wait()
         self.cut()

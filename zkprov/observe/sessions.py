@@ -32,7 +32,9 @@ MAX_KEPT = 64
 CLOSED_AT_ONCE = 2
 """The stop of a server cuts two sessions: that of the surveys, and that of the canary."""
 MAX_UNCLOSED = 200
-"""How many sessions are remembered for `close_cut`. A watch never calls it, and may run for months."""
+"""How many sessions are remembered for `close_cut`. A watch may run for months."""
+CLOSING_PAUSES_S = (0.3, 0.3, 0.5, 1, 1, 2, 2, 3, 3, 3, 3, 3)
+"""Before each try to close a session that was cut. They outlast an election, after which its timeout begins again."""
 
 
 class Loop:
@@ -51,6 +53,11 @@ class Loop:
     @property
     def closed(self) -> bool:
         return self._loop.is_closed()
+
+    def start(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Run `work` in the background, unless the loop is closed. Any thread may call this."""
+        with contextlib.suppress(RuntimeError):
+            self._loop.call_soon_threadsafe(lambda: self._loop.create_task(work()))
 
     def run(self, work: Coroutine[Any, Any, T], timeout_s: float) -> T:
         """Run `work` on the loop and return its result. Raises TimeoutError after `timeout_s`."""
@@ -139,6 +146,7 @@ class Sessions:
         self.searches: dict[HostPort, LastSearch] = {}
         self._ids: set[str] = set()
         self._unclosed: list[Session] = []
+        self._closing = asyncio.Lock()
         self.own_expired = 0
         """How many of these sessions `close_cut` has found expired."""
         self._admin: dict[HostPort, AdminConnection] = {}
@@ -158,7 +166,7 @@ class Sessions:
 
     @property
     def own_ids(self) -> frozenset[str]:
-        """The ids (`0x…`) of all sessions that were ever opened here, to leave them out when clients are counted."""
+        """The ids (`0x…`) of all sessions that were opened here. A survey lists them before their first request."""
         return frozenset(self._ids)
 
     def id_at(self, at: HostPort) -> int | None:
@@ -240,7 +248,33 @@ class Sessions:
                 recent = self._unclosed[-MAX_UNCLOSED:]
                 self._unclosed = [earlier for earlier in recent if not earlier.was_closed]
                 self._unclosed.append(session)
+                session.when_ended(partial(self._close_soon, session))
         return session
+
+    def _close_soon(self, ended: Session) -> None:
+        """A watch or a waiting run may not ask again before the session expires, which another run would count."""
+        if not ended.was_closed and self._by_server:
+            self.loop.start(partial(self._close_anywhere, ended))
+
+    async def _close_anywhere(self, cut: Session) -> None:
+        """Tries one server after the other. A server that does not know the session may be of another ensemble."""
+        for attempt, pause_s in enumerate(CLOSING_PAUSES_S):
+            await asyncio.sleep(pause_s)
+            async with self._closing:
+                places = [at for at in self._by_server if at not in self.crowded]
+                if cut.was_closed or not places:
+                    return
+                places.sort(key=lambda at: (not self._by_server[at].alive, at == cut.at))
+                at = places[attempt % len(places)]
+                dialer = self.dialer(self._timeout_s / 4)
+                await dialer.fact(f"closing session@{at}", partial(self._close_through, at, cut, dialer))
+
+    async def _close_through(self, at: HostPort, cut: Session, dialer: Dialer) -> None:
+        """Raises `QuestionFailed`, with ABSENT if the server does not know the session."""
+        moved = cut.moved_to(at, self._keyring_for(at))
+        await moved.open(dialer)
+        cut.was_closed = True
+        await moved.close()
 
     async def close_cut(self, at: HostPort, dialer: Dialer) -> None:
         """Closes, through the server at `at`, each session that has lost its connection. Raises `QuestionFailed`.
@@ -249,20 +283,19 @@ class Sessions:
         """
 
         async def close(cut: Session) -> None:
-            moved = cut.moved_to(at, self._keyring_for(at))
             try:
-                await moved.open(dialer)
+                await self._close_through(at, cut, dialer)
             except QuestionFailed as reason:
                 if reason.outcome is not FactOutcome.ABSENT:
                     raise
                 self.own_expired += 1
-            await moved.close()
-            cut.was_closed = True
+                cut.was_closed = True
 
-        cuts = [session for session in self._unclosed if not session.alive and not session.was_closed]
-        at_once = 1 if at in self.crowded else CLOSED_AT_ONCE
-        for first in range(0, len(cuts), at_once):
-            await asyncio.gather(*map(close, cuts[first : first + at_once]))
+        async with self._closing:
+            cuts = [session for session in self._unclosed if not session.alive and not session.was_closed]
+            at_once = 1 if at in self.crowded else CLOSED_AT_ONCE
+            for first in range(0, len(cuts), at_once):
+                await asyncio.gather(*map(close, cuts[first : first + at_once]))
 
     async def open_separate(self, kind: type[S], at: HostPort, keyring: Keyring, timeout_s: float) -> S:
         """A session that is not kept here, on the loop of the caller, which closes it. It does not count as a client either.

@@ -37,7 +37,6 @@ def take_survey(  # noqa: PLR0913 - independent keyword options, each with a def
     want_sessions: bool = True,
     words: Collection[str] = WORDS,
     discover: bool = True,
-    own_sessions: Collection[str] = (),
     dependents: Sequence[Dependent] = (),
     clock: Callable[[], float] = time.time,
 ) -> Survey:
@@ -50,9 +49,8 @@ def take_survey(  # noqa: PLR0913 - independent keyword options, each with a def
     `disk_readings.py`; `began` and `took` are then those of the last round of questions.
 
     `sessions` are kept between surveys; without them, each survey opens and closes its own.
-    `words`: which of `mntr`, `conf` and `cons` to ask besides `srvr`. `own_sessions`: ids (`0x…`)
-    of other sessions of zkprov. The result of `cons` has only the sessions of clients, without
-    zkprov's own and without four-letter words.
+    `words`: which of `mntr`, `conf` and `cons` to ask besides `srvr`. The result of `cons` has only the sessions of
+    clients, without zkprov's own and without four-letter words.
     """
     session_timeout_s = min(10.0, max(4.0, 2 * timeout_s))
     holder = Sessions(timeout_s=session_timeout_s) if sessions is None else nullcontext(sessions)
@@ -64,7 +62,6 @@ def take_survey(  # noqa: PLR0913 - independent keyword options, each with a def
             want_sessions=want_sessions,
             words=words,
             discover=discover,
-            own_sessions=own_sessions,
             dependents=dependents,
         )
         return held.run(_survey(request, timeout_s, clock), _longest_s(timeout_s))
@@ -79,7 +76,6 @@ class SurveyRequest(NamedTuple):
     want_sessions: bool = True
     words: Collection[str] = WORDS
     discover: bool = True
-    own_sessions: Collection[str] = ()
     dependents: Sequence[Dependent] = ()
 
 
@@ -127,7 +123,7 @@ async def _ask_all(request: SurveyRequest, timeout_s: float, clock: Callable[[],
     )
     questions = SurveyRound(request.sessions, timeout_s, scope, disks)
     servers, shared, local_ends, resolved = await questions.ask(request.targets)
-    own = request.sessions.own_ids | frozenset(request.own_sessions)
+    own = request.sessions.own_ids
     took = time.monotonic() - started
     servers = tuple(_without_own(s, own, local_ends) for s in servers)
     if debug_log.is_on():

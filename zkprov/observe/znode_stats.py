@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from kazoo.protocol import serialization as wire
 
 from zkprov.connect.dial import QuestionFailed
+from zkprov.connect.own_xids import BATCH_XID
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, FactOutcome
@@ -20,8 +21,6 @@ ANSWER_S = 20.0
 """Time limit for one batch of questions."""
 MOST_BYTES = 24_000_000
 """The longest list of children that is kept in memory: about a million names of 20 characters."""
-BATCH_XID = 0x7FFFFFF0
-"""All questions of a batch have this number. A server answers in the order of the questions."""
 PIECE = 1 << 16
 NO_AUTH = -102
 _EXPECTED = frozenset({0, NO_NODE, NO_AUTH})
@@ -48,7 +47,7 @@ class BatchSession(Session):
         if self._writer is None or not self.alive:
             raise QuestionFailed(FactOutcome.TRUNCATED, "the session is closed")
         complete = asyncio.get_running_loop().create_future()
-        self._waiting[BATCH_XID] = complete
+        self._waiting[BATCH_XID] = [complete]
         self._writer.write(b"".join(questions))
         with Exchange(self.at, f"read {len(questions)} znodes", Shown.DETAIL):
             await complete
@@ -70,9 +69,9 @@ class BatchSession(Session):
                 if xid == BATCH_XID:
                     self._replies.append((error, body))
                 rest = b""
-            complete = self._waiting.get(BATCH_XID)
-            if complete is not None and not complete.done() and len(self._replies) >= self._expected:
-                complete.set_result(b"")
+            for complete in self._waiting.get(BATCH_XID, ()):
+                if not complete.done() and len(self._replies) >= self._expected:
+                    complete.set_result(b"")
 
     def _take_complete(self, data: bytes) -> bytes:
         """Take the complete replies in `data`. Returns the beginning of the next one."""

@@ -52,10 +52,6 @@ class SimulatedServers:
     def close(self) -> None:
         """Sessions for reading own no znodes, so their end changes nothing."""
 
-    @property
-    def own_session_ids(self) -> frozenset[str]:
-        return frozenset()
-
     def survey(self, questions: Questions, timeout_s: float) -> Survey:
         self._process.check_alive()
         for client in self._keyrings:

@@ -9,13 +9,18 @@ import re
 import tomllib
 from importlib.metadata import version
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from kazoo.client import KazooClient
 from kazoo.protocol.connection import ConnectionHandler
+from kazoo.protocol.serialization import Exists
 from kazoo.retry import KazooRetry
 from packaging.requirements import Requirement
 from packaging.version import Version
+
+from zkprov.connect.kazoo_connection import OwnConnection
+from zkprov.connect.own_xids import BATCH_XID, OWN_XIDS
 
 ROOT = Path(__file__).resolve().parents[3]
 METHODS = {
@@ -24,7 +29,7 @@ METHODS = {
     "_submit": (ConnectionHandler, ["request", "timeout", "xid"]),
     "_read_header": (ConnectionHandler, ["timeout"]),
 }
-ATTRIBUTES = {"_conn_retry", "_connection", "_socket"}
+ATTRIBUTES = {"_conn_retry", "_connection", "_socket", "_xid"}
 
 
 @pytest.mark.parametrize("name", METHODS)
@@ -42,6 +47,18 @@ def test_a_client_has_the_private_attributes():
 
 def test_kazoo_calls_the_method_that_zkprov_overrides():
     assert "_authenticate_with_sasl" in ConnectionHandler._connect.__code__.co_names
+
+
+def test_kazoo_sends_each_request_with_another_of_zkprovs_numbers():
+    client = KazooClient()
+    connection = OwnConnection(client, KazooRetry())
+    connection._read_sock = SimpleNamespace(recv=lambda _: b"")
+    sent = []
+    connection._submit = lambda request, timeout, xid: sent.append(xid)
+    for _ in range(1000):
+        client._queue.append((Exists("/", None), None))
+        connection._send_request(1, 1)
+    assert set(sent) == set(OWN_XIDS) - {BATCH_XID}
 
 
 def test_kazoo_tells_the_handler_the_name_of_the_host():
@@ -64,7 +81,7 @@ def private_names(source: str) -> set[str]:
     """Those that a module uses on an object, without defining them. A method that a subclass overrides counts as used."""
     used = set()
     defined = set()
-    extends_kazoo = re.search(r"(?m)^class \w+\((ConnectionHandler|KazooClient|Sequential\w+)\)", source)
+    extends_kazoo = re.search(r"(?m)^class \w+\((ConnectionHandler|OwnConnection|KazooClient|Sequential\w+)\)", source)
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.Attribute):
             is_own = ast.unparse(node.value) == "self" and (isinstance(node.ctx, ast.Store) or not extends_kazoo)

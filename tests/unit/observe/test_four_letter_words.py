@@ -119,7 +119,7 @@ def test_conf_with_an_invalid_configuration_is_junk_and_names_the_place() -> Non
 
 def test_cons_is_parsed() -> None:
     client, own = parse_cons(CONS)
-    assert client == ClientSession(HostPort("127.0.0.1", 37572), "0x300001570b90000", 10000)
+    assert client == ClientSession(HostPort("127.0.0.1", 37572), "0x300001570b90000", 10000, "SETD")
     assert own == ClientSession(HostPort("127.0.0.1", 37592))
 
 
@@ -231,3 +231,11 @@ def test_any_bytes_have_an_outcome(word: str, data: bytes) -> None:
         FactOutcome.TRUNCATED,
         *([FactOutcome.OK] if data and set(data) <= set(b"\r\n") else []),  # no connections
     }
+
+
+@pytest.mark.parametrize(
+    ("xid", "is_listed"), [(0x2A7A6AFF, True), (0x2A7A6B00, False), (0x2A7A6C00, False), (0x2A7A6C01, True)]
+)
+def test_cons_leaves_out_the_sessions_of_any_version_of_zkprov(xid: int, is_listed: bool) -> None:
+    connections = parse_cons(CONS.replace("lcxid=0x12d", f"lcxid={xid:#x}"))
+    assert any(connection.session for connection in connections) == is_listed

@@ -20,6 +20,7 @@ from kazoo.protocol import serialization as wire
 from tests.pace import paced
 from tests.support.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame, one, opened, request, stubs, tree
 from zkprov.connect.dial import Dialer
+from zkprov.connect.own_xids import OWN_XIDS
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.survey.facts import Fact, FactOutcome
@@ -263,3 +264,18 @@ def test_a_question_that_is_cancelled_before_it_begins_leaves_no_coroutine() -> 
         asyncio.run(cancelled())
         gc.collect()
     assert not told
+
+
+def test_replies_find_their_requests_although_the_numbers_repeat(stubs: Stubs) -> None:
+    nodes = {f"/{number}": b"%d" % number for number in range(3 * len(OWN_XIDS))}
+    at = stubs.listen(tree(nodes))
+
+    async def read_all(sessions: Sessions) -> list[bytes]:
+        session = await sessions.session(at, sessions.dialer(AMPLE_S))
+        cancelled, *reads = (asyncio.create_task(session.data(path)) for path in nodes)
+        await asyncio.sleep(0)  # all are sent
+        cancelled.cancel()
+        return [found[0] for found in await asyncio.gather(*reads) if found]
+
+    with Sessions() as sessions:
+        assert sessions.run(read_all(sessions), AMPLE_S) == list(nodes.values())[1:]

@@ -11,7 +11,6 @@ from zkprov.connect.keyring import Keyring
 from zkprov.ensemble.servers.credentials import OwnCredentials
 from zkprov.ensemble.servers.protocol import Servers
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.inventory.dependents import unsigned
 from zkprov.model.security.acls import Identity
 
 if TYPE_CHECKING:
@@ -25,7 +24,6 @@ class ChangeClients:
         self._servers = servers
         self._credentials = credentials
         self._clients: WeakSet[KazooClient] = WeakSet()
-        self._session_ids: set[str] = set()
         self._kept: dict[frozenset[HostPort], KazooClient] = {}
         """At most one client, by its endpoints."""
 
@@ -62,12 +60,3 @@ class ChangeClients:
         """Set where all clients reconnect to, because members come and go during a run."""
         for client in list(self._clients):
             self._servers.redirect(client, endpoints)
-
-    def own_session_ids(self) -> frozenset[str]:
-        """The ids (`0x…`) of all sessions of this zkprov, also those of surveys. They must not count as clients."""
-        for client in self._clients:
-            session = client.client_id
-            if session is not None:
-                session_id, _password = session
-                self._session_ids.add(f"{unsigned(session_id):#x}")
-        return self._servers.own_session_ids | self._session_ids

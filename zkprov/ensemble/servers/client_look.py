@@ -27,6 +27,8 @@ WITHOUT_CLIENTS = (FactOutcome.REFUSED, FactOutcome.NOT_SERVING)
 ALLOW_CONS = "add cons to 4lw.commands.whitelist, or enable the AdminServer"
 SERVERS_TRIED = 2
 """If a system cannot be read on one member, zkprov tries another one."""
+FIRST_REQUEST_S = 0.2
+"""How long a new session of another zkprov may take to send its first request, by which it is recognized."""
 TIMES = 5
 """Reading a system may take so many times the time of a survey."""
 
@@ -61,7 +63,7 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
     sessions = ensemble.sessions
     servers = _may_have_clients(topology)
     dialer = sessions.dialer(ensemble.timeout_s)
-    listing = asyncio.gather(*(list_sessions(sessions, dialer, server) for server in servers))
+    listing = asyncio.create_task(_list_all(ensemble, servers))
 
     leader = next(filter(_reports_leader, topology.members), None)
     metrics = {facts.name: facts.mntr.value or {} for facts in topology.members}
@@ -74,7 +76,7 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
     # If there are local sessions, zkprov's own sessions for reading are among them.
     has_local_sessions = any(number_in(values, LOCAL) for values in metrics.values())
     return ClientSurvey(
-        sessions=_connected_clients(answers, own_ids=ensemble.clients.own_session_ids()),
+        sessions=_connected_clients(answers, own_ids=sessions.own_ids),
         unlisted={name: why for name, answer in answers.items() if (why := _why_unlisted(answer))},
         unanswered=frozenset(name for name, answer in answers.items() if answer.is_lost and _why_unlisted(answer)),
         one_port=frozenset(server.name for server in servers if _lacks_a_port(server, answers[server.name])),
@@ -86,6 +88,20 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
         longest_session_s=max(map(_longest_session_s, serving), default=40.0),
         tick_s=max(map(tick_s, serving), default=2.0),
     )
+
+
+async def _list_all(ensemble: EnsembleView, servers: Sequence[ServerFacts]) -> list[Fact[tuple[ClientSession, ...]]]:
+    """If a session is new, all servers are asked again, and at once, so that a client that moves is not missed."""
+
+    async def list_once() -> list[Fact[tuple[ClientSession, ...]]]:
+        dialer = ensemble.sessions.dialer(ensemble.timeout_s)
+        return await asyncio.gather(*(list_sessions(ensemble.sessions, dialer, server) for server in servers))
+
+    answers = await list_once()
+    if not any(client.is_new for answer in answers for client in answer.value or ()):
+        return answers
+    await asyncio.sleep(FIRST_REQUEST_S)
+    return await list_once()
 
 
 def _connected_clients(

@@ -49,10 +49,6 @@ class NetworkServers:
     def close(self) -> None:
         self.sessions.close()
 
-    @property
-    def own_session_ids(self) -> frozenset[str]:
-        return self.sessions.own_ids
-
     def survey(self, questions: Questions, timeout_s: float) -> Survey:
         return take_survey(timeout_s=timeout_s, sessions=self.sessions, **questions._asdict())
 

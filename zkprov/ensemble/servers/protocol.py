@@ -46,7 +46,6 @@ class Questions(NamedTuple):
     want_sessions: bool = True
     words: Collection[str] = WORDS
     discover: bool = True
-    own_sessions: Collection[str] = ()
     dependents: Sequence[Dependent] = ()
 
 
@@ -77,10 +76,6 @@ class RunCanary(Protocol):
 
 class Reading(Protocol):
     """Questions that change nothing. None of them raises for what a server does."""
-
-    @property
-    def own_session_ids(self) -> frozenset[str]:
-        """The ids (`0x…`) of the sessions that were opened for reading, or by the canary's numbered writes."""
 
     def survey(self, questions: Questions, timeout_s: float) -> Survey: ...
 

@@ -190,12 +190,18 @@ class ClientSession(msgspec.Struct, frozen=True):
     """A client listed by `cons`. `timeout_ms` is the session's `to=`.
 
     `session` is the session's id (0x…); empty for a connection that only sends four-letter
-    commands.
+    commands. `last_operation`: as the server abbreviates it.
     """
 
     address: HostPort
     session: str = ""
     timeout_ms: int = 0
+    last_operation: str = ""
+
+    @property
+    def is_new(self) -> bool:
+        """Whether it has sent no request or ping on this connection. It may then still turn out to be zkprov's."""
+        return self.last_operation in ("NA", "SESS")
 
 
 class ZabState(msgspec.Struct, frozen=True):

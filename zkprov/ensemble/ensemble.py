@@ -87,6 +87,8 @@ class Ensemble:
         """Ends a playbook that is running. A run replaces this by its own event."""
         self.on_play: Callable[[dict[str, Any]], None] | None = None
         """Is called for each task of a playbook. A run sets its own function."""
+        self.connect_string = ""
+        """What hooks get. A run sets it to the members that it will leave."""
         tls = tls or tls_of(inventory)
         sasl = sasl or sasl_of(inventory) or kerberos_of(inventory)
 
@@ -203,7 +205,7 @@ class Ensemble:
 
     def play_settings(self) -> PlaySettings:
         found = tuple(host for host in self.inventory.hosts if host.found_beside)
-        return PlaySettings(self.playbooks, self.stop, self.on_play, found)
+        return PlaySettings(self.playbooks, self.stop, self.on_play, found, self.connect_string)
 
     def templates_digest(self) -> str:
         """The digest of the operator's templates and playbooks."""

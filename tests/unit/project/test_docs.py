@@ -136,6 +136,7 @@ def test_no_variable_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_no_page_names_an_unknown_variable() -> None:
     more = {"zkprov_start", "zkprov_phase", "zkprov_backup_name", "zkprov_host"}  # of plays, and of names cut short
+    more.add("zkprov_connect_string")
     playbooks = (ROOT / "playbooks/roles/zkprov/defaults/main.yml").read_text()
     figures = metrics(status_document(healthy(3).health()), 0.0, selection="-E main").decode()
     more |= set(re.findall(r"^# TYPE (\w+)", figures, re.MULTILINE))

@@ -49,6 +49,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.plan.needs import needs_after, needs_in
 from zkprov.plan.parts import part_at, with_part
 from zkprov.plan.plan import Plan
+from zkprov.plan.rules.brokers import connect_string
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import PASSIVE
@@ -169,6 +170,7 @@ class PlanRun(BaseRun):
         super().__init__(context, attempt)
         self.whole_plan = plan
         """The plan with all its steps, as the journal and the ledger have it."""
+        self.ensemble.connect_string = connect_string(plan, self.ensemble.inventory.hosts)
         self._number_in_part = 1
         self.journal = context.journal
         self.who = context.who

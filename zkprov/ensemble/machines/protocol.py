@@ -45,12 +45,14 @@ class PlaySettings(NamedTuple):
     `stop`: ends a playbook that is running
     `on_event`: is called for each task
     `found`: the hosts that Ansible does not find in the inventory's file
+    `connect_string`: for hooks
     """
 
     playbooks: Path | None
     stop: Event
     on_event: Callable[[dict[str, Any]], None] | None
     found: tuple[InventoryHost, ...] = ()
+    connect_string: str = ""
 
 
 class Machines(Protocol):

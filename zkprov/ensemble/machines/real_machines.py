@@ -139,6 +139,7 @@ class RealMachines:
             artifacts=default_path().parent / "plays",
             on_event=settings.on_event,
             stop=settings.stop,
+            connect_string=settings.connect_string,
             further_inventory=inventory_for_ansible(self._inventory.ensemble, settings.found)
             if settings.found
             else None,

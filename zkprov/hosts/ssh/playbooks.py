@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -120,7 +121,7 @@ class Plays:
 
     `playbooks`: a folder with files that replace ours of the same name. `artifacts`: the folder for the records of plays
     (`<number>-<name>-<host>.jsonl`). `on_event`: called with each line of a record. `stop`: ends a running play by force.
-    `further_inventory`: the content of an inventory in addition to that at `inventory_path`.
+    `further_inventory`: the content of an inventory in addition to that at `inventory_path`. `connect_string`: for hooks.
     """
 
     def __init__(  # noqa: PLR0913 - independent settings, all by keyword
@@ -133,6 +134,7 @@ class Plays:
         stop: threading.Event | None = None,
         timeout_s: float = TIMEOUT_S,
         further_inventory: Mapping[str, Any] | None = None,
+        connect_string: str = "",
     ) -> None:
         if playbooks is not None and not playbooks.is_dir():
             raise BadInput(
@@ -140,6 +142,7 @@ class Plays:
             )
         self.inventory = joined_sources(str(Path(source).absolute()) for source in sources_of(inventory_path))
         self._further_inventory = further_inventory
+        self._connect_string = connect_string
         self.playbooks = playbooks
         self.artifacts = artifacts
         self.timeout_s = timeout_s
@@ -177,16 +180,22 @@ class Plays:
         """Runs the operator's hook `<when>-<phase>`, a playbook (`.yml`) or an executable. `when`: before, after. Returns whether there is
         one.
 
-        An executable gets ZKPROV_HOST, ZKPROV_PHASE and ZKPROV_RUN. Raises `NotHealthyError` if the hook fails.
+        An executable gets the variables of a playbook in capitals. Raises `NotHealthyError` if the hook fails.
         """
         if self.playbooks is None:
             return False
         name = f"{when}-{phase}"
         playbook, command = find_hooks(self.playbooks, name)
+        variables = {
+            "zkprov_host": host,
+            "zkprov_phase": phase,
+            "zkprov_run": run,
+            "zkprov_connect_string": self._connect_string,
+        }
         if playbook is not None:
-            self.play(name, host, {"zkprov_host": host, "zkprov_phase": phase, "zkprov_run": run}, hook=playbook.name)
+            self.play(name, host, variables, hook=playbook.name)
         if command is not None:
-            self._run_hook_command(command, {"ZKPROV_HOST": host, "ZKPROV_PHASE": phase, RUN: run})
+            self._run_hook_command(command, {key.upper(): value for key, value in variables.items()})
         return playbook is not None or command is not None
 
     def _run_hook_command(self, command: Path, variables: dict[str, str]) -> None:
@@ -203,6 +212,7 @@ class Plays:
         if self._stop.is_set() or (exit_code != 0 and self._is_cancelled()):
             raise InterruptedRun(f"interrupted in {hook}", place=place, remedy=RESUME)
         if is_late:
+            remedy += ', or give it more time; see docs/change/hooks.md, "Time limit"'
             raise NotHealthyError(f"{hook} took more than {self.timeout_s:.0f} s", place=place, remedy=remedy)
         if exit_code != 0:
             problem = f"{hook} failed with exit code {exit_code}"
@@ -390,6 +400,7 @@ class Plays:
         if play.name.startswith(HOOKS):
             phase = play.name.partition("-")[2]
             options += f" -e zkprov_host={play.host} -e zkprov_phase={phase}"
+            options += f" -e zkprov_connect_string={shlex.quote(self._connect_string)}"
         return f"ansible-playbook {options} {folder.absolute() / play.playbook.name} -vv"
 
     def _base_folder(self, play: _Play) -> dict[str, str]:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
+from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.step_admission import check_before_first_server
 from zkprov.engine.runner import Runner
@@ -53,6 +54,7 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
     if plan.stage is not Stage.FOUNDED:
         check_before_first_server(runner, options.step_timeout_s, 1, CONTINUE)
 
+    ensemble.connect_string = connect_string_of([plan.founder], ensemble.inventory.hosts)
     with resumable(CONTINUE):
         BootstrapRun(runner, plan, say).create_first_server(options)
         observers = tuple(name for name in plan.others if ensemble.inventory_host(name).role is Role.OBSERVER)

@@ -17,6 +17,7 @@ from zkprov.checks.cluster.server_reports import client_of, leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.copies.copy import has_empty_disk, may_serve_unseen, was_read
+from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Health
 from zkprov.engine.admission.left_fences import is_rebuild
@@ -76,6 +77,7 @@ class RebuildRun(FirstServerRun):
         self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None], accepted: Collection[str] = ()
     ) -> None:
         super().__init__(runner, begun.recovery.run, say)
+        self.ensemble.connect_string = connect_string_of([begun.recovery.founder], self.ensemble.inventory.hosts)
         self.runner = runner
         self.begun = begun
         self.accepted = accepted

@@ -333,6 +333,16 @@ def test_a_hook_gets_its_host_phase_and_run(plays: Plays, folder: Path, tmp_path
     assert not plays.hooks("before", "stop", HOST, "r1")
 
 
+def test_a_hook_gets_the_connect_string(inventory: Path, folder: Path, tmp_path: Path) -> None:
+    string = "[2001:db8::1]:2181,zk2:2181"
+    hook(folder, "before-remove", f'printf %s "$ZKPROV_CONNECT_STRING" >{tmp_path}/told')
+    task = f"- ansible.builtin.copy: {{dest: {tmp_path}/played, content: '{{{{ zkprov_connect_string }}}}'}}"
+    playbook(folder, "before-remove", task)
+    plays = Plays(str(inventory), playbooks=folder, artifacts=tmp_path / "artifacts", connect_string=string)
+    assert plays.hooks("before", "remove", HOST, "r1")
+    assert (tmp_path / "told").read_text() == (tmp_path / "played").read_text() == string
+
+
 @pytest.mark.parametrize("name", ["before_restart", "Before-Restart", "before-restart"])
 def test_a_hook_is_found_however_its_name_is_written(plays: Plays, folder: Path, name: str) -> None:
     hook(folder, name, "exit 3")

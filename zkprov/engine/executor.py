@@ -186,6 +186,7 @@ class Executor(ActiveRun):
 
     def act(self, step: Step) -> StepReport:
         self._run_hook("before", step)
+        self.dependents.after_hook(step)
         summary = self.handler.for_step(step).act(self, step)
         self.leader_watch.end()
         self._run_hook("after", step)
@@ -211,7 +212,8 @@ class Executor(ActiveRun):
         """Runs the operator's hook `before` or `after` a step."""
         if not self.handler.runs_hooks_of(self.plan, step, self.ensemble.inventory):
             return
-        if self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id):
+        limit_s = self.plan.options.step_timeout_s
+        if self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id, limit_s=limit_s):
             self.gates.drop_kept()
             self.events.emit(HookDone(hook=f"{when}-{step.kind}", host=step.host))
 

@@ -127,7 +127,7 @@ class Handler:
     def runs_hooks_of(self, plan: Plan, step: Step, inventory: Inventory) -> bool:
         """Whether the engine runs the hooks that are named after the kind of this step."""
         handler = self.for_step(step)
-        if not step.host or plan.may_be_silent(step.host) or handler.act is reject_quorumless_step:
+        if not plan.has_hooks_for(step) or handler.act is reject_quorumless_step:
             return False
         if handler.hooks == "local":
             host = inventory.host(step.host)

@@ -312,6 +312,10 @@ class Plan(msgspec.Struct, frozen=True):
         """Whether this is the host of a leaving server that was down or out of reach when the plan was made."""
         return any(leaver.host == host and (leaver.keeps_running or not leaver.up) for leaver in self.leavers)
 
+    def has_hooks_for(self, step: Step) -> bool:
+        """Whether the step has a host on which the operator's hooks can run."""
+        return bool(step.host) and not self.may_be_silent(step.host)
+
     def name_of(self, server_id: int) -> str:
         """The name of a server: its host, the name in its server line, or else `server 4`."""
         if host := self._hosts_by_id().get(server_id):

@@ -86,6 +86,9 @@ class DependentChecks:
             if not _adds_member(step):
                 self._check_strays(step)
         self._ask_commands()
+
+    def after_hook(self, step: Step) -> None:
+        """Called just before a step acts. Raises `InterruptedRun` if it would strand a Kafka broker."""
         _ask_brokers(self._run, step)
 
     def _await_clients_of_leavers(self) -> None:

@@ -19,7 +19,16 @@ from zkprov.model.inventory.dependents import VARIABLE, Dependent
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.rules.brokers import RULE, takes_members, unknown_connect_strings, with_brokers
+from zkprov.plan.rules.brokers import (
+    HOOK,
+    RULE,
+    refuse_steps,
+    steps_to_judge,
+    takes_members,
+    taking_steps,
+    unknown_connect_strings,
+    with_brokers,
+)
 from zkprov.plan.step import Step
 
 MIGRATION = "/migration"
@@ -35,7 +44,7 @@ def check_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | 
     if plan.split is not None or is_new_ensemble:
         return plan
     clusters = ask_clusters(ensemble, _configurations(plan))
-    judged = with_brokers(plan, clusters, ensemble.inventory)
+    judged = with_brokers(plan, clusters, ensemble.inventory, has_hook=ensemble.hosts.has_hook(HOOK))
     if isinstance(judged, Refusal) or not takes_members(judged):
         return judged
     return msgspec.structs.replace(judged, unchecked=(*judged.unchecked, *_unasked(ensemble, topology, clusters)))
@@ -50,15 +59,15 @@ def unchecked_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> lis
 
 
 def why_stranded(ensemble: Ensemble, plan: Plan, step: Step) -> Refusal | None:
-    """Why this step must not be taken now: a broker was started again, or stopped, since the plan was made.
+    """Why the run must not go on with this step, whose hook has run. Kafka may have changed since the plan was made.
 
     Raises `BadInput` like `check_brokers`.
     """
-    alone = msgspec.structs.replace(plan, steps=(step,), base=step.before)
-    if not takes_members(alone) or RULE in plan.options.overrides:
+    if step.number not in (taking.number for taking in taking_steps(plan)) or RULE in plan.options.overrides:
         return None
-    judged = with_brokers(alone, ask_clusters(ensemble, _configurations(alone)), ensemble.inventory)
-    return judged if isinstance(judged, Refusal) else None
+    steps = steps_to_judge(plan, has_hook=ensemble.hosts.has_hook(HOOK), reached=step.number)
+    clusters = ask_clusters(ensemble, _configurations(plan))
+    return refuse_steps(msgspec.structs.replace(plan, base=step.before), steps, clusters, ensemble.inventory.hosts)
 
 
 def _configurations(plan: Plan) -> tuple[Members, ...]:

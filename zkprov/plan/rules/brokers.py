@@ -5,24 +5,24 @@ A broker reads `zookeeper.connect` only when it starts. If it knows no present m
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.dependents.kafka import (
     ENOUGH,
     NAME_CONTROLLERS,
     client_endpoints,
+    connect_parts,
     disagreements,
     grouped,
-    host_with_ports,
     known_members,
     unknown_brokers,
     unknown_controllers,
 )
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_on
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import HostPort
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
@@ -37,6 +37,8 @@ from zkprov.plan.rules.refusals import (
     AFTER_THAT,
     AGAIN,
 )
+from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
 
 RULE = Rule.BROKERS
 CLIENT_NOTE = "restart the client"
@@ -49,13 +51,27 @@ COMMANDS: dict[str, str] = {
 }
 """Kind of a plan that R13 applies to → its command."""
 
-MemberCounts = Mapping[str, tuple[int, ...]]
-"""Broker or controller → how many members it knows before the plan, and after each step."""
+HOOK = "before-remove"
+"""The operator's hook that gives clients their new connect string."""
+USE_HOOK = manual_step(f'or let the hook {HOOK} do that during the run; see docs/change/sync.md, "Move to new hosts"')
 
 
 def takes_members(plan: Plan) -> bool:
     """Whether clients cannot reach a present member any more after the plan, or not at the same address."""
-    return plan.kind in COMMANDS and any(_takes_endpoints(step.before, step.after) for step in plan.steps)
+    return bool(taking_steps(plan))
+
+
+def taking_steps(plan: Plan) -> list[Step]:
+    """The steps that R13 applies to."""
+    return [step for step in plan.steps if plan.kind in COMMANDS and _takes_endpoints(step.before, step.after)]
+
+
+def steps_to_judge(plan: Plan, *, has_hook: bool, reached: int = 0) -> list[Step]:
+    """The steps from number `reached` on that need no hook which has yet to run. `reached`: 0 before the run."""
+    hooked = (step.number for step in plan.steps if step.kind is StepKind.REMOVE and plan.has_hooks_for(step))
+    first_hooked = next(hooked, 0) if has_hook else 0
+    remaining = [step for step in taking_steps(plan) if step.number >= reached]
+    return [step for step in remaining if step.number < first_hooked or reached >= first_hooked]
 
 
 def _takes_endpoints(before: Members, after: Members) -> bool:
@@ -68,7 +84,9 @@ def _takes_endpoints(before: Members, after: Members) -> bool:
     return False
 
 
-def with_brokers(plan: Plan, clusters: Sequence[KafkaCluster], inventory: Inventory) -> Plan | Refusal:
+def with_brokers(
+    plan: Plan, clusters: Sequence[KafkaCluster], inventory: Inventory, *, has_hook: bool = False
+) -> Plan | Refusal:
     """The plan with the number of members that each broker knows after each step, or why it is refused."""
     configurations = (plan.base, *(step.after for step in plan.steps))
     counts = {}
@@ -77,13 +95,27 @@ def with_brokers(plan: Plan, clusters: Sequence[KafkaCluster], inventory: Invent
             known = (known_members(connect, members, inventory.hosts, cluster.addresses) for members in configurations)
             counts[name] = tuple(map(len, known))
 
-    if takes_members(plan) and RULE not in plan.options.overrides:
-        for cluster in clusters:
-            refusal = _refuse_unclear(plan, cluster) or _refuse_stranding(plan, cluster, counts, inventory.hosts)
-            if refusal:
-                return refusal
+    refusal = refuse_steps(plan, taking_steps(plan), clusters, inventory.hosts)
+    with_hook = refuse_steps(plan, steps_to_judge(plan, has_hook=True), clusters, inventory.hosts)
+    if refusal and with_hook:
+        return refusal
+    if refusal and not has_hook:
+        return msgspec.structs.replace(refusal, next=(*refusal.next[:-1], USE_HOOK, refusal.next[-1]))
+    if refusal:
+        plan = plan.with_notes(f"{RULE}: Kafka is asked again after the hook {HOOK}")
     unchecked = (*plan.unchecked, *unknown_connect_strings(clusters))
     return msgspec.structs.replace(plan, brokers=counts, unchecked=unchecked)
+
+
+def refuse_steps(
+    plan: Plan, steps: Sequence[Step], clusters: Sequence[KafkaCluster], hosts: Sequence[InventoryHost]
+) -> Refusal | None:
+    """Why Kafka, as it is now, does not allow these steps of the plan. The last suggestion is the override."""
+    if takes_members(plan) and RULE not in plan.options.overrides:
+        for cluster in clusters:
+            if refusal := _refuse_unclear(plan, cluster) or _refuse_stranding(plan, steps, cluster, hosts):
+                return refusal
+    return None
 
 
 def unknown_connect_strings(clusters: Sequence[KafkaCluster]) -> Iterator[str]:
@@ -129,10 +161,12 @@ def _refuse_unclear(plan: Plan, cluster: KafkaCluster) -> Refusal | None:
 
 
 def _refuse_stranding(
-    plan: Plan, cluster: KafkaCluster, counts: MemberCounts, hosts: Sequence[InventoryHost]
+    plan: Plan, steps: Sequence[Step], cluster: KafkaCluster, hosts: Sequence[InventoryHost]
 ) -> Refusal | None:
-    """Refuse the plan if a broker or controller would know too few members after one of its steps."""
-    stranded = [name for name in cluster.connect_strings if _knows_too_few(plan, counts[name])]
+    """Refuse the plan if a broker or controller would know too few members after one of these steps."""
+    afterwards = [step.after for step in steps]
+    strings = cluster.connect_strings
+    stranded = [name for name in strings if _knows_too_few(strings[name], afterwards, cluster, hosts)]
     if not stranded:
         return None
     if not cluster.uses_kraft:
@@ -150,7 +184,7 @@ def _refuse_stranding(
 
     knowledge = {name: _describe_known(plan, cluster, name, hosts) for name in stranded}
     evidence = [", ".join(names) + f" {text}" for text, names in grouped(knowledge, knowledge)]
-    connect = connect_string(plan, hosts) + cluster.chroot
+    connect = _advised_string(plan, steps, cluster, strings[stranded[0]], hosts)
     return Refusal(
         rule=RULE,
         headline=(
@@ -168,10 +202,29 @@ def _refuse_stranding(
     )
 
 
-def _knows_too_few(plan: Plan, counts: Sequence[int]) -> bool:
-    """`counts`: how many members a broker knows before the plan, and after each step."""
-    after_steps = zip(counts[1:], plan.steps, strict=True)
-    return any(count < min(ENOUGH, len(step.after.servers)) for count, step in after_steps)
+def _knows_too_few(
+    connect: str, configurations: Sequence[Members], cluster: KafkaCluster, hosts: Sequence[InventoryHost]
+) -> bool:
+    return any(
+        len(known_members(connect, members, hosts, cluster.addresses)) < min(ENOUGH, len(members.servers))
+        for members in configurations
+    )
+
+
+def _advised_string(
+    plan: Plan, steps: Sequence[Step], cluster: KafkaCluster, present: str, hosts: Sequence[InventoryHost]
+) -> str:
+    """What a broker with the string `present` needs from now on. It keeps TLS, if that is optional.
+
+    ZooKeeper's client skips servers that do not run. So the string has the members after the plan, and the former ones too if
+    too few of the others run yet.
+    """
+    secure_ports = {host.secure_client_port for host in hosts if host.posture.has_secure_port}
+    tls = any(port in secure_ports for _, port in connect_parts(present).servers)
+    connect = connect_string_of(plan.final.servers, hosts, tls=tls)
+    if _knows_too_few(connect, [plan.base, *(step.after for step in steps)], cluster, hosts):
+        connect = connect_string_of((*plan.base.servers, *plan.final.servers), hosts, tls=tls)
+    return connect + cluster.chroot
 
 
 def _describe_known(plan: Plan, cluster: KafkaCluster, name: str, hosts: Sequence[InventoryHost]) -> str:
@@ -190,17 +243,8 @@ def _suggest_override(plan: Plan) -> Suggestion:
 
 
 def connect_string(plan: Plan, hosts: Sequence[InventoryHost]) -> str:
-    """The members after the plan, for clients, without a chroot.
-
-    ZooKeeper's client skips servers that do not run yet. With them, the brokers need no second restart.
-    """
-    endpoints = []
-    for server in plan.final.servers:
-        host = host_with_ports(server, hosts)
-        names, ports = client_endpoints(server, host)
-        if ports:
-            endpoints.append(str(HostPort(names[0], ports[0])))
-    return ",".join(endpoints)
+    """The members after the plan, for clients, without a chroot."""
+    return connect_string_of(plan.final.servers, hosts)
 
 
 def _command(plan: Plan) -> str:

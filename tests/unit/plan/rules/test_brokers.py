@@ -14,6 +14,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState
 from zkprov.model.inventory.kafka import Broker, BrokerFacts, Controller, ControllerFacts, KafkaCluster, MigrationMode
 from zkprov.model.repair.split_brain import SideSeen, SideServer, Split
+from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.remove_node.plan import RemoveRequest, plan_remove
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -62,9 +63,19 @@ def test_a_removal_that_strands_brokers_is_refused() -> None:
     assert todo == [
         "set zookeeper.connect=10.0.0.3:2181,10.0.0.4:2181,10.0.0.5:2181/kafka on these brokers",
         "restart first, one at a time: k2:9092, k1:9092",
+        'or let the hook before-remove do that during the run; see docs/change/sync.md, "Move to new hosts"',
     ]
     commands = [command for command, _ in refused.next if command]
     assert commands == ["zkprov remove-node zk1 zk2", "zkprov remove-node zk1 zk2 --override R13 --reason …"]
+
+
+@pytest.mark.parametrize("port", [2181, 2281])
+def test_where_tls_is_optional_a_broker_is_told_the_ports_that_it_uses(port: int) -> None:
+    hosts = {f"zk{number}": host(number, posture=TlsMode.OPTIONAL) for number in range(1, 6)}
+    kafka = cluster("12", connect=f"10.0.0.1:{port},10.0.0.2:{port}/kafka")
+    refused = with_brokers(removing(1), [kafka], inventory(5, **hosts))
+    assert isinstance(refused, Refusal)
+    assert ",".join(f"10.0.0.{number}:{port}" for number in (2, 3, 4, 5)) in refused.next[0][1]
 
 
 def test_one_known_member_is_too_few_even_if_another_one_leaves() -> None:

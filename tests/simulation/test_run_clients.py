@@ -76,6 +76,21 @@ def test_a_broker_that_is_lost_in_the_last_restart_keeps_the_run_open(monkeypatc
     assert steps_in_records(scene) == (2, 2)
 
 
+@pytest.mark.parametrize("watch", [Watch.STOP, Watch.DETECTED])
+@pytest.mark.parametrize("returns", [True, False])
+def test_a_broker_that_the_hook_has_stopped_must_return_before_the_removal(
+    monkeypatch: pytest.MonkeyPatch, watch: Watch, returns: bool
+) -> None:
+    kafka = system("kafka", watch)
+    clients = Clients(monkeypatch, look({1: "zk2"}, (kafka, state({"/brokers/ids/1": 1}))))
+    later = look({2: "zk3"}, (kafka, state({"/brokers/ids/1": 2}))) if returns else look({}, (kafka, state()))
+    scene = Scene("healthy 4", checked=False)
+    scene.world.hooks = {"before-remove"}
+    result = scene.play(f"remove zk1 {QUICK}", at={"after hook before-remove zk1": clients.become(later)}).result
+    assert (result.state, result.warnings) == (State.DONE if returns else State.STOPPED, ())
+    assert ("before reconfig" in scene.stage.points) is returns
+
+
 def test_another_lost_client_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     scene = Scene("healthy 3")
     lose = Clients(monkeypatch, OTHER_CLIENT).become(look({}, expired=1))

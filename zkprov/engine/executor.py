@@ -185,8 +185,8 @@ class Executor(ActiveRun):
         self.handler.check_survey(self.plan, health)
 
     def act(self, step: Step) -> StepReport:
-        self._run_hook("before", step)
-        self.dependents.after_hook(step)
+        has_run = self._run_hook("before", step)
+        self.dependents.after_hook(step, has_run=has_run)
         summary = self.handler.for_step(step).act(self, step)
         self.leader_watch.end()
         self._run_hook("after", step)
@@ -208,14 +208,15 @@ class Executor(ActiveRun):
             with self.canary.not_measuring() if self.canary else contextlib.nullcontext():
                 self.ensemble.servers.reconnect(self.client, endpoints)
 
-    def _run_hook(self, when: Literal["before", "after"], step: Step) -> None:
-        """Runs the operator's hook `before` or `after` a step."""
+    def _run_hook(self, when: Literal["before", "after"], step: Step) -> bool:
+        """Runs the operator's hook `before` or `after` a step. Returns whether there is one."""
         if not self.handler.runs_hooks_of(self.plan, step, self.ensemble.inventory):
-            return
+            return False
         limit_s = self.plan.options.step_timeout_s
-        if self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id, limit_s=limit_s):
+        if has_run := self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id, limit_s=limit_s):
             self.gates.drop_kept()
             self.events.emit(HookDone(hook=f"{when}-{step.kind}", host=step.host))
+        return has_run
 
     def _on_play_event(self, line: dict[str, Any]) -> None:
         """Emits an event for a task of a playbook that has ended."""

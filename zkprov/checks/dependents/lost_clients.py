@@ -209,7 +209,8 @@ class _System:
         if session in interval.now.sessions or had_no_server_before:
             return None
         if session in self.held_now:
-            if was is None or not interval.can_see(session):
+            # the znodes of a killed member stay beside those of its next session
+            if was is None or not interval.can_see(session) or self._has_returned(session, paths):
                 return None
             why = f"its client ({was.host}) was on {was.server}, and has not connected to another member"
             return ClientLoss(self.dependent, f"{self._label(paths[0])} has no server", why, is_strong=True)
@@ -233,17 +234,33 @@ class _System:
         members = [path for path in paths if path in self.before.members]
         if self.dependent.paths.roster and members:
             return next((path for path in members if path in self.now.vacant), "")
-        if not members:
-            return "" if self._leader_has_returned(session) else paths[0]
-        return "" if any(self._take_successor(path) for path in members) else members[0]
+        if self._has_returned(session, paths) or any(path in self.now.members for path in members):
+            return ""
+        return (members or paths)[0]
 
-    def _take_successor(self, path: str) -> bool:
-        """Whether the member at `path` is registered again. If so, its new session stands for no other member."""
-        for session, paths in self._new_holders.items():
-            if any(self._is_same_member(path, other) for other in paths):
-                del self._new_holders[session]
+    def _has_returned(self, session: int, paths: Sequence[str]) -> bool:
+        """Whether the holder of `paths` has a new session. If so, that stands for no other member."""
+        members = [path for path in paths if path in self.before.members]
+        if not members:
+            return self._leader_has_returned(session)
+        for new, held in self._new_holders.items():
+            if any(self._is_same_member(path, other) for path in members for other in held) or self._leads_now(
+                session, new
+            ):
+                del self._new_holders[new]
                 return True
-        return path in self.now.members
+        return False
+
+    def _leads_now(self, old: int, new: int) -> bool:
+        """Whether a standby has returned as a leader that is not registered as a member, as HBase's master does."""
+        was = self.interval.before.sessions.get(old)
+        now = self.interval.now.sessions.get(new)
+        return (
+            self.held_now[new][0] not in self.now.members
+            and was is not None
+            and now is not None
+            and was.kind == now.kind
+        )
 
     def _is_same_member(self, path: str, other: str) -> bool:
         if self.dependent.paths.renamed:

@@ -108,20 +108,23 @@ class ClientWatch:
         if self._interval.stopped:
             self._read_again()
 
-    def confirm(self, *, stops_next: bool) -> None:
+    def confirm(self, *, stops_next: bool, after_restarts: bool = False) -> None:
         """Waits until all clients have returned, or until waiting does not help any more.
 
         `stops_next`: whether the next step closes the connections of a server, whose sessions must be known before
+        `after_restarts`: whether a hook has just restarted clients, so that a closed session is no harmless shutdown
 
         Raises `InterruptedRun` if a loss stops the run.
         """
-        if not self._interval.stopped:
+        if not self._interval.stopped and not after_restarts:
             is_fresh = self._run.clock.monotonic() - self._accepted_at <= FRESH_S
             is_needed = self.systems or stops_next
             if is_fresh or not is_needed:
                 return
 
         losses = self._wait_for_clients()
+        if after_restarts:
+            losses = tuple(msgspec.structs.replace(loss, is_strong=True) for loss in losses)
         for loss in losses:
             if not loss.stops:
                 self._warn(str(loss))

@@ -87,8 +87,10 @@ class DependentChecks:
                 self._check_strays(step)
         self._ask_commands()
 
-    def after_hook(self, step: Step) -> None:
-        """Called just before a step acts. Raises `InterruptedRun` if it would strand a Kafka broker."""
+    def after_hook(self, step: Step, *, has_run: bool) -> None:
+        """Called just before a step acts. Raises `InterruptedRun` if the hook has lost a member, or by R13."""
+        if has_run and step.kind is StepKind.REMOVE and self.clients.systems:
+            self.clients.confirm(stops_next=False, after_restarts=True)
         _ask_brokers(self._run, step)
 
     def _await_clients_of_leavers(self) -> None:

@@ -91,6 +91,31 @@ def test_a_broker_that_the_hook_has_stopped_must_return_before_the_removal(
     assert ("before reconfig" in scene.stage.points) is returns
 
 
+@pytest.mark.parametrize(
+    ("lines", "servers"),
+    [
+        (("restart",), ("zk1", "zk2")),
+        (("restart --only zk2",), ("zk2",)),
+        (("release 3.8.6", "zkprov upgrade --to 3.9.5"), ("zk1", "zk2")),
+        (("remove zk1",), ("zk1",)),
+        (("remove zk3",), ()),
+        (("new port zk1", "zkprov set-address zk1"), ("zk1",)),
+        (("spare zk5", "absent zk1", "new setting", "sync"), ("zk1", "zk2")),
+        (("spare zk5", "add zk5"), ()),
+    ],
+    ids=lambda value: " ".join(value[-1:]),
+)
+def test_a_plan_names_the_clients_of_each_server_that_it_stops(
+    monkeypatch: pytest.MonkeyPatch, lines: tuple[str, ...], servers: tuple[str, ...]
+) -> None:
+    solr = state({"/live_nodes/solr0:8983_solr": 1})
+    Clients(monkeypatch, look({1: "zk1", 2: "zk1", 3: "zk2"}, (system("solr"), solr)))
+    clients = {"zk1": "solr (solr0:8983), 1 other session from 10.0.0.2", "zk2": "1 session from 10.0.0.3"}
+    text = Scene("healthy 4", *lines[:-1], f"{lines[-1]} --dry-run").last.text
+    named = [line.split(maxsplit=1)[1] for line in text.splitlines() if "clients of" in line]
+    assert sorted(named) == [f"clients of {server}: {clients[server]}" for server in servers]
+
+
 def test_another_lost_client_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     scene = Scene("healthy 3")
     lose = Clients(monkeypatch, OTHER_CLIENT).become(look({}, expired=1))

@@ -379,8 +379,8 @@ def _append_retirement(draft: Draft, leaver: Leaver) -> None:
         draft.warnings.append(
             f"the host of {name} gives no answer, so its server keeps running; switch it off afterwards (R7)"
         )
-    elif note := _leaver_note(draft.health.topology, leaver):
-        draft.notes.append(note)
+    elif not leaver.up:
+        draft.notes.append(_note_of_stopped(draft.health.topology, leaver))
 
 
 def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory) -> Leaver | None:
@@ -397,20 +397,12 @@ def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory)
     return None
 
 
-def _leaver_note(topology: Topology, leaver: Leaver) -> str:
-    """What a plan says about the disk of a leaver that is down, or else about its clients; empty if it has none."""
+def _note_of_stopped(topology: Topology, leaver: Leaver) -> str:
+    """What a plan says about the disk of a leaver that is down."""
     name = listed([leaver.server.id], names_in(topology))
-    if not leaver.up:
-        condition = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
-        danger = "can vote" if leaver.server.votes else "keeps the configuration"
-        return f"R7: {name} is down; {condition}, its disk {danger} until you confirm it wiped or destroyed"
-
-    facts = topology.member(leaver.server.id)
-    if facts is None:
-        return ""
-    if facts.cons.value is None:
-        return f"unknown number of clients on {name}: {facts.cons}"
-    return f"{name} has {describe_sessions(len(facts.cons.value))}" if facts.cons.value else ""
+    condition = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
+    danger = "can vote" if leaver.server.votes else "keeps the configuration"
+    return f"R7: {name} is down; {condition}, its disk {danger} until you confirm it wiped or destroyed"
 
 
 def describe_sessions(count: int) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 import msgspec
 
 from zkprov.checks.changes.data_size import time_for_data_s
+from zkprov.checks.dependents.client_names import name_clients
 from zkprov.checks.dependents.complete import gaps_in, member_names, nothing_registered
 from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.verdict import GateResult, Verdict, listed
@@ -40,7 +41,7 @@ def running_leavers(plan: Plan) -> set[str]:
 def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -> Plan:
     """The plan with `watched`, `waits` and `unchecked`. `unchecked`: further lines for that."""
     return msgspec.structs.replace(
-        plan.with_notes(*_note_on_tries(plan, clients)),
+        plan.with_notes(*_clients_of_stopped(plan, clients), *_note_on_tries(plan, clients)),
         watched=tuple(_watched(clients)),
         waits=tuple(_waits(plan, clients)),
         unchecked=(
@@ -64,6 +65,13 @@ def _note_on_tries(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
         yield f"the clients of {listed(sorted(members))} must reconnect first; one that knows no server that stays {result}"
     if others := names - members:
         yield f"the clients of {listed(sorted(others))} cannot be tried, as it is no member; one that does not leave {result}"
+
+
+def _clients_of_stopped(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
+    """One line for each server that the plan stops, if it has clients."""
+    for server in dict.fromkeys(plan.name_of(step.server) for step in plan.steps if step.kind in STOPPING):
+        if sessions := {session: at for session, at in clients.sessions.items() if at.server == server}:
+            yield f"clients of {server}: {', '.join(name_clients(clients, sessions))}"
 
 
 def _watched(clients: ClientSurvey) -> Iterator[str]:

@@ -244,9 +244,8 @@ class _System:
         if not members:
             return self._leader_has_returned(session)
         for new, held in self._new_holders.items():
-            if any(self._is_same_member(path, other) for path in members for other in held) or self._leads_now(
-                session, new
-            ):
+            is_same = any(self._is_same_member(path, other) for path in members for other in held)
+            if is_same or self._leads_now(session, new):
                 del self._new_holders[new]
                 return True
         return False
@@ -255,12 +254,8 @@ class _System:
         """Whether a standby has returned as a leader that is not registered as a member, as HBase's master does."""
         was = self.interval.before.sessions.get(old)
         now = self.interval.now.sessions.get(new)
-        return (
-            self.held_now[new][0] not in self.now.members
-            and was is not None
-            and now is not None
-            and was.kind == now.kind
-        )
+        is_same_client = was is not None and now is not None and was.kind == now.kind
+        return is_same_client and self.held_now[new][0] not in self.now.members
 
     def _is_same_member(self, path: str, other: str) -> bool:
         if self.dependent.paths.renamed:

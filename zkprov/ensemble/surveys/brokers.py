@@ -19,16 +19,7 @@ from zkprov.model.inventory.dependents import VARIABLE, Dependent
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.rules.brokers import (
-    HOOK,
-    RULE,
-    refuse_steps,
-    steps_to_judge,
-    takes_members,
-    taking_steps,
-    unknown_connect_strings,
-    with_brokers,
-)
+from zkprov.plan.rules.brokers import HOOK, RULE, takes_members, unknown_connect_strings, why_refused, with_brokers
 from zkprov.plan.step import Step
 
 MIGRATION = "/migration"
@@ -63,11 +54,12 @@ def why_stranded(ensemble: Ensemble, plan: Plan, step: Step) -> Refusal | None:
 
     Raises `BadInput` like `check_brokers`.
     """
-    if step.number not in (taking.number for taking in taking_steps(plan)) or RULE in plan.options.overrides:
+    if not takes_members(msgspec.structs.replace(plan, steps=(step,))) or RULE in plan.options.overrides:
         return None
-    steps = steps_to_judge(plan, has_hook=ensemble.hosts.has_hook(HOOK), reached=step.number)
+    rest = msgspec.structs.replace(plan, base=step.before)
     clusters = ask_clusters(ensemble, _configurations(plan))
-    return refuse_steps(msgspec.structs.replace(plan, base=step.before), steps, clusters, ensemble.inventory.hosts)
+    has_hook = ensemble.hosts.has_hook(HOOK)
+    return why_refused(rest, clusters, ensemble.inventory.hosts, has_hook=has_hook, reached=step.number)
 
 
 def _configurations(plan: Plan) -> tuple[Members, ...]:

@@ -58,20 +58,16 @@ USE_HOOK = manual_step(f'or let the hook {HOOK} do that during the run; see docs
 
 def takes_members(plan: Plan) -> bool:
     """Whether clients cannot reach a present member any more after the plan, or not at the same address."""
-    return bool(taking_steps(plan))
+    return bool(_steps_to_judge(plan))
 
 
-def taking_steps(plan: Plan) -> list[Step]:
-    """The steps that R13 applies to."""
-    return [step for step in plan.steps if plan.kind in COMMANDS and _takes_endpoints(step.before, step.after)]
-
-
-def steps_to_judge(plan: Plan, *, has_hook: bool, reached: int = 0) -> list[Step]:
-    """The steps from number `reached` on that need no hook which has yet to run. `reached`: 0 before the run."""
+def _steps_to_judge(plan: Plan, *, has_hook: bool = False, reached: int = 0) -> list[Step]:
+    """The steps from number `reached` on that take members, except those before which the hook has yet to run."""
     hooked = (step.number for step in plan.steps if step.kind is StepKind.REMOVE and plan.has_hooks_for(step))
     first_hooked = next(hooked, 0) if has_hook else 0
-    remaining = [step for step in taking_steps(plan) if step.number >= reached]
-    return [step for step in remaining if step.number < first_hooked or reached >= first_hooked]
+    steps = plan.steps_from(reached) if plan.kind in COMMANDS else ()
+    taking = (step for step in steps if _takes_endpoints(step.before, step.after))
+    return [step for step in taking if step.number < first_hooked or reached >= first_hooked]
 
 
 def _takes_endpoints(before: Members, after: Members) -> bool:
@@ -95,22 +91,22 @@ def with_brokers(
             known = (known_members(connect, members, inventory.hosts, cluster.addresses) for members in configurations)
             counts[name] = tuple(map(len, known))
 
-    refusal = refuse_steps(plan, taking_steps(plan), clusters, inventory.hosts)
-    with_hook = refuse_steps(plan, steps_to_judge(plan, has_hook=True), clusters, inventory.hosts)
-    if refusal and with_hook:
+    refusal = why_refused(plan, clusters, inventory.hosts, has_hook=False)
+    if refusal and why_refused(plan, clusters, inventory.hosts, has_hook=True):
         return refusal
     if refusal and not has_hook:
-        return msgspec.structs.replace(refusal, next=(*refusal.next[:-1], USE_HOOK, refusal.next[-1]))
+        return msgspec.structs.replace(refusal, next=(*refusal.next[:-1], USE_HOOK, _suggest_override(plan)))
     if refusal:
         plan = plan.with_notes(f"{RULE}: Kafka is asked again after the hook {HOOK}")
     unchecked = (*plan.unchecked, *unknown_connect_strings(clusters))
     return msgspec.structs.replace(plan, brokers=counts, unchecked=unchecked)
 
 
-def refuse_steps(
-    plan: Plan, steps: Sequence[Step], clusters: Sequence[KafkaCluster], hosts: Sequence[InventoryHost]
+def why_refused(
+    plan: Plan, clusters: Sequence[KafkaCluster], hosts: Sequence[InventoryHost], *, has_hook: bool, reached: int = 0
 ) -> Refusal | None:
-    """Why Kafka, as it is now, does not allow these steps of the plan. The last suggestion is the override."""
+    """Why Kafka, as it is now, does not allow the plan. `reached`: the step whose `before-` hook has just run."""
+    steps = _steps_to_judge(plan, has_hook=has_hook, reached=reached)
     if takes_members(plan) and RULE not in plan.options.overrides:
         for cluster in clusters:
             if refusal := _refuse_unclear(plan, cluster) or _refuse_stranding(plan, steps, cluster, hosts):
@@ -205,10 +201,8 @@ def _refuse_stranding(
 def _knows_too_few(
     connect: str, configurations: Sequence[Members], cluster: KafkaCluster, hosts: Sequence[InventoryHost]
 ) -> bool:
-    return any(
-        len(known_members(connect, members, hosts, cluster.addresses)) < min(ENOUGH, len(members.servers))
-        for members in configurations
-    )
+    known = ((known_members(connect, members, hosts, cluster.addresses), members) for members in configurations)
+    return any(len(ids) < min(ENOUGH, len(members.servers)) for ids, members in known)
 
 
 def _advised_string(

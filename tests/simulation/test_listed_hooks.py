@@ -26,7 +26,9 @@ DEPEND_ON_STATE = {
     "release": ("upgrade", "downgrade", "sync-release", "adopt-unit"),
 }
 """Phase → how the names of the only changes begin whose plans may list it with `if needed`."""
-PLANNED = [change for change in (*CHANGES, *FURTHER) if not change.name.startswith(WITHOUT_PLAN)]
+PLANNED = [
+    change for change in (*CHANGES, *FURTHER) if not change.name.startswith(WITHOUT_PLAN) and not change.exit_code
+]
 
 
 def hooks_in(text: str) -> set[str]:

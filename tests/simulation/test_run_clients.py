@@ -112,7 +112,7 @@ def test_a_plan_names_the_clients_of_each_server_that_it_stops(
     Clients(monkeypatch, look({1: "zk1", 2: "zk1", 3: "zk2"}, (system("solr"), solr)))
     clients = {"zk1": "solr (solr0:8983), 1 other session from 10.0.0.2", "zk2": "1 session from 10.0.0.3"}
     text = Scene("healthy 4", *lines[:-1], f"{lines[-1]} --dry-run").last.text
-    named = [line.split(maxsplit=1)[1] for line in text.splitlines() if "clients of" in line]
+    named = [line.split(maxsplit=1)[1] for line in text.splitlines() if line.split()[1:3] == ["clients", "of"]]
     assert sorted(named) == [f"clients of {server}: {clients[server]}" for server in servers]
 
 

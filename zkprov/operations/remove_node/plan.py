@@ -405,10 +405,6 @@ def _note_of_stopped(topology: Topology, leaver: Leaver) -> str:
     return f"R7: {name} is down; {condition}, its disk {danger} until you confirm it wiped or destroyed"
 
 
-def describe_sessions(count: int) -> str:
-    return "1 client session" if count == 1 else f"{count} client sessions"
-
-
 def _remove_node(plan: Plan) -> list[str]:
     return ["remove-node", *leaver_names(plan)]
 

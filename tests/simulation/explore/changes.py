@@ -108,9 +108,13 @@ _WITH_CLIENTS = (
     _change("clients-move", "healthy 4; client app knows zk1, zk2, zk4 count=3", "remove zk1", "zk1 zk2 zk4"),
     _change("clients-stay", "healthy 5; client app knows zk1", "remove zk1", "zk1 zk2 zk5", _STOPPED),
     _change("clients-of-leader", "healthy 4; client app knows zk4", "remove zk4", "zk1 zk3 zk4", _STOPPED),
-    _change("clients-of-observer", "healthy 3 observers 1; client app knows zk4", "remove zk4", "zk1 zk3 zk4", _STOPPED),
+    _change(
+        "clients-of-observer", "healthy 3 observers 1; client app knows zk4", "remove zk4", "zk1 zk3 zk4", _STOPPED
+    ),
     _change("clients-of-two", "healthy 5; client app knows zk2, zk1", "remove zk1 zk2", "zk1 zk2 zk5", _STOPPED),
-    _change("clients-replace", "adopted 3; spare zk4; client app knows zk1", "replace zk1 zk4", "zk1 zk3 zk4", _STOPPED),
+    _change(
+        "clients-replace", "adopted 3; spare zk4; client app knows zk1", "replace zk1 zk4", "zk1 zk3 zk4", _STOPPED
+    ),
     _change("clients-sync", f"{_MOVE}; hook before-remove: client app knows zk4, zk5, zk6", "sync", "zk1 zk3 zk4"),
     _change("clients-sync-stay", _MOVE, "sync", "zk1 zk3 zk4", _STOPPED),
 )

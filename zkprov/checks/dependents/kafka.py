@@ -98,6 +98,8 @@ def client_endpoints(server: Server, host: InventoryHost | None) -> ClientEndpoi
             ports.append(host.client_port)
         if host.address in names:
             names.append(host.name)
+            if host.access is not None and not loopback(host.access.host):
+                names.append(host.access.host)  # this machine may be unable to resolve the name in the line
     return ClientEndpoints(tuple(dict.fromkeys(names)), tuple(dict.fromkeys(ports)))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence, Set
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 import msgspec
 
@@ -19,17 +19,19 @@ from zkprov.checks.dependents.lost_clients import (
 from zkprov.checks.dependents.stranded_clients import Whereabouts
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import ClientWarning, SessionsExpiring, WatchingClients
+from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.run.time_limit import OPTION
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.client_look import ClientSurvey
+from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
+from zkprov.plan.plan import Plan
 from zkprov.plan.summary.watching import running_leavers, unchecked_clients, unlisted_clients
-
-if TYPE_CHECKING:
-    from zkprov.engine.run.active_run import ActiveRun
+from zkprov.system.clock import Clock
 
 POLL_S = 0.3
 FRESH_S = 0.5
@@ -42,6 +44,21 @@ AFTER_LOSS = (
 )
 
 
+class _Run(Protocol):
+    """The part of an `ActiveRun` that the watch uses."""
+
+    plan: Plan
+    whole_plan: Plan
+    ensemble: Ensemble
+    events: Events
+    clock: Clock
+
+    @property
+    def judged_survey(self) -> Survey: ...
+    def pause(self, wait_s: float) -> None: ...
+    def raise_if_interrupted(self) -> None: ...
+
+
 class ClientWatch:
     """Compares each reading of the clients with the last one that was accepted.
 
@@ -52,7 +69,7 @@ class ClientWatch:
     `evidence`: more about the losses that have stopped the run
     """
 
-    def __init__(self, run: ActiveRun) -> None:
+    def __init__(self, run: _Run) -> None:
         self._run = run
         self.systems: tuple[Dependent, ...] = ()
         self.accepted = ClientSurvey()

@@ -8,6 +8,7 @@ import pytest
 from tests.support.surveys import host, members
 from zkprov.checks.dependents.kafka import connect_parts, disagreements, known_members, unknown_brokers
 from zkprov.model.cluster.server import ClientAddress
+from zkprov.model.inventory.hosts import Access
 from zkprov.model.inventory.kafka import Broker, BrokerFacts, KafkaCluster
 from zkprov.model.security.tls_mode import TlsMode
 
@@ -48,6 +49,12 @@ def test_a_connect_string_in_its_parts(connect: str, servers: tuple[tuple[str, i
 def test_members_are_known_by_address_and_port(connect: str, known: set[int]) -> None:
     addresses = {"zookeeper": frozenset({"10.0.0.1", "10.0.0.2"}), "a.example": frozenset({"10.0.0.1"})}
     assert known_members(connect, members([1, 2, 3]), [host(3)], addresses) == known
+
+
+@pytest.mark.parametrize(("ansible_host", "known"), [("192.0.2.1", {1}), ("127.0.0.1", set())])
+def test_a_member_is_known_by_the_address_at_which_ansible_reaches_it(ansible_host: str, known: set[int]) -> None:
+    there = msgspec.structs.replace(host(1), access=Access(ansible_host))
+    assert known_members(f"{ansible_host}:2181", members([1]), [there], {}) == known
 
 
 def test_with_tls_only_the_secure_port_counts() -> None:

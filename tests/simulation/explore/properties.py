@@ -34,6 +34,7 @@ from zkprov.engine.journal.event_kinds import StepBegun
 from zkprov.engine.journal.events import Event
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
+from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step_kinds import StepKind
 
@@ -147,8 +148,8 @@ class CheckedStage(SimulatedStage):
         self._clients = ServedClients(self.world)
         self._accepts_stranded = False
         """Whether the operator has given up the clients that the present run strands."""
-        self._final: Members | None = None
-        """The members at the end of the last plan."""
+        self._plan: Plan | None = None
+        """That of the last run."""
         self._restored: RestoredData | None = None
         self._is_founding = setup.empty
         # only a static configuration and ZooKeeper 3.5 excuse an empty server that votes; R5 forbids it elsewhere
@@ -271,7 +272,7 @@ class CheckedStage(SimulatedStage):
             on_disks = self._kept_writes.still_kept(on_disks)
         with_member = self._clients.visible() - self._clients.without_member(config_before)
         outcome = super().run(words, operator, watcher)
-        self._final = outcome.plan.final if outcome.plan else self._final
+        self._plan = outcome.plan if outcome.plan and outcome.events else self._plan
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
             self._kept_writes.begin(on_disks, kept, ends, divergences)
             if outcome.name == "recover":
@@ -306,17 +307,25 @@ class CheckedStage(SimulatedStage):
         is_repair = bool(self._purpose) and self._purpose[0] in REPAIRS
         return self._accepts_stranded or is_repair or "--same-host" in self._purpose
 
+    @property
+    def _is_faultless(self) -> bool:
+        return all(fault.verb in HARMLESS for fault in self.faults)
+
     def _check_clients(self, outcome: CommandOutcome, with_member: set[Client]) -> None:
         """For a command without a fault. `with_member`: the clients that knew a working member when it began."""
         left_outside = with_member & self._clients.without_member(live_config(self.world))
         if left_outside and not self._may_strand_clients:
             raise Violation(Promise.CLIENTS_KEPT, f"{names_of(left_outside)} knows no member after {outcome.name}")
-        if _names_stranded_clients(outcome) and self._final and self._clients.can_all_move(self._final):
+        if self._plan is None or not self.world.clients.all:
+            return
+        if _names_stranded_clients(outcome) and self._clients.can_all_move(self._plan.final):
             raise Violation(Promise.NO_FALSE_ALARM, "each client knows a server that stays")
+        if outcome.name == "abort" and outcome.result is not None and outcome.exit_code == 0 and self._is_faultless:
+            _check_votes_are_back(self._plan, live_config(self.world))
 
     def _check_sessions(self) -> None:
         expired = self._clients.expired_beside_server()
-        if expired and all(fault.verb in HARMLESS for fault in self.faults):
+        if expired and self._is_faultless:
             raise Violation(Promise.SESSIONS_KEPT, names_of(expired))
 
     def _is_dead_to_zkprov(self, name: str) -> bool:
@@ -581,6 +590,13 @@ class CheckedStage(SimulatedStage):
 def _names_stranded_clients(outcome: CommandOutcome) -> bool:
     """Whether the command has failed, and offers to give clients up."""
     return bool(outcome.exit_code) and accepts_stranded(outcome.commands)
+
+
+def _check_votes_are_back(plan: Plan, config: Members | None) -> None:
+    """After an abort. ZooKeeper refuses to make an observer the second voter."""
+    if config is not None and len(config.voters) > 1:
+        demoted = (plan.base.voters - plan.final.ids) & config.observers
+        _require(not demoted, f"the run is aborted, but the members are {config}")
 
 
 def _has_mixed_lines(config: Members | None) -> bool:

@@ -85,6 +85,7 @@ def _begin_epoch(world: World, leader: Server, followers: list[Server]) -> None:
         leader.data.accepted_epoch = 0 if leader.is_standalone else epoch
     leader.leads = True
     leader.phase = Phase.SYNCING
+    leader.role_since = world.now
     leader.is_designated = False
     leader.reign = world.random.getrandbits(48) + 1
     leader.applied = leader.data.last

@@ -46,6 +46,7 @@ def connect(world: World, leader: Server, learner: Server) -> None:
     as_observer = learner.id in learner.config.observers
     learner.link = Link(leader, learner, as_observer, world.now + sync_s, world.now)
     learner.phase = Phase.SYNCING
+    learner.role_since = world.now
     learner.is_designated = False
     if leader.machine.quorum_port_closed:
         learner.link.is_dropped = True

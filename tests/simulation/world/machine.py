@@ -222,6 +222,7 @@ class Server:
     `until`: when its start ends, or when it next takes part in an election
     `flags`: those of its Java. `written_zoo_cfg`: the text that it has last written to that file.
     `term`: rises whenever it stops serving, which ends the connections of its clients
+    `role_since`: when it last began to lead or to follow. `zk_uptime` counts from then.
     `link`: to its leader. `links`: to its learners, if it leads.
     `waiting`: requests that have not reached the leader. `pending`: proposals of a leader that are not committed.
     `digests_after`: the zxid at which its log of digests begins
@@ -243,6 +244,7 @@ class Server:
     phase: Phase = Phase.STARTING
     frozen: bool = False
     term: int = 0
+    role_since: float = 0.0
     applied: Transaction = NOTHING
     digests_after: int = 0
     link: Link | None = None

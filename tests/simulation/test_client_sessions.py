@@ -100,3 +100,29 @@ def test_a_session_that_expires_without_a_fault_breaks_a_promise():
     scene = Scene("healthy 3", "client app knows zk1 timeout=0.5s")
     with pytest.raises(Violation, match=Promise.SESSIONS_KEPT):
         scene.play("zkprov set-role zk1 observer --override R4 --reason test", "wait 5s")
+
+
+@pytest.mark.parametrize(
+    ("lines", "stranded"),
+    [
+        ("healthy 4|client app knows zk1|remove zk1", "app after stop zk1"),
+        ("healthy 5|client app knows zk1, zk2|client other knows zk1, zk3|remove zk1 zk2", "app after stop zk2"),
+        ("healthy 4|client app knows zk1|remove zk1|before step 3: interrupt", "app knows no member"),
+    ],
+)
+def test_a_removal_that_asks_no_client_breaks_a_promise(lines, stranded, monkeypatch):
+    monkeypatch.setattr("zkprov.operations.remove_node.steps.move_clients_of", lambda *_, **__: 0)
+    with pytest.raises(Violation, match=f"^{Promise.CLIENTS_KEPT}: {stranded}"):
+        Scene(*lines.split("|"))
+
+
+def test_a_stop_for_a_client_that_could_move_breaks_a_promise(monkeypatch):
+    monkeypatch.setattr("zkprov.engine.steps.client_moves.returns_needed", lambda *_: 0)
+    with pytest.raises(Violation, match=Promise.NO_FALSE_ALARM):
+        Scene("healthy 4", "client app knows zk1, zk2", "remove zk1")
+
+
+def test_an_abort_that_keeps_a_vote_breaks_a_promise(monkeypatch):
+    monkeypatch.setattr("zkprov.operations.remove_node.undo.earlier_demotions", lambda *_: [])
+    with pytest.raises(Violation, match=Promise.TRUE_RESULT):
+        Scene("healthy 5", "client app knows zk1", "remove zk1 zk2", "abort")

@@ -16,9 +16,9 @@ from tests.simulation.world import faults
 from tests.simulation.world.oracle import live_config
 from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.steps import reconfiguration
-from zkprov.model.cluster.server import HostPort, Role
+from zkprov.model.cluster.server import Role
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.survey.facts import ClientSession, Fact, FactOutcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.remove_node import steps
 from zkprov.plan.run_state import State
@@ -26,7 +26,6 @@ from zkprov.proof.prove import ProofResult, Verdict
 
 REMOVE = "remove zk1 --no-backup --step-timeout 5s"
 REMOVE_LEADER = "remove zk4 --no-backup --step-timeout 5s"
-CLIENT = ClientSession(HostPort("192.0.2.100", 40000), "0x1", 10_000)
 
 
 def retired(scene: Scene) -> Retired:
@@ -166,38 +165,49 @@ def test_a_pause_prevents_the_stop() -> None:
 
 
 class TestClients:
-    def test_clients_get_time_to_leave_the_server(self) -> None:
-        scene = Scene("healthy 4")
-        zk1 = scene["zk1"]
-        zk1.sessions = (CLIENT,)
-        scene.play(REMOVE, at={"event draining #2": lambda: setattr(zk1, "sessions", ())})
-        first, second = events(scene, "draining")
+    """`scenarios/clients.txt` has the outcomes."""
+
+    def test_a_server_without_clients_is_removed_at_once(self) -> None:
+        scene = Scene("healthy 4", "client app knows zk2", f"{REMOVE} --drain 30s")
+        assert scene.stage.points.count("after reconfig") == 1 and events(scene, "draining") == []
+
+    def test_clients_that_move_cost_one_more_reconfig_and_no_drain(self) -> None:
+        scene = Scene("healthy 4", "client app knows zk1, zk2 count=50", f"{REMOVE} --drain 30s")
+        assert scene.stage.points.count("after reconfig") == 2 and events(scene, "draining") == []
+
+    @pytest.mark.parametrize(("count", "said"), [(1, "1 session from"), (2, "2 sessions from")])
+    def test_the_stop_names_the_clients_and_their_new_connect_string(self, count: int, said: str) -> None:
+        scene = Scene("healthy 4", f"client app knows zk1 count={count}", "client other knows zk1, zk2", REMOVE)
+        assert f"{said} 203.0.113.1" in "\n".join(scene.last.result.evidence)
+        assert "203.0.113.2" not in "\n".join(scene.last.result.evidence)
+        assert scene.last.suggestions[0].purpose.endswith(" 192.0.2.2:2181,192.0.2.3:2181,192.0.2.4:2181")
+        assert scene.last.commands == ("resume", "resume --accept stranded-clients", "abort")
+        assert scene.acts == [] and events(scene, "draining") == []
+
+    def test_accepted_clients_are_named_in_one_warning(self) -> None:
+        scene = Scene("healthy 4", "client app knows zk1", f"{REMOVE} --accept stranded-clients")
+        (warning,) = scene.last.result.warnings
+        assert "203.0.113.1" in warning
+
+    def test_stranded_clients_get_time_to_leave_the_server(self) -> None:
+        scene = Scene(
+            "healthy 4", "client app knows zk1", f"{REMOVE} --drain 30s", "at event draining #2: client app ends"
+        )
+        first, second, *_ = events(scene, "draining")
         assert (first["clients"], first["of_s"]) == (1, 30)
-        assert (first["left_s"], second["left_s"]) == pytest.approx((30, 29), abs=0.25)
-        assert results_of_steps(scene)[1].startswith("stopped and disabled; its data")
+        assert first["left_s"] - second["left_s"] == pytest.approx(1, abs=0.25)
+        assert scene.summary == "done; members {2,3,4}"
 
-    @pytest.mark.parametrize(("count", "said"), [(1, "1 client session still"), (2, "2 client sessions still")])
-    def test_the_server_stops_when_the_time_for_its_clients_is_over(self, count: int, said: str) -> None:
-        scene = Scene("healthy 4")
-        scene["zk1"].sessions = (CLIENT,) * count
-        scene.play(f"{REMOVE} --drain 1.5s")
-        assert len(events(scene, "draining")) == 2
-        assert said in results_of_steps(scene)[1]
-
-    def test_clients_of_other_servers_are_not_awaited(self) -> None:
-        scene = Scene("healthy 4")
-        scene["zk1"].sessions = (CLIENT,)
-        scene.play("remove zk2 --no-backup")
-        assert events(scene, "draining") == []
-
-    def test_a_server_that_is_down_is_not_asked_for_its_clients(self) -> None:
-        scene = Scene("healthy 4", REMOVE, "before step 2: crash zk1; wait 1s")
-        assert results_of_steps(scene)[1].startswith("stopped and disabled; its data")
+    def test_the_run_stops_when_the_time_for_its_clients_is_over(self) -> None:
+        scene = Scene("healthy 4", "client app knows zk1")
+        scene.world.is_punctual = True
+        began = scene.world.now
+        scene.play(f"{REMOVE} --drain 30s")
+        assert scene.last.result.state is State.STOPPED and 30 < scene.world.now - began < 35
 
     def test_a_pause_ends_the_wait(self) -> None:
-        scene = Scene("healthy 4")
-        scene["zk1"].sessions = (CLIENT,)
-        scene.play(REMOVE, "at event draining: zkprov pause --reason incident")
+        scene = Scene("healthy 4", "client app knows zk1")
+        scene.play(f"{REMOVE} --drain 30s", "at event draining: zkprov pause --reason incident")
         assert len(events(scene, "draining")) == 1
 
 
@@ -360,11 +370,6 @@ def test_a_server_that_another_run_has_removed_before_gets_a_record_for_its_new_
 def test_a_server_whose_host_fails_is_not_left_running() -> None:
     scene = Scene("healthy 4", REMOVE, "before step 2: withhold host of zk1 failing")
     assert scene.last.result.state is State.STOPPED and scene.acts == []
-
-
-def test_a_server_whose_clients_are_unknown_is_stopped_without_a_wait() -> None:
-    scene = Scene("healthy 4", REMOVE, "before step 2: withhold cons of zk1 failing", checked=False)
-    assert results_of_steps(scene)[1].startswith("stopped and disabled; number of its clients unknown; ")
 
 
 def test_a_step_that_has_not_acted_says_so() -> None:

@@ -135,7 +135,8 @@ def _suggested_wait_s(last: CommandOutcome, words: Words) -> float:
 
 def _asks_to_name_run(stage: CheckedStage, outcome: CommandOutcome) -> bool:
     """Whether zkprov wants a confirmation for a run that another machine has continued, because no ACL protects the ledger."""
-    with_its_id = f"{outcome.name} {truth.open_run(stage.world)}"
+    # an abort names the run only in `resume RUN` and `abort --ledger-only RUN`, but `abort RUN` works too
+    with_its_id = f"resume {truth.open_run(stage.world)}"
     asks = outcome.exit_code == ExitCode.WRONG_USAGE and any(with_its_id in command for command in outcome.commands)
     return asks and outcome.name in ("resume", "abort") and truth.has_run(stage.journals[Operator.ELSEWHERE])
 

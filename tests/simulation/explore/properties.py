@@ -270,6 +270,8 @@ class CheckedStage(SimulatedStage):
         ends = tuple(world.acknowledged)
         if words[0] == "recover" and truth.has_unfinished_recovery(self.journals[operator]):
             on_disks = self._kept_writes.still_kept(on_disks)
+        if not truth.open_run(world):
+            self._clients.begin_run()
         with_member = self._clients.visible() - self._clients.without_member(config_before)
         outcome = super().run(words, operator, watcher)
         self._plan = outcome.plan if outcome.plan and outcome.events else self._plan

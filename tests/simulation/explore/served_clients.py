@@ -31,8 +31,13 @@ class ServedClients:
         self._working: set[Machine] = set()
         self._removed_unseen: set[Machine] = set()
         """Those that did not work when they were last a member."""
+        self._joiners: set[Machine] = set()
+        """Those that were empty when the run began. An undo takes away only what the run has brought."""
         self._without_server: set[Client] = set()
         """Those for which an act has left no server running, as the restart of their only one does."""
+
+    def begin_run(self) -> None:
+        self._joiners = {machine for machine in self._world.machines.values() if not machine.files}
 
     def before_act(self) -> None:
         if not self._world.clients.all:
@@ -50,7 +55,7 @@ class ServedClients:
             return []
         config = live_config(self._world)
         self._stopped |= {machine for machine in self._working if machine.server is None}
-        visible = (self._working | self._stopped) - self._removed_unseen
+        visible = (self._working | self._stopped) - self._removed_unseen - self._joiners
         clients = self._world.clients.all
         self._without_server |= {client for client in clients if not any(map(self._world.server_at, client.knows))}
         at_stake = (client for client in clients if self._had.get(client, set()) & visible)
@@ -77,7 +82,8 @@ class ServedClients:
         """The clients that know a server on which zkprov could see them."""
         config = live_config(self._world)
         clients = self._world.clients.all
-        return {client for client in clients if any(map(self._shows_clients, self._servers_of(client, config)))}
+        showing = set(filter(self._shows_clients, self._world.machines.values())) - self._joiners
+        return {client for client in clients if self._servers_of(client, config) & showing}
 
     def expired_beside_server(self) -> list[Client]:
         """The clients that have lost a session, although zkprov has always left one of their servers running."""

@@ -119,7 +119,7 @@ def _silent_logger() -> logging.Logger:
 def _new_client(handler: KazooHandler, timeout_s: float) -> KazooClient:
     from kazoo.client import KazooClient
 
-    from zkprov.connect.kazoo_connection import OwnConnection
+    from zkprov.connect.kazoo_handler import OwnConnection
 
     client = KazooClient(
         hosts=handler.hosts,

@@ -13,9 +13,11 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from kazoo.handlers.threading import SequentialThreadingHandler
+from kazoo.protocol.connection import ConnectionHandler
 
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_answers import connect_text
+from zkprov.connect.own_xids import own_xid
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
@@ -63,6 +65,20 @@ class LimitedSocket:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._opened, name)
+
+
+class OwnConnection(ConnectionHandler):  # type: ignore[misc]  # kazoo has no types
+    """Sends the numbers of `own_xids.py`. kazoo assigns `_xid` before each request, and then sends what it reads there."""
+
+    _assignments = 0
+
+    @property
+    def _xid(self) -> int:
+        return own_xid(self._assignments)
+
+    @_xid.setter
+    def _xid(self, _ignored: int | None) -> None:
+        self._assignments += 1
 
 
 class KazooHandler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types

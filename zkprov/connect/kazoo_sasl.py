@@ -12,7 +12,7 @@ from kazoo.exceptions import AuthFailedError, ConnectionDropped
 from kazoo.protocol.serialization import SASL
 
 from zkprov.connect.digest_md5 import NOT_KNOWN, Refused
-from zkprov.connect.kazoo_connection import OwnConnection
+from zkprov.connect.kazoo_handler import OwnConnection
 from zkprov.connect.keyring import Credentials
 
 if TYPE_CHECKING:

@@ -90,7 +90,6 @@ class BackendSearch:
         if session is None:
             return
         if any(kept.alive and is_same_process(int(session.id, 16), int(kept.id, 16)) for kept in search.kept):
-            search.closed_ids.add(session.id)
             await session.close()
         else:
             search.kept.append(session)

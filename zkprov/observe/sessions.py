@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import itertools
 import threading
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine
 from dataclasses import dataclass, field
 from functools import partial
@@ -29,8 +30,7 @@ S = TypeVar("S", bound=Session)
 
 MAX_KEPT = 64
 """How many connections to AdminServers are kept between two surveys."""
-CLOSED_AT_ONCE = 2
-"""The stop of a server cuts two sessions: that of the surveys, and that of the canary."""
+MAX_IDS = 1000
 MAX_UNCLOSED = 200
 """How many sessions are remembered for `close_cut`. A watch may run for months."""
 CLOSING_PAUSES_S = (0.3, 0.3, 0.5, 1, 1, 2, 2, 3, 3, 3, 3, 3)
@@ -99,12 +99,10 @@ class LastSearch:
     """What remains of the search behind one address (`backends.py`).
 
     `kept`: a session for each server, if there are several
-    `closed_ids`: the ids of its other sessions
     `ended_at`: by the monotonic clock; None if it found no server
     """
 
     kept: list[Session] = field(default_factory=list)
-    closed_ids: set[str] = field(default_factory=set)
     ended_at: float | None = None
 
 
@@ -144,7 +142,7 @@ class Sessions:
         self._timeout_s = timeout_s
         self._by_server: dict[HostPort, Session] = {}
         self.searches: dict[HostPort, LastSearch] = {}
-        self._ids: set[str] = set()
+        self._ids: deque[str] = deque(maxlen=MAX_IDS)
         self._unclosed: list[Session] = []
         self._closing = asyncio.Lock()
         self.own_expired = 0
@@ -166,7 +164,7 @@ class Sessions:
 
     @property
     def own_ids(self) -> frozenset[str]:
-        """The ids (`0x…`) of all sessions that were opened here. A survey lists them before their first request."""
+        """The ids (`0x…`) of the latest sessions that were opened here. A survey lists them before their first request."""
         return frozenset(self._ids)
 
     def id_at(self, at: HostPort) -> int | None:
@@ -193,10 +191,9 @@ class Sessions:
         return await self._open_session(Session, at, self._keyring_for(at), dialer, turn)
 
     async def begin_search(self, at: HostPort) -> LastSearch:
-        """Close and forget the sessions of the last search, whose ids would pile up in a watch."""
+        """Close and forget the sessions of the last search."""
         last = self.searches.get(at, LastSearch())
         await asyncio.gather(*(session.close() for session in last.kept))
-        self._ids -= last.closed_ids
         self.searches[at] = LastSearch()
         return self.searches[at]
 
@@ -244,7 +241,7 @@ class Sessions:
             await session.open(dialer)
         finally:
             if session.id:
-                self._ids.add(session.id)
+                self._ids.append(session.id)
                 recent = self._unclosed[-MAX_UNCLOSED:]
                 self._unclosed = [earlier for earlier in recent if not earlier.was_closed]
                 self._unclosed.append(session)
@@ -281,21 +278,15 @@ class Sessions:
 
         Otherwise these sessions would expire, and ZooKeeper would count them like those of lost clients.
         """
-
-        async def close(cut: Session) -> None:
-            try:
-                await self._close_through(at, cut, dialer)
-            except QuestionFailed as reason:
-                if reason.outcome is not FactOutcome.ABSENT:
-                    raise
-                self.own_expired += 1
-                cut.was_closed = True
-
         async with self._closing:
-            cuts = [session for session in self._unclosed if not session.alive and not session.was_closed]
-            at_once = 1 if at in self.crowded else CLOSED_AT_ONCE
-            for first in range(0, len(cuts), at_once):
-                await asyncio.gather(*map(close, cuts[first : first + at_once]))
+            for cut in [session for session in self._unclosed if not session.alive and not session.was_closed]:
+                try:
+                    await self._close_through(at, cut, dialer)
+                except QuestionFailed as reason:
+                    if reason.outcome is not FactOutcome.ABSENT:
+                        raise
+                    self.own_expired += 1
+                    cut.was_closed = True
 
     async def open_separate(self, kind: type[S], at: HostPort, keyring: Keyring, timeout_s: float) -> S:
         """A session that is not kept here, on the loop of the caller, which closes it. It does not count as a client either.
@@ -335,10 +326,9 @@ class Sessions:
         return result
 
     async def _leave_crowded(self) -> None:
-        """Close the sessions to crowded servers, and forget their ids, which would pile up in a watch."""
+        """Close the sessions to crowded servers."""
         leaving = [session for at, session in self._by_server.items() if at in self.crowded and session.alive]
         await asyncio.gather(*(session.close() for session in leaving))
-        self._ids -= {session.id for session in leaving}
 
     def close(self) -> None:
         """Close all sessions, and the loop unless it is shared. A second call does nothing."""

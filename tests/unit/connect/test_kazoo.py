@@ -19,7 +19,7 @@ from kazoo.retry import KazooRetry
 from packaging.requirements import Requirement
 from packaging.version import Version
 
-from zkprov.connect.kazoo_connection import OwnConnection
+from zkprov.connect.kazoo_handler import OwnConnection
 from zkprov.connect.own_xids import BATCH_XID, OWN_XIDS
 
 ROOT = Path(__file__).resolve().parents[3]

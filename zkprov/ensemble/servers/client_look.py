@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 from zkprov.checks.cluster.server_reports import number_in
@@ -28,7 +28,7 @@ ALLOW_CONS = "add cons to 4lw.commands.whitelist, or enable the AdminServer"
 SERVERS_TRIED = 2
 """If a system cannot be read on one member, zkprov tries another one."""
 FIRST_REQUEST_S = 0.2
-"""How long a new session of another zkprov may take to send its first request, by which it is recognized."""
+"""How long a new session of a zkprov may take to send its first request, by which it is recognized."""
 TIMES = 5
 """Reading a system may take so many times the time of a survey."""
 
@@ -76,7 +76,7 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
     # If there are local sessions, zkprov's own sessions for reading are among them.
     has_local_sessions = any(number_in(values, LOCAL) for values in metrics.values())
     return ClientSurvey(
-        sessions=_connected_clients(answers, own_ids=sessions.own_ids),
+        sessions=_connected_clients(answers),
         unlisted={name: why for name, answer in answers.items() if (why := _why_unlisted(answer))},
         unanswered=frozenset(name for name, answer in answers.items() if answer.is_lost and _why_unlisted(answer)),
         one_port=frozenset(server.name for server in servers if _lacks_a_port(server, answers[server.name])),
@@ -104,14 +104,12 @@ async def _list_all(ensemble: EnsembleView, servers: Sequence[ServerFacts]) -> l
     return await list_once()
 
 
-def _connected_clients(
-    answers: Mapping[str, Fact[tuple[ClientSession, ...]]], own_ids: Set[str]
-) -> dict[int, Connected]:
-    """Session id → where it is connected, without zkprov's own sessions."""
+def _connected_clients(answers: Mapping[str, Fact[tuple[ClientSession, ...]]]) -> dict[int, Connected]:
+    """Session id → where it is connected."""
     connected = {}
     for name, answer in answers.items():
         for client in answer.value or ():
-            if client.session and client.session not in own_ids:
+            if client.session:
                 connected[int(client.session, 16)] = Connected(name, client.address.host, client.timeout_ms / 1000)
     return connected
 

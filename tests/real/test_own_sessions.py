@@ -56,7 +56,8 @@ def running(command: Running) -> Iterator[Running]:
         yield command
     finally:
         command.signal(signal.SIGINT)
-        command.wait()
+        ended = command.wait()
+    assert "Traceback" not in ended.err, ended
 
 
 def watch(lab: Lab, folder: Path, interval: str) -> Running:

@@ -266,12 +266,13 @@ class Sessions:
                 dialer = self.dialer(self._timeout_s / 4)
                 await dialer.fact(f"closing session@{at}", partial(self._close_through, at, cut, dialer))
 
-    async def _close_through(self, at: HostPort, cut: Session, dialer: Dialer) -> None:
-        """Raises `QuestionFailed`, with ABSENT if the server does not know the session."""
+    async def _close_through(self, at: HostPort, cut: Session, dialer: Dialer) -> bool:
+        """True, because a fact needs a value. Raises `QuestionFailed`, with ABSENT if the server does not know the session."""
         moved = cut.moved_to(at, self._keyring_for(at))
         await moved.open(dialer)
         cut.was_closed = True
         await moved.close()
+        return True
 
     async def close_cut(self, at: HostPort, dialer: Dialer) -> None:
         """Closes, through the server at `at`, each session that has lost its connection. Raises `QuestionFailed`.

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Mapping, Set
 from typing import NamedTuple
 
 import msgspec
@@ -35,10 +35,10 @@ def returns_needed(leaving: int, staying: int) -> int:
     return min(MOST_RETURNS, math.ceil(math.log(FALSE_ALARMS, chance)))
 
 
-def left_to_reconnect_s(servers: Iterable[ServerFacts]) -> float:
-    """How long clients may still be on their way back to servers that have only just begun to serve again."""
-    uptimes = [uptime for facts in servers if (uptime := uptime_s(facts)) is not None]
-    return max(0.0, RECONNECT_S - min(uptimes, default=RECONNECT_S))
+def has_all_its_clients(server: ServerFacts) -> bool:
+    """After a restart or an election, a server seems to have no clients until they have reconnected."""
+    uptime = uptime_s(server)
+    return server.serving and (uptime is None or uptime >= RECONNECT_S)
 
 
 class Sighting(NamedTuple):
@@ -109,9 +109,9 @@ class Try(NamedTuple):
     began_at: float
 
     def not_moved(self, whereabouts: Whereabouts, serving: Set[str]) -> dict[int, Connected]:
-        """The clients that came back, also with a new session, and those that could not because their server is down.
+        """The clients that came back, also with a new session, those that are still away, and those whose server is down.
 
-        `whereabouts`: after the try, without the sessions that are still away. `serving`: those of `leaving` that serve.
+        `whereabouts`: after the try, without the sessions that have ended. `serving`: those of `leaving` that serve.
         """
         in_doubt = whereabouts.in_doubt(self.leaving, self.staying)
         returned = {session: connection for session, connection in in_doubt.items() if session in self.sessions}

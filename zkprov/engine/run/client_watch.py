@@ -16,7 +16,7 @@ from zkprov.checks.dependents.lost_clients import (
     undecided_s,
     without_closed_sessions,
 )
-from zkprov.checks.dependents.stranded_clients import Whereabouts
+from zkprov.checks.dependents.stranded_clients import Whereabouts, has_all_its_clients
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import ClientWarning, SessionsExpiring, WatchingClients
 from zkprov.engine.journal.events import Events
@@ -65,6 +65,7 @@ class ClientWatch:
     `systems`: the dependents that are watched
     `accepted`: the last reading that was accepted
     `whereabouts`: where all readings have shown each session
+    `fully_seen`: the servers that a reading has shown with all their clients
     `warnings`, `unchecked`: for the result of the run
     `evidence`: more about the losses that have stopped the run
     """
@@ -74,6 +75,7 @@ class ClientWatch:
         self.systems: tuple[Dependent, ...] = ()
         self.accepted = ClientSurvey()
         self.whereabouts = Whereabouts()
+        self.fully_seen: set[str] = set()
         self.warnings: list[str] = []
         self.evidence: list[str] = []
         self._given_up: set[int] = set()
@@ -187,7 +189,9 @@ class ClientWatch:
     def read(self) -> ClientSurvey:
         """Reads the sessions, and adds them to `whereabouts`."""
         ensemble = self._run.ensemble
-        reading = ensemble.servers.look_at_clients(ensemble, topology_of(self._run.judged_survey), self.systems)
+        survey = self._run.judged_survey
+        reading = ensemble.servers.look_at_clients(ensemble, topology_of(survey), self.systems)
+        self.fully_seen |= {facts.name for facts in survey.servers if has_all_its_clients(facts)} - reading.unanswered
         if self._given_up:
             sessions = {session: on for session, on in reading.sessions.items() if session not in self._given_up}
             reading = msgspec.structs.replace(reading, sessions=sessions)

@@ -62,8 +62,20 @@ class _Move:
 
     def read_sessions(self) -> Sessions:
         """The sessions that may be stranded."""
-        self._read()
+        self._read_all()
         return self._clients.whereabouts.in_doubt(self._leaving, self._staying)
+
+    def _read_all(self) -> None:
+        """Waits for the clients of a server that has only just begun to serve, unless zkprov knows them from before."""
+        run = self._run
+        self._read()
+        deadline = Deadline(2 * RECONNECT_S, run.clock)
+        while not deadline.is_over:
+            running = {facts.name for facts in run.judged_survey.servers if facts.up}
+            if self._leaving & running <= self._clients.fully_seen:
+                return
+            run.pause(POLL_S)
+            self._look()
 
     def _read(self) -> None:
         """Raises `InterruptedRun` if a server that would list its sessions keeps failing to."""
@@ -104,8 +116,10 @@ class _Move:
                 self._look()
             is_read = False
             away = clients.whereabouts.away(sessions)
-            if not away or limit.is_over or (replaceable.is_over and clients.whereabouts.are_replaced(away)):
+            are_replaced = replaceable.is_over and clients.whereabouts.are_replaced(away)
+            if are_replaced:
                 clients.whereabouts = clients.whereabouts.without(away)
+            if not away or are_replaced or limit.is_over:
                 return attempt.not_moved(clients.whereabouts, self._serving)
             meter.report("waiting for clients to reconnect")
             run.raise_if_interrupted()
@@ -145,7 +159,7 @@ class _Move:
             return f"they may know only {listed(sorted(down))}, which does not serve"
         if not self._tries:
             return "zkprov cannot close their connections, to see whether they know another server"
-        return f"their connections were closed {self._tries} times, and they always came back"
+        return f"their connections were closed {self._tries} times, and they found no other server"
 
 
 def _servers_of(sessions: Sessions) -> set[str]:

@@ -6,7 +6,6 @@ import shlex
 from typing import TYPE_CHECKING
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.dependents.stranded_clients import left_to_reconnect_s
 from zkprov.checks.dependents.stray_clients import clients_on_members
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.run.gates import GateFailed
@@ -20,7 +19,7 @@ from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.suggestion import RESUME, Suggestion, manual_step, without_commands
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import ADDING, PASSIVE, STOPPING, TAKING_VOTE, StepKind
-from zkprov.plan.summary.watching import COMMAND_S, running_leavers
+from zkprov.plan.summary.watching import COMMAND_S
 from zkprov.system.subprocesses import run as execute
 
 if TYPE_CHECKING:
@@ -41,7 +40,6 @@ class DependentChecks:
         self._run = run
         self.clients = run.clients
         self._has_begun = False
-        self._knows_clients_of_leavers = False
         self._may_have_strays = True
         """Whether a server that is no member may have clients: at first, and after each removal."""
 
@@ -80,8 +78,6 @@ class DependentChecks:
             self.clients.glance()
             return
         if self._has_begun:
-            if step.kind in TAKING_VOTE:
-                self._await_clients_of_leavers()
             self.clients.confirm(stops_next=step.kind in STOPPING | TAKING_VOTE)
             if not _adds_member(step):
                 self._check_strays(step)
@@ -92,14 +88,6 @@ class DependentChecks:
         if has_run and step.kind is StepKind.REMOVE and self.clients.systems:
             self.clients.confirm(stops_next=False, after_restarts=True)
         _ask_brokers(self._run, step)
-
-    def _await_clients_of_leavers(self) -> None:
-        """After a restart or an election, a server seems to have no clients. Once is enough: later, zkprov knows whom to miss."""
-        run = self._run
-        leavers = running_leavers(run.plan)
-        if leavers and not self._knows_clients_of_leavers:
-            self._knows_clients_of_leavers = True
-            run.pause(left_to_reconnect_s(facts for facts in run.judged_survey.servers if facts.name in leavers))
 
     def check_joiner(self, step: Step) -> None:
         """Raises `GateFailed` if `step` adds a member that has clients. When the joiner is removed again, they go to a member."""

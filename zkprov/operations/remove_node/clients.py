@@ -37,14 +37,19 @@ TRIES = 3
 Demote = Callable[[ActiveRun, Step], object]
 
 
-def move_clients_of(run: ActiveRun, step: Step, demote: Demote) -> int:
-    """Like `move_clients`, for the server that `step` removes. `demote`: runs a step that makes it an observer."""
-    facts = run.judged_survey.by_name(step.host)
+def move_clients_of(run: ActiveRun, step: Step, demote: Demote) -> bool:
+    """Like `move_clients`, for the server that `step` removes. Returns whether the last gates are outdated by that.
+
+    `demote`: runs a step that makes the server an observer
+    """
+    survey = run.judged_survey
+    facts = survey.by_name(step.host)
     is_down = not run.plan.leaver(step.server).up and (facts is None or not facts.serving)
     if is_down or not step.host:
-        return 0
+        return False
     hosts = [leaver.host for leaver in _tried_in(run, step)]
-    return move_clients(run, hosts, partial(_close_connections, run, step, demote))
+    had_clients = move_clients(run, hosts, partial(_close_connections, run, step, demote))
+    return bool(had_clients) or run.judged_survey is not survey
 
 
 def _tried_in(run: ActiveRun, step: Step) -> list[Leaver]:

@@ -124,7 +124,7 @@ def _stages(
 def _observe_first(draft: Draft, running: Sequence[NamedServer]) -> bool:
     """A single server needs no step for that, unless it is a leader that must stop, and start again for its clients."""
     topology = draft.health.topology
-    if not any(facts.cons.value for facts in topology.members):
+    if not any(facts.cons.value or facts.cons.is_lost for facts in topology.members):
         return False
     leaders = [named.id for named in running if named.part == "leader" and named.id is not None]
     return len(running) > 1 or any(why_may_stall(topology, draft.members, leader) for leader in leaders)

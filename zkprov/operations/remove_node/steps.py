@@ -117,9 +117,9 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         becomes_observer = present.votes and (_leads(health, step) or step.server in step.after.ids)
         after = live.with_server(observer) if becomes_observer else live.without(step.server)
         _check_rules(run, health, live, after, present)
-        had_clients = may_have_clients and move_clients_of(run, step, demote=hand_over)
+        has_waited = may_have_clients and move_clients_of(run, step, demote=hand_over)
         may_have_clients = False
-        if had_clients:
+        if has_waited:
             deadline = time_limit(run).deadline
             continue
         elects = election.is_needed(health)

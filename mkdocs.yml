@@ -40,6 +40,7 @@ nav:
   - Change:
       - change/members.md
       - change/restart.md
+      - change/ports.md
       - change/upgrade.md
       - change/sync.md
       - change/plans-and-ci.md

@@ -177,7 +177,7 @@ def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
     if answer.connections is None:
         raise _not_an_answer("connections", body)
     sessions = []
-    for connection in (*answer.connections, *answer.secure_connections):
+    for number, connection in enumerate((*answer.connections, *answer.secure_connections)):
         # a client that is disconnecting has no address any more
         host, _, port = (connection.remote_socket_address or "").rpartition(":")
         if not connection.session_id or not host or connection.last_cxid in OWN_XIDS:
@@ -187,7 +187,8 @@ def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
         except ValueError:
             raise QuestionFailed(FactOutcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
         session = f"{unsigned(connection.session_id):#x}"
-        sessions.append(ClientSession(at, session, connection.session_timeout, connection.last_operation))
+        is_secure = number >= len(answer.connections)
+        sessions.append(ClientSession(at, session, connection.session_timeout, connection.last_operation, is_secure))
     return tuple(sessions)
 
 

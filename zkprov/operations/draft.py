@@ -16,6 +16,7 @@ from zkprov.checks.cluster.newcomers import ledger_in, newcomers_in
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.security.weakening import ProtectionChange, protections_of_members, weakening_warnings
+from zkprov.model.cluster.closed_ports import closed_ports
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
@@ -147,8 +148,20 @@ class Draft:
             changes[facts.name] = ProtectionChange(before, after)
         return weakening_warnings(changes)
 
+    def _mark_closed_ports(self) -> None:
+        """Sets `Step.closes` of the first restart that gives a running member its new zoo.cfg."""
+        for name, (before, after) in self.protections.items():
+            for index, step in enumerate(self.steps):
+                line = step.before.get(step.server)
+                if line and step.host == name and ("zoo.cfg" in step.files or step.definition):
+                    closes = tuple(closed_ports(line, before.settings, line, after.settings))
+                    if self.restarted[step.server].up:
+                        self.steps[index] = msgspec.structs.replace(step, closes=closes)
+                    break
+
     def as_plan(self, kind: PlanKind) -> Plan:
         """If the options ask for a backup, a plan with a removal or another release begins with that."""
+        self._mark_closed_ports()
         # `--season` does not shorten the newcomer periods for a removal
         counted = self.newcomers_before if self.joiners else self.health.newcomers
         newcomers = [newcomer for newcomer in counted if not newcomer.is_assumed]

@@ -52,6 +52,7 @@ from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_even_voters_warning, with_release_notes, with_setting_warnings
 from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.backup import refuse_backup
+from zkprov.plan.rules.closed_ports import with_closed_ports
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
 from zkprov.plan.rules.new_folders import may_be_repair, with_new_folders
 from zkprov.plan.rules.readiness import refuse_silence, risks_of_plan, with_readiness
@@ -300,14 +301,15 @@ def _read_clients(ensemble: Ensemble, topology: Topology, plan: Plan) -> _Client
     return _Clients(ensemble.servers.look_at_clients(ensemble, topology, to_watch.systems), to_watch.gaps)
 
 
-def _check_clients(observation: Observation, clients: _Clients | None, plan: Plan) -> Plan:
+def _check_clients(observation: Observation, clients: _Clients | None, plan: Plan) -> Plan | Refusal:
     """The plan with `watched`, `waits` and `unchecked`."""
     if clients is None:
         return plan
     health = observation.judge(excused_ids(plan, 1))
     # the run's own writes may bring a first digest; its result says if they did not
     gates = [gate for gate in health.gates if gate.evidence != (NOT_COMPARED,)]
-    return with_watching(plan, clients.survey, (*unchecked_gates(gates).values(), *clients.gaps))
+    plan = with_watching(plan, clients.survey, (*unchecked_gates(gates).values(), *clients.gaps))
+    return with_closed_ports(plan, clients.survey, observation.topology.change, traits_of(plan).command(plan))
 
 
 def _begins_without_quorum(plan: Plan) -> bool:

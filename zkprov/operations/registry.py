@@ -56,7 +56,7 @@ _SINGLE_CHANGES: Mapping[str, Handler] = {
     PlanKind.REPLACE: ReplaceHandler(EVERY | NEWCOMERS | add_node.STEPS | remove_node.STEPS, REPLACE),
     PlanKind.NEW_DISK: new_disk.NewDiskHandler(EVERY | new_disk.STEPS | refill.STEPS, NEW_DISK),
     PlanKind.SET_ROLE: set_role.RoleHandler(EVERY | NEWCOMERS | set_role.STEPS, SET_ROLE),
-    PlanKind.SET_ADDRESS: set_address.AddressHandler(EVERY | set_address.STEPS, SET_ADDRESS),
+    PlanKind.SET_ADDRESS: set_address.AddressHandler(EVERY | restart.STEPS | set_address.STEPS, SET_ADDRESS),
     PlanKind.RESTART: restart.RestartHandler(EVERY | restart.STEPS | restart.NEW_MEMBER, RESTART),
     PlanKind.START: Handler({}, START, create_quorumless_run=StartRun),
     PlanKind.UPGRADE: upgrade.UpgradeHandler(EVERY | restart.STEPS | upgrade.STEPS, UPGRADE),

@@ -55,7 +55,7 @@ def has_restarted_others(plan: Plan, step: Step) -> bool:
     """Whether other members were restarted before `step`, so that undoing it does not restore the former state."""
     earlier = plan.steps_before(owning_step(plan, step).number)
     only_started = {member.host for member in plan.restarted if not member.up}
-    restarts = [other for other in earlier if other.kind is StepKind.RESTART]
+    restarts = [other for other in earlier if other.kind is StepKind.RESTART and not other.only_tries_clients]
     return any(other.host not in only_started or other.files or other.release for other in restarts)
 
 

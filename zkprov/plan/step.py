@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.model.cluster.closed_ports import ClosedPort
 from zkprov.model.cluster.members import Members
 from zkprov.model.security import sasl, tls_mode
 from zkprov.model.text.durations import short_duration
@@ -54,6 +55,7 @@ class Step(msgspec.Struct, frozen=True):
     `stopped_process`: the process that ran before the step stopped it (`ProcessFacts.id`); empty if unknown
     `files_written`: whether the step has written all its files and settings
     `definition`: if the restart creates the container again, a digest of what defines it; its image then brings `release`
+    `closes`: the client ports that the restart closes, or the move after it; their clients must first show another server
     """
 
     # The docstring above is published in the JSON schemas. To read the code, the texts at the fields are enough.
@@ -103,6 +105,8 @@ class Step(msgspec.Struct, frozen=True):
     """Progress, which the run records: it has written all files and settings of this step."""
     definition: str = ""
     """If the restart creates the container again, a digest of its definition. zkprov then switches no release itself."""
+    closes: tuple[ClosedPort, ...] = ()
+    """The client ports that the restart closes, or the move after it. Their clients must first show another server."""
 
     @property
     def title(self) -> str:
@@ -119,6 +123,11 @@ class Step(msgspec.Struct, frozen=True):
     def writes_drop_in(self) -> bool:
         """Whether the step makes the unit start the release in `current`."""
         return self.layout in (CURRENT, CORRECTED)
+
+    @property
+    def only_tries_clients(self) -> bool:
+        """Whether it is the restart before a move, which is left out if the server has no clients."""
+        return bool(self.closes) and not (self.files or self.definition)
 
     @property
     def kind_label(self) -> str:
@@ -189,6 +198,8 @@ def _restart_title(step: Step) -> str:
     title = f"{verb} {_server_name(step)}"
     if details:
         title += f" with {details}"
+    if step.only_tries_clients:
+        title += " if it has clients"
     if step.hands_over:
         title = f"hand over leadership, {title}"
     return title

@@ -31,12 +31,14 @@ _definition = ChangeDefinition(
     own_options=_options,
     own_arguments=SetAddressArguments,
     make_plan=_make_plan,
+    risks=("stranded-clients",),
     plan_help="Plan to change a member's ports or host name.",
     run_help=(
         "Write the new values into the inventory first. SERVER is a host name or an id. zkprov shows the plan, asks for "
         "confirmation and runs it.\n\n"
-        "The server is not restarted, and keeps its data and its vote. A member that is down is started at its new "
-        "address. To move a member to another machine, use `zkprov replace-node`."
+        "The server keeps its data and its vote. If its client port changes, it first restarts, and the run stops if a "
+        "client knows no other server. A member that is down is started at its new address. To move a member to "
+        "another machine, use `zkprov replace-node`."
     ),
 )
 plan_set_address = _definition.build_plan_command()

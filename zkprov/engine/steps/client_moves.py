@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from itertools import product
 from typing import TYPE_CHECKING
 
 from zkprov.checks.dependents.client_names import name_clients
@@ -10,6 +11,7 @@ from zkprov.checks.dependents.stranded_clients import RECONNECT_S, STRANDED_CLIE
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import Draining
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.model.cluster.closed_ports import ClosedPort, endpoint_of
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.plan.rules.brokers import connect_string
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
 
 POLL_S = 0.3
 DRAIN_POLL_S = 1.0
+RETURNS_AFTER_RESTART = 2
+"""Only a client that is slower than a restart can return by chance."""
 WAYS_ON = (
     Suggestion("zkprov resume", "tries again"),
     Suggestion(f"zkprov resume --accept {STRANDED_CLIENTS}", "cuts them off"),
@@ -30,12 +34,15 @@ Close = Callable[[Sequence[str]], None]
 """Makes these servers close their client connections. Returns once they serve again, or will not."""
 
 
-def move_clients(run: ActiveRun, servers: Collection[str], close: Close | None) -> int:
+def move_clients(
+    run: ActiveRun, servers: Collection[str], close: Close | None, ports: Sequence[ClosedPort] = ()
+) -> int:
     """Returns how many sessions were in doubt at first; with 0, it has only read them. `close`: None if that is impossible.
 
+    `ports`: if the servers stay, and only close these; `close` is then a restart
     Raises `InterruptedRun` if clients stay, unless the operator gives them up.
     """
-    move = _Move(run, servers)
+    move = _Move(run, servers, ports)
     in_doubt = move.read_sessions()
     if not in_doubt:
         return 0
@@ -50,10 +57,11 @@ def move_clients(run: ActiveRun, servers: Collection[str], close: Close | None) 
 
 
 class _Move:
-    def __init__(self, run: ActiveRun, servers: Collection[str]) -> None:
+    def __init__(self, run: ActiveRun, servers: Collection[str], ports: Sequence[ClosedPort]) -> None:
         plan = run.whole_plan
         self._run = run
         self._clients = run.clients
+        self._kinds = {port.is_secure for port in ports}
         self._leaving = frozenset(servers)
         self._staying = frozenset(map(plan.name_of, plan.final.ids)) - self._leaving
         self._serving = self._leaving
@@ -63,7 +71,8 @@ class _Move:
     def read_sessions(self) -> Sessions:
         """The sessions that may be stranded."""
         self._read_all()
-        return self._clients.whereabouts.in_doubt(self._leaving, self._staying)
+        in_doubt = self._clients.whereabouts.in_doubt(self._leaving, self._staying)
+        return {session: on for session, on in in_doubt.items() if not self._kinds or on.is_secure in self._kinds}
 
     def _read_all(self) -> None:
         """Waits for the clients of a server that has only just begun to serve, unless zkprov knows them from before."""
@@ -85,11 +94,13 @@ class _Move:
             if not silent or STRANDED_CLIENTS in self._run.plan.options.accepted:
                 return
         name = min(silent)
-        raise InterruptedRun(f"cannot list the clients of {name} ({reading.unlisted[name]})", remedy=WAYS_ON)
+        raise InterruptedRun(
+            f"cannot list the clients of {name} ({reading.unlisted.get(name, 'no AdminServer answer')})", remedy=WAYS_ON
+        )
 
     def try_while_clients_leave(self, sessions: Sessions, close: Close) -> Sessions:
         """Returns the sessions that came back so often that it was no chance."""
-        needed = returns_needed(len(self._leaving), len(self._staying))
+        needed = RETURNS_AFTER_RESTART if self._kinds else returns_needed(len(self._leaving), len(self._staying))
         fewest = len(sessions)
         returns = 0
         while sessions and returns < needed and _servers_of(sessions) <= self._serving:
@@ -150,9 +161,20 @@ class _Move:
             return
 
         self._clients.evidence += [*names, self._why_stranded(sessions)]
-        connect = connect_string(run.whole_plan, run.ensemble.inventory.hosts)
+        connect = self._other_ports() or connect_string(run.whole_plan, run.ensemble.inventory.hosts)
         advice = manual_step(f"restart them with this connect string, and their chroot: {connect}")
         raise InterruptedRun(f"clients of {servers} did not move to a server that stays", remedy=(advice, *WAYS_ON))
+
+    def _other_ports(self) -> str:
+        """Where the other members serve now, and the new ports of the plan. Those alone may all be closed yet."""
+        plan = self._run.whole_plan
+        step = self._run.current_step
+        endpoints = []
+        for line, is_secure in product(step.before.without(step.server).servers, self._kinds):
+            disk = self._run.judged_survey.disk(plan.name_of(line.id))
+            endpoints.append(endpoint_of(line, disk.settings if disk else {}, is_secure=is_secure))
+        endpoints += [port.instead for other in plan.steps for port in other.closes if port.is_secure in self._kinds]
+        return ",".join(str(endpoint) for endpoint in dict.fromkeys(endpoints) if endpoint)
 
     def _why_stranded(self, sessions: Sessions) -> str:
         if down := _servers_of(sessions) - self._serving:

@@ -14,6 +14,7 @@ from zkprov.ensemble.servers.protocol import MARGIN_S
 from zkprov.ensemble.view import EnsembleView
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import Dependent, DependentState
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.survey.client_look import ClientSurvey, Connected
 from zkprov.model.survey.facts import IN_WORDS, ClientSession, Fact, FactOutcome, Mode, ServerFacts
 from zkprov.observe.connections import is_of_all_ports, list_sessions
@@ -76,9 +77,9 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
     # If there are local sessions, zkprov's own sessions for reading are among them.
     has_local_sessions = any(number_in(values, LOCAL) for values in metrics.values())
     return ClientSurvey(
-        sessions=_connected_clients(answers),
+        sessions=_connected_clients(answers, ensemble.inventory),
         unlisted={name: why for name, answer in answers.items() if (why := _why_unlisted(answer))},
-        unanswered=frozenset(name for name, answer in answers.items() if answer.is_lost and _why_unlisted(answer)),
+        unanswered=frozenset(server.name for server in servers if _is_unanswered(server, answers[server.name])),
         one_port=frozenset(server.name for server in servers if _lacks_a_port(server, answers[server.name])),
         systems=systems,
         expired={name: count for name, values in metrics.items() if (count := number_in(values, EXPIRED)) is not None},
@@ -104,13 +105,19 @@ async def _list_all(ensemble: EnsembleView, servers: Sequence[ServerFacts]) -> l
     return await list_once()
 
 
-def _connected_clients(answers: Mapping[str, Fact[tuple[ClientSession, ...]]]) -> dict[int, Connected]:
+def _connected_clients(
+    answers: Mapping[str, Fact[tuple[ClientSession, ...]]], inventory: Inventory
+) -> dict[int, Connected]:
     """Session id → where it is connected."""
     connected = {}
     for name, answer in answers.items():
+        host = inventory.host(name)
+        lists_secure_port = not is_of_all_ports(answer) and host is not None and host.posture.clients
         for client in answer.value or ():
             if client.session:
-                connected[int(client.session, 16)] = Connected(name, client.address.host, client.timeout_ms / 1000)
+                is_secure = client.is_secure or lists_secure_port
+                connection = Connected(name, client.address.host, client.timeout_ms / 1000, is_secure)
+                connected[int(client.session, 16)] = connection
     return connected
 
 
@@ -126,6 +133,12 @@ def _why_unlisted(answer: Fact[tuple[ClientSession, ...]]) -> str:
     if answer.value is not None or answer.outcome in WITHOUT_CLIENTS:
         return ""
     return ALLOW_CONS if answer.outcome is FactOutcome.CLOSED else f"cons: {IN_WORDS[answer.outcome]}"
+
+
+def _is_unanswered(server: ServerFacts, answer: Fact[tuple[ClientSession, ...]]) -> bool:
+    """Also if `cons` has listed one of two ports, because an AdminServer that works was too slow."""
+    has_admin_server = server.zabstate.value is not None
+    return bool(answer.is_lost and _why_unlisted(answer)) or (has_admin_server and _lacks_a_port(server, answer))
 
 
 def _lacks_a_port(server: ServerFacts, answer: Fact[tuple[ClientSession, ...]]) -> bool:

@@ -17,7 +17,7 @@ def locate_moved_members(ensemble: Ensemble, plan: Plan, live: Members) -> None:
     """Survey each moved member at its address in `live`. The inventory already has the new address."""
     for moved in plan.moved:
         present = live.get(moved.server.id)
-        is_at_former_address = present is not None and present.canonical == moved.server.canonical
+        is_at_former_address = present is not None and present.canonical.place == moved.server.canonical.place
         ensemble.hosts.places[moved.host] = moved.server if is_at_former_address else moved.to
 
 

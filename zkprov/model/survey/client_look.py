@@ -8,11 +8,12 @@ from zkprov.model.inventory.dependents import Dependent, DependentState
 
 
 class Connected(msgspec.Struct, frozen=True):
-    """A client's session on a server. `host`: the client's address, without its port."""
+    """A client's session on a server. `host`: the client's address, without its port. `is_secure`: see `ClosedPort`."""
 
     server: str
     host: str
     timeout_s: float
+    is_secure: bool = False
 
     @property
     def kind(self) -> tuple[str, float]:
@@ -24,7 +25,7 @@ class ClientSurvey(msgspec.Struct, frozen=True):
     """`sessions`: id → connection, without zkprov's own sessions.
 
     `unlisted`: server → why its sessions are unknown
-    `unanswered`: those of `unlisted` that have failed to answer, and have not refused to
+    `unanswered`: the servers that have failed to list all their sessions, and have not refused to
     `one_port`: the servers that may have clients on a second port, which their list lacks
     `systems`: each dependent with its state on one member
     `expired`: server → how many sessions it has expired since its start, if it reports that

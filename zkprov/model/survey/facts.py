@@ -190,13 +190,14 @@ class ClientSession(msgspec.Struct, frozen=True):
     """A client listed by `cons`. `timeout_ms` is the session's `to=`.
 
     `session` is the session's id (0x…); empty for a connection that only sends four-letter
-    commands. `last_operation`: as the server abbreviates it.
+    commands. `last_operation`: as the server abbreviates it. `is_secure`: whether the AdminServer lists it for that port.
     """
 
     address: HostPort
     session: str = ""
     timeout_ms: int = 0
     last_operation: str = ""
+    is_secure: bool = False
 
     @property
     def is_new(self) -> bool:

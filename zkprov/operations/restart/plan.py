@@ -424,6 +424,7 @@ def _with_server_of(step: Step, turn: Step, *, hands_over: bool) -> Step:
         files=turn.files,
         definition=turn.definition,
         release=turn.release,
+        closes=turn.closes,
         hands_over=hands_over,
     )
 

@@ -16,6 +16,7 @@ from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.dependents.stranded_clients import RECONNECT_S, Whereabouts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
@@ -27,6 +28,7 @@ from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import start_with_members
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.client_moves import move_clients
 from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
@@ -78,7 +80,31 @@ class _Outage(NamedTuple):
 
 def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     """Restart a server if the others are a quorum (R4). Then wait for healthy checks in a row, and write once."""
+    if step.closes and not (step.definition or step.files_written):
+        count = _try_clients(run, step)
+        if step.only_tries_clients:
+            return "restarted; no client needs its former port" if count else "has no clients"
     return _Restart(run, step, files).carry_out()
+
+
+def _try_clients(run: ActiveRun, step: Step) -> int:
+    """Restarts the server as it is, to see whether the clients of `step.closes` know another one. Returns their number."""
+    plain = msgspec.structs.replace(step, files=(), settings=(), release="", reboots=False)
+    if step.begun:
+        # finishes an interrupted restart, whose clients are not back yet
+        _Restart(run, plain, RENDERED).carry_out()
+        run.pause(RECONNECT_S)
+
+    def close(_: object) -> None:
+        _Restart(run, msgspec.structs.replace(plain, begun=False, stopped_process=""), RENDERED).carry_out()
+        run.server_state = f"{step.host} serves at its former ports"
+
+    # a session that was seen on a server may have used a port that is closed since
+    run.clients.whereabouts = Whereabouts()
+    count = move_clients(run, [step.host], close, step.closes)
+    run.clients.whereabouts = Whereabouts()
+    run.server_state = ""
+    return count
 
 
 class _Restart:
@@ -315,7 +341,8 @@ class _Restart:
 
         # the next record says that the server may have been stopped
         process = self._instance or process_of(health.topology.survey, step.host)
-        begun = msgspec.structs.replace(step, begun=True, stopped_process=process, files_written=False)
+        planned = run.plan.step_numbered(step.number)
+        begun = msgspec.structs.replace(planned, begun=True, stopped_process=process, files_written=False)
         run.plan = run.plan.with_step(begun)
         if step.files:
             self._files.check(run, health, self._host, step, self._unit)
@@ -428,7 +455,7 @@ class _Restart:
         """Wait for healthy checks in a row, write once, and drop what an undo would have needed."""
         run = self._run
         step = self._step
-        needs = run.needs_after_step
+        needs = run.needs if step.only_tries_clients else run.needs_after_step
         _restore_vote(run, step, needs)
         exit_watch = ExitWatch(run, step.host, self._started_at or outage.began_at)
         health = run.gates.wait_until_passed(

@@ -16,12 +16,21 @@ from collections.abc import Set
 import msgspec
 
 from zkprov.checks.changes.leader_handover import leader_in
-from zkprov.checks.changes.stop_or_remove import Reason, configuration_unknown, member_named, why_may_be_up
+from zkprov.checks.changes.stop_or_remove import (
+    Leaver,
+    MemberPart,
+    Reason,
+    configuration_unknown,
+    member_named,
+    why_may_be_up,
+)
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
+from zkprov.model.cluster.closed_ports import closed_ports
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Server, ServerAddress, printed
 from zkprov.model.config.zoo_cfg import POINTER
@@ -32,6 +41,8 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
+from zkprov.operations.restart.plan import RestartRequest, RollingRestart
+from zkprov.operations.restart.recreation import is_outdated
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import Moved, Options, Plan, Refusal
@@ -118,6 +129,7 @@ def append_move(draft: Draft, moved: Moved) -> Refusal | None:
     if refusal:
         return refusal
 
+    _append_try_of_clients(draft, moved)
     proofs = prove_move(topology, draft.members, moved.to)
     step = draft.next_step(StepKind.MOVE, moved.server.id, moved.host, draft.members.with_server(moved.to), proofs)
     draft.append(step, undo=f"{moved.host} gets its former address back" if can_move_back(moved) else "")
@@ -125,6 +137,22 @@ def append_move(draft: Draft, moved: Moved) -> Refusal | None:
     draft.moved.append(moved)
     draft.notes += _move_notes(moved)
     return refuse_two_quorums(draft.steps)
+
+
+def _append_try_of_clients(draft: Draft, moved: Moved) -> None:
+    """A restart shows which clients know only the former port. The move does not: their connections stay open (3.9.7)."""
+    closes = tuple(closed_ports(moved.server, {}, moved.to, {}))
+    if not (moved.up and closes):
+        return
+    if STRANDED_CLIENTS in draft.options.accepted or is_outdated(draft.health.topology, moved.host):
+        draft.warnings.append(f"clients that know only the former client port of {moved.host} will be cut off")
+        return
+
+    part = MemberPart.LEADER if moved.server.id == draft.leader else MemberPart.VOTER
+    request = RestartRequest(draft.request.provenance, draft.options, (moved.host,))
+    roll = RollingRestart(draft, [Leaver(moved.host, id=moved.server.id, part=part, up=True)], request)
+    draft.restarted[moved.server.id] = roll.members[0]
+    draft.append(roll.step(roll.members[0]), closes=closes)
 
 
 def can_move_back(moved: Moved) -> bool:

@@ -13,6 +13,7 @@ from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import failed_gate
 from zkprov.engine.abort import ServerState
+from zkprov.engine.composed_handler import ComposedHandler
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
@@ -33,12 +34,13 @@ from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Remedy, Suggestion, step_then
+from zkprov.model.suggestion import STATUS, Remedy, Suggestion, Suggestions, step_then
+from zkprov.operations.restart.handler import RollingHandler
 from zkprov.operations.restart.steps import check_proofs
 from zkprov.operations.set_address.plan import former_variables, line_on_disk, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move
 from zkprov.operations.start_checks import check_start
-from zkprov.plan.plan import Moved
+from zkprov.plan.plan import Moved, Plan
 from zkprov.plan.rules.start_checks import PlannedStart
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -192,8 +194,9 @@ def _settings_with_new_address(disk: Disk, to: Server) -> dict[str, str]:
 STEPS = {StepKind.MOVE: StepHandler(move, undo_move)}
 
 
-class AddressHandler(Handler):
-    """For plans that change a member's ports or host name."""
+class _MoveHandler(Handler):
+    def is_responsible(self, plan: Plan, step: Step) -> bool:
+        return step.kind is not StepKind.RESTART
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         with contextlib.suppress(ZkprovError):
@@ -202,3 +205,13 @@ class AddressHandler(Handler):
 
     def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
         return server_state(run, step, live)
+
+
+class AddressHandler(ComposedHandler):
+    """For plans that change a member's ports or host name. A restart before that may try its clients."""
+
+    part_types = (_MoveHandler, RollingHandler)
+
+    def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
+        """The restart is of no use without the move."""
+        return ()

@@ -198,7 +198,7 @@ def headline(plan: Plan) -> str:
     others += [member.host or str(member.server.id) for member in plan.moved]
     if new and plan.kind == PlanKind.RESTART:
         return f"add {new}; restart {', '.join(others)}"
-    names = ", ".join(filter(None, (new, old, *others)))
+    names = ", ".join(filter(None, dict.fromkeys((new, old, *others))))
     return f"{CHANGES.get(plan.kind, plan.kind)} {names}".strip()
 
 

@@ -81,7 +81,7 @@ class ConnectionInfo(msgspec.Struct):
     session_id: Long = 0
     session_timeout: int = 0
     last_cxid: int = -1
-    last_operation: str = ""
+    last_operation: str | None = ""
 
 
 class ConnectionsAnswer(AdminAnswer):
@@ -187,8 +187,9 @@ def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
         except ValueError:
             raise QuestionFailed(FactOutcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
         session = f"{unsigned(connection.session_id):#x}"
+        operation = "NA" if connection.last_operation is None else connection.last_operation
         is_secure = number >= len(answer.connections)
-        sessions.append(ClientSession(at, session, connection.session_timeout, connection.last_operation, is_secure))
+        sessions.append(ClientSession(at, session, connection.session_timeout, operation, is_secure))
     return tuple(sessions)
 
 

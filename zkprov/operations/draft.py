@@ -25,7 +25,7 @@ from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import names_in
 from zkprov.plan.options import override_notes
-from zkprov.plan.plan import DEMOTING_FORMAT, Joiner, Leaver, Moved, Plan, Refusal, Restarted
+from zkprov.plan.plan import CLIENTS_FORMAT, Joiner, Leaver, Moved, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.plan.step import Step
@@ -176,7 +176,8 @@ class Draft:
             differences=tuple(self.differences),
             notes=tuple(dict.fromkeys((*self.notes, *override_notes(self.options)))),
         ).with_warnings(*dict.fromkeys(self.warnings), *self._weakening_warnings())
-        if any(step.kind is StepKind.DEMOTE and step.server in plan.only_removed for step in self.steps):
-            plan = msgspec.structs.replace(plan, format=DEMOTING_FORMAT)
+        demoted = {step.server for step in self.steps if step.kind is StepKind.DEMOTE}
+        if demoted & plan.only_removed or any(step.closes for step in self.steps):
+            plan = msgspec.structs.replace(plan, format=CLIENTS_FORMAT)
         needs_backup = any(step.kind is StepKind.RETIRE or step.release for step in self.steps)
         return with_backup(plan, self.health, self.inventory) if needs_backup else plan

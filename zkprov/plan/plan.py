@@ -28,7 +28,7 @@ FORMAT = 13
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
 run all of it:
 
-13: it makes servers observers before it removes them
+13: it tries the clients of several servers that leave, or of a port that closes
 12: it replaces only the data of a member
 11: it creates the container of a new static member
 10: it removes zkprov from the ensemble and its hosts
@@ -42,7 +42,7 @@ run all of it:
 2: it reboots hosts
 1: any other plan
 """
-DEMOTING_FORMAT = 13
+CLIENTS_FORMAT = 13
 REFILLING_FORMAT = 12
 CREATING_FORMAT = 11
 LEAVING_FORMAT = 10

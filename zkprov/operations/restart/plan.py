@@ -215,7 +215,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     plan = msgspec.structs.replace(draft.as_plan(PlanKind.RESTART), stay_down=stay_down)
     if health.topology.change is not None:
         plan = with_change(plan, health.topology.change, health)
-    return msgspec.structs.replace(plan, format=_format_of(plan, request))
+    return msgspec.structs.replace(plan, format=max(plan.format, _format_of(plan, request)))
 
 
 def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:

@@ -16,7 +16,6 @@ from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
-from zkprov.checks.dependents.stranded_clients import RECONNECT_S, Whereabouts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
@@ -91,18 +90,16 @@ def _try_clients(run: ActiveRun, step: Step) -> int:
     """Restarts the server as it is, to see whether the clients of `step.closes` know another one. Returns their number."""
     plain = msgspec.structs.replace(step, files=(), settings=(), release="", reboots=False)
     if step.begun:
-        # finishes an interrupted restart, whose clients are not back yet
-        _Restart(run, plain, RENDERED).carry_out()
-        run.pause(RECONNECT_S)
+        _Restart(run, plain, RENDERED).carry_out()  # finishes an interrupted one
 
     def close(_: object) -> None:
         _Restart(run, msgspec.structs.replace(plain, begun=False, stopped_process=""), RENDERED).carry_out()
         run.server_state = f"{step.host} serves at its former ports"
 
-    # a session that was seen on a server may have used a port that is closed since
-    run.clients.whereabouts = Whereabouts()
+    run.clients.forget_whereabouts()
+    run.gates.survey_and_judge()  # shows since when the server serves
     count = move_clients(run, [step.host], close, step.closes)
-    run.clients.whereabouts = Whereabouts()
+    run.clients.forget_whereabouts()
     run.server_state = ""
     return count
 

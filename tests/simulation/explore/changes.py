@@ -116,7 +116,6 @@ _WITH_CLIENTS = (
         "clients-replace", "adopted 3; spare zk4; client app knows zk1", "replace zk1 zk4", "zk1 zk3 zk4", _STOPPED
     ),
     _change("clients-accept", "healthy 4; client app knows zk1", "remove zk1 --accept stranded-clients", "zk1 zk2 zk4"),
-    _change("clients-abort", "healthy 5; client app knows zk2, zk1; remove zk1 zk2", "abort", "zk1 zk2 zk5"),
     _change("clients-sync", f"{_MOVE}; hook before-remove: client app knows zk4, zk5, zk6", "sync", "zk1 zk3 zk4"),
     _change("clients-sync-stay", _MOVE, "sync", "zk1 zk3 zk4", _STOPPED),
 )

@@ -13,7 +13,9 @@ CLIENT = "client app knows zk1, zk2, zk3"
     ("lines", "change", "expected"),
     [
         (["healthy 5"], "remove-node zk1 zk2", 1),
-        (["healthy 5", CLIENT], "remove-node zk1", 1),
+        (["healthy 5", CLIENT], "remove-node zk1", 13),
+        (["healthy 5", CLIENT], "remove-node zk4", 1),
+        (["healthy 5", "withhold cons of zk3 failing"], "remove-node zk1 zk2", 13),
         (["healthy 5", CLIENT], "remove-node zk1 zk2", 13),
         (["healthy 5", CLIENT, "absent zk1, zk2"], "sync", 13),
         (["healthy 3", "edit zk1 client_port=2182"], "set-address zk1", 13),

@@ -28,7 +28,7 @@ FORMAT = 13
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
 run all of it:
 
-13: it tries the clients of several servers that leave, or of a port that closes
+13: it tries the clients of a server that leaves, or of a port that closes
 12: it replaces only the data of a member
 11: it creates the container of a new static member
 10: it removes zkprov from the ensemble and its hosts

@@ -78,6 +78,14 @@ class Whereabouts(msgspec.Struct, frozen=True):
         sightings = {session: sighting for session, sighting in self.sightings.items() if session not in sessions}
         return msgspec.structs.replace(self, sightings=sightings)
 
+    def without_former_servers(self) -> Whereabouts:
+        """As if each session had been only where it was seen last."""
+        sightings = {
+            session: sighting._replace(servers=frozenset({sighting.connection.server}))
+            for session, sighting in self.sightings.items()
+        }
+        return msgspec.structs.replace(self, sightings=sightings)
+
     def in_doubt(self, leaving: Set[str], staying: Set[str]) -> dict[int, Connected]:
         """The sessions that were last seen on one of `leaving`, and never on one of `staying`. Some may be on no server now."""
         return {

@@ -198,10 +198,8 @@ class ClientWatch:
         self.whereabouts = self.whereabouts.after(reading, self._run.clock.monotonic())
         return reading
 
-    def forget_whereabouts(self) -> None:
-        """Called when ports close: a session that was seen on a server may have used such a port."""
-        self.whereabouts = Whereabouts()
-        self.fully_seen = set()
+    def note_unchecked(self, line: str) -> None:
+        self._unchecked.append(line)
 
     def give_up(self, sessions: Set[int], warning: str) -> None:
         """Stops watching these sessions and their systems, because the operator has accepted their loss."""

@@ -7,6 +7,7 @@ from itertools import product
 from typing import TYPE_CHECKING
 
 from zkprov.checks.dependents.client_names import name_clients
+from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.dependents.stranded_clients import RECONNECT_S, STRANDED_CLIENTS, Sessions, Try, returns_needed
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import Draining
@@ -14,7 +15,6 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.model.cluster.closed_ports import ClosedPort, endpoint_of
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.plan.rules.brokers import connect_string
 from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
@@ -71,6 +71,8 @@ class _Move:
     def read_sessions(self) -> Sessions:
         """The sessions that may be stranded."""
         self._read_all()
+        if unseen := listed(sorted(self._leaving - self._clients.fully_seen)):
+            self._clients.note_unchecked(f"whether the clients of {unseen} know a server that stays: it did not serve")
         in_doubt = self._clients.whereabouts.in_doubt(self._leaving, self._staying)
         return {session: on for session, on in in_doubt.items() if not self._kinds or on.is_secure in self._kinds}
 
@@ -94,9 +96,8 @@ class _Move:
             if not silent or STRANDED_CLIENTS in self._run.plan.options.accepted:
                 return
         name = min(silent)
-        raise InterruptedRun(
-            f"cannot list the clients of {name} ({reading.unlisted.get(name, 'no AdminServer answer')})", remedy=WAYS_ON
-        )
+        why = reading.unlisted.get(name, "its AdminServer gave no answer")
+        raise InterruptedRun(f"cannot list the clients of {name} ({why})", remedy=WAYS_ON)
 
     def try_while_clients_leave(self, sessions: Sessions, close: Close) -> Sessions:
         """Returns the sessions that came back so often that it was no chance."""
@@ -161,7 +162,9 @@ class _Move:
             return
 
         self._clients.evidence += [*names, self._why_stranded(sessions)]
-        connect = self._other_ports() or connect_string(run.whole_plan, run.ensemble.inventory.hosts)
+        use_tls = any(connection.is_secure for connection in sessions.values())
+        members = run.whole_plan.final.servers
+        connect = self._other_ports() or connect_string_of(members, run.ensemble.inventory.hosts, tls=use_tls)
         advice = manual_step(f"restart them with this connect string, and their chroot: {connect}")
         raise InterruptedRun(f"clients of {servers} did not move to a server that stays", remedy=(advice, *WAYS_ON))
 

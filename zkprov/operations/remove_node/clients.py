@@ -126,7 +126,10 @@ def _have_returned(names: Sequence[str], live: Members, survey: Survey) -> bool:
 
 
 def finish_interrupted_try(run: ActiveRun, step: Step) -> None:
-    """Puts an observer back that an earlier attempt has taken out. Without clients, the step's own server stays out."""
+    """Puts an observer back that an earlier attempt has taken out. Whether the step's own server was out for good is unknown.
+
+    So it goes back too if it runs, and `resume` tries its clients again.
+    """
     if step.kind is not StepKind.REMOVE:
         return
     run.flush_session(step)
@@ -134,11 +137,6 @@ def finish_interrupted_try(run: ActiveRun, step: Step) -> None:
     observing = _all_observing(run, step)
     for leaver in _tried_in(run, step):
         is_out = leaver.host and live.same_list(observing.without(leaver.server.id))
-        if is_out and (leaver.server.id != step.server or _have_clients(run, step)):
+        if is_out and (leaver.server.id != step.server or run.ensemble.probes.ask(leaver.host).up):
             _put_in(run, _about(step, leaver), observing)
             run.gates.drop_kept()
-
-
-def _have_clients(run: ActiveRun, step: Step) -> bool:
-    names = [leaver.host for leaver in _tried_in(run, step) if leaver.up]
-    return bool(names) and any(facts.cons.value for facts in run.ensemble.survey(names).servers)

@@ -30,6 +30,7 @@ from zkprov.checks.changes.stop_or_remove import (
 )
 from zkprov.checks.cluster.broken_members import is_out_of_reach
 from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.time_limits import number_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
@@ -42,6 +43,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
@@ -124,10 +126,16 @@ def _stages(
 def _observe_first(draft: Draft, running: Sequence[NamedServer]) -> bool:
     """A single server needs no step for that, unless it is a leader that must stop, and start again for its clients."""
     topology = draft.health.topology
-    if not any(facts.cons.value or facts.cons.is_lost for facts in topology.members):
+    if not any(map(_may_have_clients, topology.members)):
         return False
     leaders = [named.id for named in running if named.part == "leader" and named.id is not None]
     return len(running) > 1 or any(why_may_stall(topology, draft.members, leader) for leader in leaders)
+
+
+def _may_have_clients(member: ServerFacts) -> bool:
+    """A survey has only `cons`, which may be forbidden, and lists only one of two ports."""
+    has_second_port = bool(number_of(member, "secureClientPort", 0))
+    return member.serving and (member.cons.value != () or has_second_port)
 
 
 def append_demotion(draft: Draft, named: NamedServer, server: Server) -> Refusal | None:

@@ -82,7 +82,7 @@ def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     if step.closes and not (step.definition or step.files_written):
         count = _try_clients(run, step)
         if step.only_tries_clients:
-            return "restarted; no client needs its former port" if count else "has no clients"
+            return "restarted to try its clients" if count else "has no clients"
     return _Restart(run, step, files).carry_out()
 
 
@@ -96,10 +96,10 @@ def _try_clients(run: ActiveRun, step: Step) -> int:
         _Restart(run, msgspec.structs.replace(plain, begun=False, stopped_process=""), RENDERED).carry_out()
         run.server_state = f"{step.host} serves at its former ports"
 
-    run.clients.forget_whereabouts()
-    run.gates.survey_and_judge()  # shows since when the server serves
+    # a session that was seen on another server may have used a port that is closed since
+    run.clients.whereabouts = run.clients.whereabouts.without_former_servers()
     count = move_clients(run, [step.host], close, step.closes)
-    run.clients.forget_whereabouts()
+    run.clients.whereabouts = run.clients.whereabouts.without_former_servers()
     run.server_state = ""
     return count
 

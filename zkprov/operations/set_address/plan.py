@@ -144,7 +144,10 @@ def _append_try_of_clients(draft: Draft, moved: Moved) -> None:
     closes = tuple(closed_ports(moved.server, {}, moved.to, {}))
     if not (moved.up and closes):
         return
-    if STRANDED_CLIENTS in draft.options.accepted or is_outdated(draft.health.topology, moved.host):
+    # clients can move only if the others serve during the restart, and a new container would close the port at once
+    others_serve = draft.members.quorums.contains_quorum(draft.in_sync - {moved.server.id})
+    can_try = others_serve and not is_outdated(draft.health.topology, moved.host)
+    if STRANDED_CLIENTS in draft.options.accepted or not can_try:
         draft.warnings.append(f"clients that know only the former client port of {moved.host} will be cut off")
         return
 

@@ -15,7 +15,7 @@ from zkprov.model.inventory.dependents import Watch
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.text.durations import short_duration
 from zkprov.model.waits import Wait
-from zkprov.plan.plan import Plan
+from zkprov.plan.plan import CLIENTS_FORMAT, Plan
 from zkprov.plan.rules.brokers import takes_members
 from zkprov.plan.step_kinds import STOPPING, StepKind
 
@@ -42,6 +42,7 @@ def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -
     """The plan with `watched`, `waits` and `unchecked`. `unchecked`: further lines for that."""
     return msgspec.structs.replace(
         plan.with_notes(*_clients_of_stopped(plan, clients), *_note_on_tries(plan, clients)),
+        format=max(plan.format, CLIENTS_FORMAT) if _removed_with_clients(plan, clients) else plan.format,
         watched=tuple(_watched(clients)),
         waits=tuple(_waits(plan, clients)),
         unchecked=(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import subprocess
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -10,7 +9,7 @@ from pathlib import Path
 from tests.dependents.system import MEMBERS, System
 from tests.pace import patient
 from tests.real.driver import client
-from tests.real.maven_jars import SMALL_JVM, classpath_of
+from tests.real.maven_jars import SMALL_JVM, listed_classpath
 from zkprov.lab.provision import java
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -24,9 +23,7 @@ class BookKeeper(System):
     write_every_s = 8.0  # each write starts a JVM
 
     def prepare(self, ports: Iterator[int]) -> None:
-        wanted = [line for line in JARS.read_text().splitlines() if not line.startswith("#")]
-        name = "bookkeeper-" + hashlib.sha256(JARS.read_bytes()).hexdigest()[:8]
-        self._java = [java(), *SMALL_JVM, *OPENS, "-cp", classpath_of(name, wanted, complete=True)]
+        self._java = [java(), *SMALL_JVM, *OPENS, "-cp", listed_classpath(JARS)]
         self._ports = {member: next(ports) for member in MEMBERS}
         self._servers: dict[int, Sequence[InventoryHost]] = {}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
@@ -11,9 +12,10 @@ from pathlib import Path
 import pytest
 
 from tests.debian import Missing
-from tests.dependents.system import System, free_ports
+from tests.dependents.system import System
 from tests.pace import paced
 from tests.real.conftest import lab_home, make_lab, nothing_is_left, software
+from zkprov.lab import ports
 from zkprov.lab.lab import Lab
 
 __all__ = ["lab_home", "make_lab", "nothing_is_left", "software"]
@@ -29,15 +31,19 @@ def lab(make_lab) -> Lab:
 
 
 @pytest.fixture
-def make_system(lab: Lab, tmp_path: Path) -> Iterator[Callable[[type[System]], System]]:
-    """`make_system(kind)`: a system whose members are not started yet. Skips the test if its software cannot be had."""
+def make_system(tmp_path: Path) -> Iterator[Callable[..., System]]:
+    """`make_system(kind)`: a system whose members are not started yet. Skips the test if its software cannot be had.
 
-    def make(kind: type[System]) -> System:
+    `session_s=`: its session timeout; by default the longest that `lab` grants
+    """
+
+    def make(kind: type[System], session_s: int | None = None) -> System:
         # not below `tmp_path`, which PostgreSQL's user may not enter
         folder = Path(ending.enter_context(tempfile.TemporaryDirectory(prefix=f"zkprov-{kind.preset}-")))
         folder.chmod(0o755)
+        session_s = session_s or round(paced(TICK_MS) * LONGEST_SESSION / 1000)
         try:
-            system = kind(folder, free_ports(lab), round(paced(TICK_MS) * LONGEST_SESSION / 1000))
+            system = kind(folder, itertools.count(ports.claim(folder)), session_s)
         except Missing as problem:
             pytest.skip(str(problem))
         ending.callback(_keep_logs, system, tmp_path)

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import http.client
+import json
 import subprocess
+import threading
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from tests.pace import patient
 from tests.real.driver import wait_for
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
@@ -67,6 +72,13 @@ class System(ABC):
         self.launch(member, servers)
         wait_for(lambda: self._runs(member) and self.is_up(member), START_S, f"the start of {self.name_of(member)}")
 
+    def restart_member(self, member: int, servers: Sequence[InventoryHost]) -> None:
+        """Stop a member in order, start it with these servers, and wait until the system works."""
+        self.processes[member].terminate()
+        self.processes[member].wait(patient(START_S))
+        self.start_member(member, servers)
+        self.wait_until_it_works()
+
     def wait_until_it_works(self) -> None:
         wait_for(lambda: all(map(self._runs, MEMBERS)) and self.works(), START_S, f"a write to {self.preset}")
 
@@ -87,8 +99,42 @@ class System(ABC):
             process.wait()
 
 
+@contextmanager
+def busy(system: System) -> Iterator[None]:
+    """The system gets writes meanwhile. Some may fail, because ZooKeeper elects leaders."""
+    ended = threading.Event()
+
+    def write() -> None:
+        while not ended.wait(system.write_every_s):
+            system.works()
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        writer.join()
+
+
 def connect_string(servers: Sequence[InventoryHost]) -> str:
     return ",".join(str(server.client) for server in servers)
+
+
+def ask_http(port: int, path: str, body: object = None) -> Any:
+    """The JSON answer of a member; None if the request failed. A `body` is posted as JSON."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=patient(20))
+    try:
+        if body is None:
+            connection.request("GET", path)
+        else:
+            connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
+        answer = connection.getresponse()
+        return json.load(answer) if answer.status == 200 else None
+    except (OSError, http.client.HTTPException):
+        return None
+    finally:
+        connection.close()
 
 
 def free_ports(lab: Lab) -> Iterator[int]:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
+import signal
 from pathlib import Path
 from typing import Any
 
@@ -12,11 +10,14 @@ import pytest
 
 from tests.dependents.bookkeeper import BookKeeper
 from tests.dependents.clickhouse import ClickHouse
+from tests.dependents.flink import Flink
 from tests.dependents.kafka_cluster import Kafka
+from tests.dependents.lock_holders import LockHolders
 from tests.dependents.patroni import Patroni
 from tests.dependents.runs import REMOVE, REPLACE, RESTART, RUN_S, run_quietly
-from tests.dependents.system import System
-from tests.real.driver import Zkprov, edited_inventory
+from tests.dependents.solr import Solr
+from tests.dependents.system import System, busy
+from tests.real.driver import Zkprov, edited_inventory, wait_for
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(450)]
@@ -30,24 +31,6 @@ def declaring(lab: Lab, folder: Path, entry: dict[str, Any]) -> Zkprov:
     folder.mkdir(exist_ok=True)
     inventory = edited_inventory(lab, folder / "hosts.yml", everywhere={"zkprov_dependents": [entry]})
     return Zkprov(lab, folder / "run", inventory)
-
-
-@contextmanager
-def busy(system: System) -> Iterator[None]:
-    """The system gets writes meanwhile. Some may fail, because ZooKeeper elects leaders."""
-    ended = threading.Event()
-
-    def write() -> None:
-        while not ended.wait(system.write_every_s):
-            system.works()
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        yield
-    finally:
-        ended.set()
-        writer.join()
 
 
 def change_under_load(zkprov: Zkprov, system: System, *arguments: str) -> None:
@@ -71,7 +54,7 @@ def stops_for_the_second_member(zkprov: Zkprov, system: System, *arguments: str)
     assert system.name_of(2) in stopped.err and system.name_of(1) not in stopped.err, stopped
 
 
-@each(BookKeeper, ClickHouse, Patroni)
+@each(BookKeeper, ClickHouse, Flink, Patroni, Solr)
 def test_only_the_removal_of_a_members_last_server_stops_a_run(
     kind: type[System], lab: Lab, make_system, tmp_path: Path
 ) -> None:
@@ -101,3 +84,23 @@ def test_a_broker_that_knows_only_the_removed_server_stops_the_run(lab: Lab, mak
     # its only server comes back, so a restart does no lasting harm
     change_under_load(zkprov, system, *RESTART, "--only", "zk1")
     stops_for_the_second_member(zkprov, system, *REPLACE)
+
+
+def test_an_application_with_curator_keeps_its_lock(lab: Lab, make_system, tmp_path: Path) -> None:
+    """It was given only zk1, and learns the other servers from the lab's server lines."""
+    application = make_system(LockHolders)
+    application.start([lab.host(1)], [lab.host(1)])
+    zkprov = Zkprov(lab, tmp_path / "run")
+    run_quietly(zkprov, *RESTART)
+    run_quietly(zkprov, *REPLACE)
+    application.wait_until_it_works()
+    assert not application.losses()
+    assert application.count("took the lock") == 1
+
+    # the application would have reported a loss
+    holder = application.processes[1]
+    holder.send_signal(signal.SIGSTOP)
+    wait_for(lambda: application.count("took the lock") == 2, 60, "the expiry of the holder's session")
+    holder.send_signal(signal.SIGCONT)
+    both = {"application1: session expired", "application1: lost the lock"}
+    wait_for(lambda: set(application.losses()) == both, 60, "the report of the loss")

@@ -50,6 +50,12 @@ def classpath_of(name: str, wanted: Sequence[str], *, complete: bool = False) ->
     return ":".join(str(repository / jar) for jar in jars)
 
 
+def listed_classpath(file: Path) -> str:
+    """The jars that a file lists, one a line, with all their dependencies."""
+    wanted = [line for line in file.read_text().splitlines() if not line.startswith("#")]
+    return classpath_of(f"{file.stem}-{_digest(file)[:8]}", wanted, complete=True)
+
+
 def compile_java(source: Path, classpath: str, folder: Path) -> None:
     """Writes the classes of `source` into `folder`."""
     compiler = classpath_of("ecj-3.42.0", [_COMPILER], complete=True)

@@ -31,6 +31,9 @@ class Flink(System):
     def name_of(self, member: int) -> str:
         return self._znodes.get(member, f"JobManager {member}")
 
+    def name_of_client(self, member: int) -> str:
+        return "flink (127.0.0.1)"
+
     def launch(self, member: int, servers: Sequence[InventoryHost]) -> None:
         folder = self.folder / f"manager{member}"
         folder.mkdir(exist_ok=True)

@@ -47,6 +47,9 @@ class Patroni(System):
     def name_of(self, member: int) -> str:
         return f"postgres{member}"
 
+    def name_of_client(self, member: int) -> str:
+        return f"127.0.0.1:{self._ports[member][0]}"
+
     def launch(self, member: int, servers: Sequence[InventoryHost]) -> None:
         database, api = (f"127.0.0.1:{port}" for port in self._ports[member])
         timing = {"ttl": self.session_s, "loop_wait": 1, "retry_timeout": (self.session_s - 1) // 2}

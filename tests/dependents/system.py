@@ -58,6 +58,10 @@ class System(ABC):
     def name_of(self, member: int) -> str:
         """The name of the member in its znode."""
 
+    def name_of_client(self, member: int) -> str:
+        """How zkprov names the member among the clients of a server."""
+        return self.name_of(member)
+
     def declared(self) -> dict[str, Any]:
         """The entry for `zkprov_dependents`."""
         return {"preset": self.preset}

@@ -16,7 +16,7 @@ from tests.dependents.lock_holders import LockHolders
 from tests.dependents.patroni import Patroni
 from tests.dependents.runs import REMOVE, REPLACE, RESTART, RUN_S, run_quietly
 from tests.dependents.solr import Solr
-from tests.dependents.system import System, busy
+from tests.dependents.system import MEMBERS, System, busy
 from tests.real.driver import Zkprov, edited_inventory, wait_for
 from zkprov.lab.lab import Lab
 
@@ -49,13 +49,25 @@ def causes_no_alarm(zkprov: Zkprov, system: System) -> None:
     zkprov("check").expect(0)
 
 
-def stops_for_the_second_member(zkprov: Zkprov, system: System, *arguments: str) -> None:
-    stopped = zkprov(*arguments, timeout_s=RUN_S).expect(7)
+def keeps_the_server_of_the_second_member(zkprov: Zkprov, system: System, *arguments: str) -> None:
+    stopped = zkprov(*arguments, timeout_s=RUN_S).expect(7, "--accept stranded-clients")
+    names = {system.name_of_client(member) for member in MEMBERS}
+    assert {name for name in names if name in stopped.err} == {system.name_of_client(2)}, stopped
+    system.wait_until_it_works()
+    zkprov("abort", "--yes", timeout_s=RUN_S).expect(0)
+    system.wait_until_it_works()
+
+
+def notices_the_death_of_the_second_member(zkprov: Zkprov, system: System, hooks: Path) -> None:
+    hooks.mkdir()
+    (hooks / "before-restart").write_text(f"#!/bin/sh\nkill -KILL {system.processes[2].pid}\n")
+    (hooks / "before-restart").chmod(0o755)
+    stopped = zkprov(*RESTART, "--only", "zk2", "--playbooks", str(hooks), timeout_s=RUN_S).expect(7)
     assert system.name_of(2) in stopped.err and system.name_of(1) not in stopped.err, stopped
 
 
 @each(BookKeeper, ClickHouse, Flink, Patroni, Solr)
-def test_only_the_removal_of_a_members_last_server_stops_a_run(
+def test_only_a_members_last_server_or_its_death_stops_a_run(
     kind: type[System], lab: Lab, make_system, tmp_path: Path
 ) -> None:
     """The second member knows only zk2. That server comes back after its restart, which does no lasting harm."""
@@ -63,7 +75,8 @@ def test_only_the_removal_of_a_members_last_server_stops_a_run(
     system.start(lab.founders, [lab.host(2)])
     zkprov = declaring(lab, tmp_path, system.declared())
     causes_no_alarm(zkprov, system)
-    stops_for_the_second_member(zkprov, system, *REMOVE)
+    keeps_the_server_of_the_second_member(zkprov, system, *REMOVE)
+    notices_the_death_of_the_second_member(zkprov, system, tmp_path / "hooks")
 
 
 def test_healthy_brokers_cause_no_alarm(lab: Lab, make_system, tmp_path: Path) -> None:
@@ -83,7 +96,7 @@ def test_a_broker_that_knows_only_the_removed_server_stops_the_run(lab: Lab, mak
     zkprov = declaring(lab, tmp_path, entry)
     # its only server comes back, so a restart does no lasting harm
     change_under_load(zkprov, system, *RESTART, "--only", "zk1")
-    stops_for_the_second_member(zkprov, system, *REPLACE)
+    keeps_the_server_of_the_second_member(zkprov, system, *REPLACE)
 
 
 def test_an_application_with_curator_keeps_its_lock(lab: Lab, make_system, tmp_path: Path) -> None:

@@ -144,7 +144,7 @@ def site(make_machines, make_system, tmp_path: Path) -> Site:
 def test_without_a_hook_the_move_stops_before_the_first_removal(site: Site) -> None:
     sessions = site.sessions()
     assert len(sessions) == len(site.systems) * len(MEMBERS)
-    shown(site.declaring(site.kafka)(*SYNC, timeout_s=RUN_S)).expect(3, "Refused (R13)")
+    shown(site.declaring(site.kafka)(*SYNC, timeout_s=RUN_S)).expect(3, "Refused (R13)", "knows zk1, zk2, zk3")
 
     zkprov = site.declaring()
     with site.writes():

@@ -106,12 +106,14 @@ class Leaver(msgspec.Struct, frozen=True):
     `host`: its inventory host; empty if there is none
     `up`: whether it served when the plan was made
     `keeps_running`: whether its host gave no answer then, so that the operator must stop the server
+    `has_clients`: whether clients were connected to it then
     """
 
     host: str
     server: Server
     up: bool
     keeps_running: bool = False
+    has_clients: bool = False
 
 
 class Restarted(msgspec.Struct, frozen=True):

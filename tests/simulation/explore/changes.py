@@ -117,6 +117,13 @@ _WITH_CLIENTS = (
     ),
     _change("clients-accept", "healthy 4; client app knows zk1", "remove zk1 --accept stranded-clients", "zk1 zk2 zk4"),
     _change("clients-sync", f"{_MOVE}; hook before-remove: client app knows zk4, zk5, zk6", "sync", "zk1 zk3 zk4"),
+    _change(
+        "clients-port",
+        "healthy 3; client app knows zk1; edit zk1 client_port=2182",
+        "zkprov set-address zk1",
+        "zk1 zk2 zk3",
+        _STOPPED,
+    ),
     _change("clients-sync-stay", _MOVE, "sync", "zk1 zk3 zk4", _STOPPED),
 )
 _ON_OTHER_LAYOUTS = {

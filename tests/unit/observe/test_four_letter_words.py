@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from typing import Any
 
@@ -13,6 +14,7 @@ from zkprov.connect.dial import QuestionFailed
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import ClientSession, FactOutcome, Mode
 from zkprov.observe import four_letter_words
+from zkprov.observe.admin_server import parse_connections
 from zkprov.observe.four_letter_words import (
     Incomplete,
     ReadOnly,
@@ -239,3 +241,13 @@ def test_any_bytes_have_an_outcome(word: str, data: bytes) -> None:
 def test_cons_leaves_out_the_sessions_of_any_version_of_zkprov(xid: int, is_listed: bool) -> None:
     connections = parse_cons(CONS.replace("lcxid=0x12d", f"lcxid={xid:#x}"))
     assert any(connection.session for connection in connections) == is_listed
+
+
+def test_a_connection_without_an_operation_is_new_in_both_lists() -> None:
+    """That is a session that has just moved, or a four-letter word."""
+    unused = {"remote_socket_address": "127.0.0.1:37572", "last_cxid": 0, "last_operation": None}
+    connections = [{**unused, "session_id": 7}, {**unused, "session_id": 0}]
+    [moved] = parse_connections(json.dumps({"connections": connections, "command": "connections"}).encode())
+    assert moved.is_new
+    assert parse_cons(CONS.replace("lop=SETD", "lop=null"))[0].is_new
+    assert not parse_cons(CONS)[0].is_new

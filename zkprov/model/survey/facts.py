@@ -189,8 +189,9 @@ class Conf(msgspec.Struct, frozen=True):
 class ClientSession(msgspec.Struct, frozen=True):
     """A client listed by `cons`. `timeout_ms` is the session's `to=`.
 
-    `session` is the session's id (0x…); empty for a connection that only sends four-letter
-    commands. `last_operation`: as the server abbreviates it. `is_secure`: whether the AdminServer lists it for that port.
+    `session` is the session's id (0x…); empty for a connection that only sends four-letter commands.
+    `last_operation`: as `cons` abbreviates it; `null` before the first one
+    `is_secure`: whether the AdminServer lists it for that port
     """
 
     address: HostPort
@@ -202,7 +203,7 @@ class ClientSession(msgspec.Struct, frozen=True):
     @property
     def is_new(self) -> bool:
         """Whether it has sent no request or ping on this connection. It may then still turn out to be zkprov's."""
-        return self.last_operation in ("NA", "SESS")
+        return self.last_operation in ("null", "NA", "SESS")
 
 
 class ZabState(msgspec.Struct, frozen=True):

@@ -15,16 +15,18 @@ from functools import partial
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import failed_gate, listed
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.client_moves import move_clients
+from zkprov.engine.steps.client_moves import WAYS_ON, move_clients
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey
 from zkprov.engine.steps.reconfiguration import check_one_quorum, live_of, members_changed, send_reconfig, send_removal
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
+from zkprov.model.errors import InterruptedRun
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.plan.plan import Leaver
@@ -49,7 +51,16 @@ def move_clients_of(run: ActiveRun, step: Step, demote: Demote) -> bool:
         return False
     hosts = [leaver.host for leaver in _tried_in(run, step)]
     had_clients = move_clients(run, hosts, partial(_close_connections, run, step, demote))
+    _check_not_silent(run, step)
     return bool(had_clients) or run.judged_survey is not survey
+
+
+def _check_not_silent(run: ActiveRun, step: Step) -> None:
+    """Raises `InterruptedRun` if only zkprov may be cut off from a server, which then still serves the clients of the plan."""
+    facts = run.judged_survey.by_name(step.host)
+    is_unseen = run.plan.leaver(step.server).has_clients and step.host not in run.clients.fully_seen
+    if is_unseen and facts is not None and facts.is_silent and STRANDED_CLIENTS not in run.plan.options.accepted:
+        raise InterruptedRun(f"{step.host} gives no answer, but may still serve its clients", remedy=WAYS_ON)
 
 
 def _tried_in(run: ActiveRun, step: Step) -> list[Leaver]:
@@ -126,9 +137,9 @@ def _have_returned(names: Sequence[str], live: Members, survey: Survey) -> bool:
 
 
 def finish_interrupted_try(run: ActiveRun, step: Step) -> None:
-    """Puts an observer back that an earlier attempt has taken out. Whether the step's own server was out for good is unknown.
+    """Puts an observer back that an earlier attempt has taken out.
 
-    So it goes back too if it runs, and `resume` tries its clients again.
+    The step's own server may have left for good. It goes back too if the plan has seen clients, which `resume` tries again.
     """
     if step.kind is not StepKind.REMOVE:
         return
@@ -137,6 +148,11 @@ def finish_interrupted_try(run: ActiveRun, step: Step) -> None:
     observing = _all_observing(run, step)
     for leaver in _tried_in(run, step):
         is_out = leaver.host and live.same_list(observing.without(leaver.server.id))
-        if is_out and (leaver.server.id != step.server or run.ensemble.probes.ask(leaver.host).up):
+        if is_out and (leaver.server.id != step.server or _may_serve_clients(run, leaver)):
             _put_in(run, _about(step, leaver), observing)
             run.gates.drop_kept()
+
+
+def _may_serve_clients(run: ActiveRun, leaver: Leaver) -> bool:
+    """A survey cannot show that: its clients may be reconnecting, or on another leaver."""
+    return any(other.has_clients for other in run.plan.leavers) and run.ensemble.probes.ask(leaver.host).up

@@ -40,9 +40,12 @@ def running_leavers(plan: Plan) -> set[str]:
 
 def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -> Plan:
     """The plan with `watched`, `waits` and `unchecked`. `unchecked`: further lines for that."""
+    with_clients = _removed_with_clients(plan, clients)
+    leavers = (msgspec.structs.replace(leaver, has_clients=leaver.host in with_clients) for leaver in plan.leavers)
     return msgspec.structs.replace(
         plan.with_notes(*_clients_of_stopped(plan, clients), *_note_on_tries(plan, clients)),
-        format=max(plan.format, CLIENTS_FORMAT) if _removed_with_clients(plan, clients) else plan.format,
+        format=max(plan.format, CLIENTS_FORMAT) if with_clients else plan.format,
+        leavers=tuple(leavers),
         watched=tuple(_watched(clients)),
         waits=tuple(_waits(plan, clients)),
         unchecked=(

@@ -186,7 +186,7 @@ class ClientWatch:
             run.pause(max(POLL_S, run.clock.monotonic() - asked_at))
             run.raise_if_interrupted()
 
-    def read(self) -> ClientSurvey:
+    def read_sessions(self) -> ClientSurvey:
         """Reads the sessions, and adds them to `whereabouts`."""
         ensemble = self._run.ensemble
         survey = self._run.judged_survey
@@ -207,7 +207,7 @@ class ClientWatch:
         self.systems = tuple(dependent for dependent, state in systems if not state.holders.keys() & sessions)
         self._given_up |= sessions
         self.whereabouts = self.whereabouts.without(sessions)
-        self._accept(self.read())
+        self._accept(self.read_sessions())
         self._warn(warning)
 
     def _warn(self, warning: str) -> None:
@@ -215,7 +215,7 @@ class ClientWatch:
         self._run.events.emit(ClientWarning(what=warning))
 
     def _read_again(self) -> Interval:
-        self._interval = self._interval.until(self.read())
+        self._interval = self._interval.until(self.read_sessions())
         return self._interval
 
     def _accept(self, reading: ClientSurvey) -> None:

@@ -91,7 +91,7 @@ class _Move:
     def _read(self) -> None:
         """Raises `InterruptedRun` if a server that would list its sessions keeps failing to."""
         for _ in self._run.polls(timeout_s=self._run.step_limit_s, every_s=POLL_S):
-            reading = self._clients.read()
+            reading = self._clients.read_sessions()
             silent = self._leaving & reading.unanswered
             if not silent or STRANDED_CLIENTS in self._run.plan.options.accepted:
                 return

@@ -26,6 +26,7 @@ MARKERS = (
     "always: this test is in the sample, although it needs servers",
     "changes(*kinds): this test runs plans of these kinds to their end; each kind needs one such test with `always`",
     "main_changes: `make test` runs this `always` test on real servers, which costs every contributor a minute",
+    "guard: this test fails without a guard in zkprov; `make check` has it with every seed, also in a slow file",
     "programs: this test starts programs, such as Ansible, ssh or git; `make check` and `make test` leave it out",
     "slow: this test takes seconds without servers; `make check` and `make test` leave it out",
 )

@@ -12,7 +12,7 @@ SEED = 1
 WITHOUT_SERVERS = ("unit", "cases", "simulation")
 """Of all other suites, a sample has only the tests that are marked `always`."""
 SIMULATION_STRIDE = 5
-"""The quick part has one of so many tests of each file of the simulation."""
+"""The quick part has one of so many tests of each file of the simulation, and all that are marked `guard`."""
 
 
 class Matrix(NamedTuple):
@@ -51,12 +51,13 @@ def not_quick(markers: Mapping[str, Set[str]], seed: int) -> dict[str, str]:
     for test, marks in markers.items():
         file = test.partition("::")[0]
         positions[file] += 1
+        is_drawn = "guard" in marks or (positions[file] - seed) % SIMULATION_STRIDE == 0
         if needs_servers(test) and "main_changes" not in marks:
             reasons[test] = "on real servers or test machines"
         elif "programs" in marks:
             reasons[test] = "that start programs, such as Ansible or ssh"
-        elif "slow" in marks:
+        elif "slow" in marks and "guard" not in marks:
             reasons[test] = "that are slow"
-        elif file.startswith("tests/simulation/") and (positions[file] - seed) % SIMULATION_STRIDE:
+        elif file.startswith("tests/simulation/") and not is_drawn:
             reasons[test] = "of the simulation"
     return reasons

@@ -17,6 +17,8 @@ from tests.simulation.explore.checked_play import play_checked
 from tests.simulation.language.script import parse
 from tests.simulation.well_formed import check_well_formed
 
+GUARD = "# guard"
+"""A scenario with this line fails without one of the guards in zkprov, so the quick tests always have it."""
 FILES = sorted(Path(__file__).with_name("scenarios").glob("*.txt"))
 SCENARIOS = [(file, case) for file in FILES for case in read(file.read_text()) if case.command]
 
@@ -42,7 +44,12 @@ def rewrite(file: Path, lines: tuple[str, ...], printed: str) -> None:
     file.write_text("\n\n".join(str(case) if case.command else case.comment for case in cases) + "\n")
 
 
-@pytest.mark.parametrize(("file", "case"), SCENARIOS, ids=[name_of(*scenario) for scenario in SCENARIOS])
+def as_parameter(file: Path, case: Case) -> object:
+    marks = [pytest.mark.guard] if GUARD in case.comment.splitlines() else []
+    return pytest.param(file, case, id=name_of(file, case), marks=marks)
+
+
+@pytest.mark.parametrize(("file", "case"), [as_parameter(*scenario) for scenario in SCENARIOS])
 def test_scenarios(file: Path, case: Case) -> None:
     printed = simulate(case.command)
     if REWRITE:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -24,6 +25,7 @@ from tests.simulation.world.oracle import live_config
 VIOLATED = "VIOLATED: "
 RUN = "RUN"
 """In a command, this word stands for the id of the ledger's unfinished run. It is left out if there is none."""
+RUN_ID = re.compile(r"\b[0-9a-f]{6}\b")
 
 
 class CheckedPlayer(Player):
@@ -35,6 +37,10 @@ class CheckedPlayer(Player):
 
     def do(self, action: Action, running: Running | None = None) -> None:
         """Raises `Violation`."""
+        if action is Show.NEXT:
+            commands = RUN_ID.sub(RUN, ", ".join(self.outcomes[-1].commands))
+            self.lines.append(f"next: {commands or 'none'}")
+            return
         if isinstance(action, Show):
             self.lines.append(view(self.stage, action))
             return

@@ -23,6 +23,7 @@ Views, each of which gives one line (not on real servers):
     show differences    how the members, their roles, addresses, releases and settings differ from the inventory
     show fences         the hosts that have a fence
     show ledger         the voters in the ledger: `known` or `new`, and whether a configuration was seen on their disks
+    show next           the zkprov commands that the last command has suggested, with `RUN` for the id of any run
     show servers        the release with which each server serves
     show starts         how often each server was started, the set-up included
 Edits of the inventory, which has all members and spares at first:
@@ -222,6 +223,7 @@ class Show(StrEnum):
     DIFFERENCES = "differences"
     FENCES = "fences"
     LEDGER = "ledger"
+    NEXT = "next"
     SERVERS = "servers"
     STARTS = "starts"
 

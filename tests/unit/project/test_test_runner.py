@@ -88,6 +88,12 @@ def test_the_rest_has_what_the_quick_part_leaves_out(tmp_path: Path) -> None:
     assert checkout.run("--part", "rest", "unit", "simulation")[1].endswith("\n9 passed, 0 failed\n")
 
 
+def test_the_quick_part_has_each_test_of_a_guard(tmp_path: Path) -> None:
+    text = "import pytest\n@pytest.mark.guard\n@pytest.mark.parametrize('n', range(10))\ndef test_n(n): pass\n"
+    _, quick = SmallCheckout(tmp_path, {"tests/simulation/test_b.py": text}).run("--part", "quick", "simulation")
+    assert quick.endswith("\n10 passed, 0 failed\n")
+
+
 def test_ci_demands_the_marker_of_a_test_that_starts_a_program(tmp_path: Path) -> None:
     files = {"tests/unit/test_it.py": "import subprocess\ndef test_it(): subprocess.run(['true'])\n"}
     code, output = SmallCheckout(tmp_path, files).run("--part", "quick", "unit", CI="true")

@@ -11,9 +11,16 @@ import pytest
 from zkprov.engine.journal.process_lock import ProcessLock
 from zkprov.model.errors import BusyError
 
-pytestmark = pytest.mark.programs
+
+def test_an_attempt_has_one_holder(tmp_path: Path) -> None:
+    first, second = ProcessLock(tmp_path / "journal.db"), ProcessLock(tmp_path / "journal.db")
+    first.take("4f1c00", 0, "somebody")
+    with pytest.raises(BusyError, match="by somebody"):
+        second.take("4f1c00", 0, "me")
+    first.close()
 
 
+@pytest.mark.programs
 def test_lock_lasts_exactly_as_long_as_its_process(tmp_path: Path) -> None:
     journal = tmp_path / "journal.db"
     program = (

@@ -50,6 +50,12 @@ class TestRecords:
         assert (found.state, found.ended) == (State.DONE, 9.0)
         assert journal.runs("other") == ()
 
+    def test_the_beginning_of_two_ids_names_no_run(self, path: Path) -> None:
+        journal = begun(path, "4f1c00", "4f2d00")
+        assert journal.find_run("4f2").id == "4f2d00"
+        with pytest.raises(BadInput, match="2 runs begin with"):
+            journal.find_run("4f")
+
     def test_reordered_plan_is_stored_with_its_current_step(self, path: Path) -> None:
         journal = begun(path, "a", "b")
         turned = plan("a", steps=plan("a").steps[::-1])

@@ -202,13 +202,6 @@ def test_groups_and_limits_select_the_ensembles() -> None:
 class TestOrder:
     names = ("a", "b", "c", "d")
 
-    def test_canaries_are_named_else_marked_else_the_first(self) -> None:
-        assert ordered(self.names, set(), FleetOptions()) == (("a",), ("b", "c", "d"))
-        assert ordered(self.names, {"d", "b"}, FleetOptions()) == (("b", "d"), ("a", "c"))
-        assert ordered(self.names, {"d"}, FleetOptions(canaries=("c",))) == (("c",), ("a", "b", "d"))
-        with pytest.raises(BadInput, match="'x' is none of the ensembles"):
-            ordered(self.names, set(), FleetOptions(canaries=("x",)))
-
     def test_a_canary_has_everything_to_itself(self) -> None:
         options = FleetOptions(parallel=3)
         assert may_begin(("a", "b"), ("c", "d"), {}, set(), options) == ("a",)

@@ -6,6 +6,7 @@ import io
 import json
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -158,3 +159,14 @@ def test_limits(tmp_path: Path) -> None:
         read_manifest(file.name, TARGET)
     with pytest.raises(BadInput, match="it is a folder"):
         read_manifest(str(tmp_path), TARGET)
+
+
+def test_a_key_that_only_looks_right_is_refused() -> None:
+    with pytest.raises(BadInput, match="a key has"):
+        parse_manifest(TEXT.replace("replicas:", "replicas\u200b:"), TARGET, "zk.yaml")
+
+
+def test_a_terminal_is_not_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "stdin", SimpleNamespace(isatty=lambda: True))
+    with pytest.raises(BadInput, match="nothing is piped"):
+        read_manifest("-", TARGET)

@@ -71,6 +71,7 @@ def test_a_saved_plan_tries_the_ports_again(lines: str, command: str) -> None:
     assert scene.acts == []
 
 
+@pytest.mark.guard
 def test_a_run_tries_the_ports_before_each_start() -> None:
     lines, command = STATES[0]
     scene = scene_of(lines, "power off")

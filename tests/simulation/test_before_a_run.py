@@ -208,6 +208,7 @@ def test_a_stale_plan_names_the_command_for_a_new_one(kind, options, command):
     assert stale.value.remedy == f"zkprov plan {command}    makes a new plan"
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("folder", "what", "remedy"),
     [

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from tests.simulation.parts import Parts
@@ -11,6 +12,7 @@ from zkprov.model.errors import BusyError
 from zkprov.plan.run_state import State
 
 
+@pytest.mark.guard
 def test_a_named_run_that_is_unfinished_on_another_ensemble_keeps_its_fence():
     scene = Scene("healthy 3")
     Parts(scene).journal.begin(plan("aaaaaa", "other"), "hosts.yml", "you", 0.0)

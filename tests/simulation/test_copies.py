@@ -176,6 +176,7 @@ def test_a_restore_needs_a_name_if_a_start_would_lose_nothing() -> None:
     expect(scene, advice(scene, "backup restore"), 0, "a start would lose nothing")
 
 
+@pytest.mark.guard
 def test_the_operator_chooses_the_part_of_the_backup_of_a_heal() -> None:
     scene = scene_of("healthy 3|diverge zk2|wait 5s|zkprov heal --keep zk3")
     expect(scene, "zkprov backup restore BACKUP", 2, "add --data-of HOST")
@@ -206,6 +207,7 @@ def test_one_host_without_a_result_does_not_block_a_recovery() -> None:
     assert serves_write(scene, write)
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("fate", ["destroyed", "wiped"])
 @pytest.mark.parametrize("fault", ["wait 1s", "no ssh zk1", "cut off zk1", "unlist zk1"])
 def test_a_removed_server_that_runs_is_not_confirmed_as_gone(fate: str, fault: str) -> None:
@@ -235,6 +237,7 @@ def test_a_later_answer_voids_the_confirmation(past: str, then: str) -> None:
     assert "was confirmed" not in scene.play("status").text
 
 
+@pytest.mark.guard
 def test_a_returned_server_without_ssh_is_to_be_switched_off() -> None:
     scene = scene_of(f"{REPLACED}|zkprov retired attest 1 --destroyed --reason seen|start zk1|no ssh zk1|wait 30s")
     expect(scene, "remove zk1", 4, "switch zk1 off")

@@ -57,6 +57,7 @@ def test_salvage_finds_a_heal_of_another_machine_in_the_ledger(scene: Scene) -> 
         assert find_moved_data(named, "", operator.ensemble, scene.journal).side.file == f"stranded-{run}"
 
 
+@pytest.mark.guard
 def test_a_server_without_a_leader_whose_disk_is_unread_may_be_another_side(monkeypatch) -> None:
     scene = Scene("healthy 3", "partition zk1", "wait 15s", checked=False)
     too_slow = Fact("disk", FactOutcome.TIMEOUT)

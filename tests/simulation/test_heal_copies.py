@@ -36,6 +36,7 @@ def assert_heals(scene: Scene, command: str = HEAL) -> CommandOutcome:
     return healed
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("split", "fault"),
     [

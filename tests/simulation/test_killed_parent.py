@@ -9,6 +9,7 @@ import pytest
 from tests.simulation.scene import Scene
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("command", "untouched"), [("restart", "zk2"), ("restart --reboot", "zk2"), ("add zk4 zk5", "zk5")]
 )

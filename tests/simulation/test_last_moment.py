@@ -104,6 +104,7 @@ def test_only_a_lab_needs_no_digests_for_a_short_newcomer_period():
         check_promotion(made, 60)
 
 
+@pytest.mark.guard
 def test_without_a_ledger_no_server_is_promoted():
     with pytest.raises(GateFailed) as failed:
         check_promotion(healthy(3, observers=(4,), identity=OTHERS), SEASON_S)
@@ -181,6 +182,7 @@ def test_a_leader_whose_host_is_ready_late_hands_over_after_another_survey():
     assert parts.acts_on("zk3") == ["stop"]
 
 
+@pytest.mark.guard
 def test_a_leader_does_not_hand_over_if_a_follower_has_died_meanwhile():
     parts = Parts()
     with pytest.raises(GateFailed, match="cannot hand over leadership"):

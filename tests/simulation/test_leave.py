@@ -121,6 +121,7 @@ def test_a_statefulset_loses_only_the_ledger():
     assert not has_ledger(scene)
 
 
+@pytest.mark.guard
 def test_resume_does_not_report_success_if_the_ledger_exists_again():
     scene = Scene("healthy 3", "restart zk1", LEAVE, "at before erase zk1: kill", "wait 30s")
     assert scene.play("elsewhere zkprov abort " + scene.recorded_runs[0].id).exit_code == ExitCode.DONE

@@ -101,6 +101,7 @@ def test_a_voter_that_comes_and_goes_is_awaited():
     assert promotion.acts_on("zk4") == []
 
 
+@pytest.mark.guard
 def test_a_leader_whose_zxid_rises_is_awaited():
     promotion = Promotion(*(STUCK.reading(3, zxid=0x700000500 + count) for count in range(220)))
     with pytest.raises(NotHealthyError):
@@ -108,6 +109,7 @@ def test_a_leader_whose_zxid_rises_is_awaited():
     assert promotion.acts_on("zk4") == []
 
 
+@pytest.mark.guard
 def test_the_change_of_another_client_is_left_to_the_operator():
     promotion = Promotion(STUCK)
     with pytest.raises(NotHealthyError, match=r"waits to be committed.*; run 4f1c00 did not ask for it") as caught:
@@ -117,6 +119,7 @@ def test_the_change_of_another_client_is_left_to_the_operator():
     assert promotion.elapsed_s < 10, "the run does not wait for its time limit"
 
 
+@pytest.mark.guard
 def test_no_joiner_is_restarted_unless_one_quorum_is_proved():
     promotion = Promotion(STUCK.having(4, disk=disk_of(4, members((4,), version=VERSION + 1))))
     with pytest.raises(NotHealthyError, match="a second quorum may be possible"):
@@ -124,6 +127,7 @@ def test_no_joiner_is_restarted_unless_one_quorum_is_proved():
     assert promotion.acts_on("zk4") == []
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(("fence", "why"), [(("aaaaaa", 0), "aaaaaa is unfinished"), (None, "no fence of run 4f1c00")])
 def test_a_host_without_the_fence_of_the_run_is_left_alone(fence, why):
     """The journal of another machine may have a run as begun that ended long ago."""
@@ -134,6 +138,7 @@ def test_a_host_without_the_fence_of_the_run_is_left_alone(fence, why):
     assert promotion.acts_on("zk4") == []
 
 
+@pytest.mark.guard
 def test_a_restart_that_does_not_help_is_reported():
     promotion = Promotion(STUCK, helps=False)
     with pytest.raises(NotHealthyError, match="no leader commits writes after the restart"):

@@ -135,6 +135,7 @@ def test_the_gates_are_asked_again_after_a_budget(outdated: Deployed) -> None:
     assert outcome.exit_code == ExitCode.NOT_HEALTHY and not outdated.evicted
 
 
+@pytest.mark.guard
 def test_a_budget_is_never_bypassed(outdated: Deployed) -> None:
     outdated.is_budget_used_up = True
     outcome = outdated.scene.play(RESTART)

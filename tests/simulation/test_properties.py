@@ -109,6 +109,7 @@ def test_a_rebuild_keeps_a_provider_that_only_zoo_cfg_has() -> None:
     assert scene["zk1"].server.settings["authProvider.1"] == "example.Own"
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("command", ["recover", "backup restore"])
 def test_a_rebuild_refuses_an_inventory_that_deletes_ttl_znodes(command: str) -> None:
     scene, line = rebuilding(command)

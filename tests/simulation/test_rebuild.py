@@ -104,6 +104,7 @@ def test_a_first_server_without_a_version_is_taken_over_and_then_written_again(c
     assert scene.play("power off zk2", command).exit_code == 0, scene.last
 
 
+@pytest.mark.guard
 @both
 def test_a_first_server_that_has_become_a_second_leader_is_stopped_again(command: str) -> None:
     scene = Scene(*ONE_LEFT, checked=False)
@@ -234,6 +235,7 @@ def test_a_recovery_ends_well_beside_the_joiner_of_an_interrupted_replacement() 
     assert scene.last.exit_code == 0 and leaders(scene) == ["zk3"] and not scene.fenced, scene.last
 
 
+@pytest.mark.guard
 def test_it_ends_if_a_host_returns_that_may_have_been_a_member() -> None:
     scene = Scene(*REPLACING, "zkprov recover --dead zk1=fire --dead zk2=fire", "at after fence zk3: start zk1")
     assert isinstance(scene.last.error, StaleError) and not scene["zk3"].data_aside, scene.last
@@ -262,6 +264,7 @@ def test_the_advice_leads_out_if_the_second_voter_dies_as_it_gets_its_vote(layou
     assert leaders(scene) == ["zk2"]
 
 
+@pytest.mark.guard
 @both
 def test_a_first_server_is_not_started_without_the_restored_data(command: str) -> None:
     scene = Scene(*ONE_LEFT, command, "at after backup-restore zk1: wipe zk1", checked=False)
@@ -305,6 +308,7 @@ def test_a_restore_that_loses_its_backup_during_the_moves_gives_the_former_data_
     assert len(leaders(scene)) == 1 and scene.stage.members() == "{1,2,3}"
 
 
+@pytest.mark.guard
 @both
 def test_the_first_server_waits_for_returned_servers_that_only_its_host_reaches(command):
     scene = Scene(*ONE_LEFT, "cut off zk2, zk3", command, "at after set-aside zk1: start zk2, zk3; wait 10s")
@@ -330,6 +334,7 @@ def restore_without_backup(point):
     return scene, f"zkprov backup restore {name}"
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("last", ["zk2", "zk3", "zk1"])
 def test_a_restore_whose_backup_is_deleted_during_the_moves_ends(last):
     scene, command = restore_without_backup(f"after set-aside {last}")

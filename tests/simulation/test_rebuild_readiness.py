@@ -93,6 +93,7 @@ def test_the_start_is_tried_after_the_installation(disaster, command):
     assert_untouched(scene, "add --accept next-start")
 
 
+@pytest.mark.guard
 def test_the_operator_can_accept_a_failed_trial():
     scene = Scene(*BACKED_UP, "withhold next-start of zk1 failing", RESTORE)
     assert_untouched(scene, "add --accept next-start")
@@ -113,6 +114,7 @@ def test_a_restore_ends_an_outage_without_a_host_that_cannot_start(broken, membe
     assert f"add-node {broken} --wait" in scene.last.commands
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("fault", ["download", "trial"])
 @pytest.mark.parametrize(
     ("before", "command"),

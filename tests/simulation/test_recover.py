@@ -83,6 +83,7 @@ def test_abort_ends_a_recovery_that_has_moved_nothing(meanwhile: str) -> None:
     assert not scene.has_unfinished_run and not scene["zk1"].fence
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("point", "abort"),
     [(OTHER_MOVED, "abort"), (FIRST_CONFIGURED, "abort"), (FENCED, "abort 0a0a0a"), (FENCED, "abort --ledger-only")],
@@ -186,6 +187,7 @@ def test_a_recovery_with_restored_data_ends_if_the_former_quorum_serves() -> Non
     assert scene.play("zkprov replace-node zk2 --same-host").exit_code == 0, scene.last
 
 
+@pytest.mark.guard
 def test_a_host_outside_the_inventory_is_not_taken_for_dead() -> None:
     scene = killed_at("after start zk2")
     assert isinstance(scene.play("unlist zk2", f"{RECOVER} --dead zk2=fire").error, BadInput), scene.last

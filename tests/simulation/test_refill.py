@@ -106,6 +106,7 @@ def test_data_that_was_repaired_since_the_plan_stays() -> None:
     assert not scene["zk1"].data_aside and not scene.has_unfinished_run
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("point", ["after edit-zoo-cfg zk1", "after empty-data zk1"])
 def test_no_start_after_another_program_has_removed_the_line(point: str) -> None:
     scene = Scene("static 3", *DAMAGED)

@@ -80,6 +80,7 @@ REFUSALS = {
 }
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("line", REFUSALS)
 def test_a_refused_command_changes_nothing(line: str) -> None:
     expect_refusal(Scene("healthy 3", "spare zk4, zk5"), line, *REFUSALS[line])

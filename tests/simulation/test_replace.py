@@ -91,6 +91,7 @@ def test_abort_ends_the_run_although_the_host_is_gone(scene: Scene) -> None:
     assert "replace-node zk2 --same-host" in outcome.commands
 
 
+@pytest.mark.guard
 def test_a_run_is_not_done_while_a_host_keeps_its_fence(scene: Scene) -> None:
     outcome = scene.play(SAME_HOST, "at before unfence zk2: cut off zk2")
     assert outcome.result.state is State.STOPPED and scene.fenced == ["zk2"]

@@ -51,6 +51,7 @@ class Clients:
         return lambda: setattr(self, "_now", later)
 
 
+@pytest.mark.guard
 def test_a_lost_broker_stops_the_run_before_the_next_restart(monkeypatch: pytest.MonkeyPatch) -> None:
     scene = Scene("healthy 3")
     lose = Clients(monkeypatch, BROKER).become(BROKER_LOST)

@@ -74,6 +74,7 @@ def test_a_joiner_shows_only_where_it_differs_from_the_members() -> None:
     assert _differences(plan) == {("+", "zoo.cfg forceSync", "", "no", ("zk4",))}
 
 
+@pytest.mark.guard
 def test_a_saved_plan_is_out_of_date_after_an_edit_that_it_would_undo() -> None:
     scene = Scene("healthy 3", "edit all settings.maxClientCnxns=5", "zkprov plan sync --out plan.json")
     machine = scene["zk2"]

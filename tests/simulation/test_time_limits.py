@@ -142,6 +142,7 @@ def test_a_server_that_never_stops_reading_is_not_awaited_for_ever(outcome, byte
     assert start.elapsed_s < TimeLimit(start.clock, 60.0, LARGE).seconds + 30
 
 
+@pytest.mark.guard
 def test_a_sync_that_can_never_succeed_is_not_awaited():
     """Each attempt reads a part of the snapshot, which looks like progress."""
     start = Start(SMALL, lambda time_s: (FactOutcome.NOT_SERVING, int(time_s * 2 * MB)))

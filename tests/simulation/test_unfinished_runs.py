@@ -158,6 +158,7 @@ class NotedAborts:
         self.runs.append(record.id)
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("kind", OWN_KINDS)
 @pytest.mark.parametrize(
     ("standing", "only", "ledger_only", "outcome"),

@@ -113,6 +113,7 @@ WRONG: dict[str, tuple[Callable[[Path], object], str]] = {
 }
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("wrong", WRONG)
 def test_an_invalid_file_gives_one_clear_error(tmp_path: Path, wrong: str) -> None:
     file = made(tmp_path / "f", LETTERS)
@@ -126,6 +127,7 @@ def test_an_invalid_file_gives_one_clear_error(tmp_path: Path, wrong: str) -> No
     assert isinstance(done.exception, BadInput)
 
 
+@pytest.mark.guard
 def test_a_file_that_another_process_applies_is_busy(tmp_path: Path) -> None:
     file = made(tmp_path / "f", LETTERS)
     with file.open("rb") as held:

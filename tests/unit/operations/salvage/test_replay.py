@@ -277,6 +277,7 @@ def test_a_silent_ensemble_ends_the_replay_with_the_write_marked_as_begun(tmp_pa
         assert [o.fate for _, o in found.letters()][:3] == [Fate.REPLAYED, Fate.BEGUN, Fate.OPEN]
 
 
+@pytest.mark.guard
 def test_a_signal_ends_the_replay_before_the_next_write(tmp_path: Path, client: FakeClient) -> None:
     stop = threading.Event()
     stop.set()

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.changes.effects import can_prove_restart, why_not_restarted, why_not_written
-from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_may_stall, why_no_transfer
+from zkprov.checks.changes.leader_handover import leader_in, why_may_stall, why_no_transfer
 from zkprov.checks.changes.start_again import hidden_loss, start_blocker
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
@@ -274,7 +274,6 @@ class _Restart:
             if start_facts is None or run.gates.failure is not None:
                 # the gates have waited, and the host may have changed meanwhile
                 start_facts = read_planned_start(run.ensemble, health, start)
-            live = live_of(health)
             samples = 1
 
             hands_over = leader_in(health) == step.server and _may_hand_over(run, health, step)
@@ -286,8 +285,6 @@ class _Restart:
             check_start(run, health.topology, start, start_facts)
             self._prepare_host(health)
             self._changes = self._changes_for_one_call(health, hands_over=hands_over)
-            if hands_over:
-                check_proofs(transfer_proofs(health, live, step.server))
 
             if not record_intent_and_confirm_survey(run, step, deadline, health):
                 continue

@@ -20,7 +20,7 @@ from click.testing import CliRunner
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from tests.unit.ensemble.canary.test_dead_letter_file import left_by_a_crash, only, write
+from tests.unit.ensemble.canary.test_pending_writes import left_by_a_crash, only, write
 from tests.unit.operations.salvage.test_dead_letter_file import LETTERS, made
 from zkprov.cli import zkprov
 from zkprov.cli.options.target import endpoints_of
@@ -28,7 +28,7 @@ from zkprov.connect.ssh import known_hosts
 from zkprov.connect.tls import context_of
 from zkprov.engine.journal import database
 from zkprov.engine.journal.store import Journal
-from zkprov.ensemble.canary.dead_letter_file import Settled, encoded
+from zkprov.ensemble.canary.pending_writes import Settled, encoded
 from zkprov.hosts import templates
 from zkprov.model import limits
 from zkprov.model.config.dynamic_config import parse_members

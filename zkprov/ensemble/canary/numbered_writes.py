@@ -22,7 +22,9 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.checks.cluster.time_limits import patience_s as time_for_surveys_s
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.ensemble.canary.dead_letter_file import (
+from zkprov.ensemble.canary.member_session import FAILURES, CanaryMember, MemberSession
+from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
+from zkprov.ensemble.canary.pending_writes import (
     CanaryFile,
     FailedWrite,
     Leftover,
@@ -30,8 +32,6 @@ from zkprov.ensemble.canary.dead_letter_file import (
     Settled,
     take_leftovers,
 )
-from zkprov.ensemble.canary.member_session import FAILURES, CanaryMember, MemberSession
-from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
 from zkprov.ensemble.view import EnsembleView
 from zkprov.inventory.source_files import absolute_sources
 from zkprov.model.cluster.members import Members
@@ -70,7 +70,7 @@ class _Writer(NamedTuple):
 class NumberedWrites:
     """The canary's writes, on a thread of their own. It follows the members in the last survey of `ensemble`.
 
-    `acl`: for new folders. `folder`: where the dead letter file is.
+    `acl`: for new folders. `folder`: where the file of pending writes is.
     No method raises an exception for what a server or a disk does. Whatever goes wrong makes the account unknown.
     """
 

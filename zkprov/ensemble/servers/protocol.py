@@ -125,7 +125,7 @@ class Writing(Protocol):
         """See `lock.take`."""
 
     def canary(self, ensemble: EnsembleView, client: KazooClient, acl: list[Any], folder: Path) -> RunCanary:
-        """A canary that has not started. `client`: that of the run. `acl`: of its znodes. `folder`: for its dead letter file."""
+        """A canary that has not started. `client`: that of the run. `acl`: of its znodes. `folder`: for its pending writes."""
 
 
 class Watching(Protocol):

@@ -1,4 +1,4 @@
-"""The canary's dead letter file: writes that failed, or whose outcome is unknown, until they are settled.
+"""The canary's file of pending writes: those that failed, or whose outcome is unknown, until they are settled.
 
 It is only appended to. Each line is a checksum and a JSON record, and is on disk before the write is tried again. A canary that ends
 with nothing to settle removes its file, so a file that is left belongs to one that was killed, or that lost the ensemble.

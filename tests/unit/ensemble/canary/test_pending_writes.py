@@ -1,4 +1,4 @@
-"""The canary's dead letter file survives a crash, a truncated record and a full disk."""
+"""The canary's file of pending writes survives a crash, a truncated record and a full disk."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.ensemble.canary import dead_letter_file
-from zkprov.ensemble.canary.dead_letter_file import (
+from zkprov.ensemble.canary import pending_writes
+from zkprov.ensemble.canary.pending_writes import (
     CanaryFile,
     FailedWrite,
     Leftover,
@@ -96,7 +96,7 @@ def test_a_full_disk_leaves_whole_records(tmp_path: Path, monkeypatch: pytest.Mo
         room -= written
         return written
 
-    monkeypatch.setattr(dead_letter_file.os, "write", limited)
+    monkeypatch.setattr(pending_writes.os, "write", limited)
     with pytest.raises(NotHealthyError, match="failed writes cannot be stored: no space left on device"):
         file.append(write(4))
     monkeypatch.undo()

@@ -1,4 +1,4 @@
-"""What the first released version, commit 77e3139, has stored still opens. `tests/stored/77e3139` was written by that version in a lab."""
+"""What the first released version has stored still opens. That version wrote `tests/stored/0.1.0.dev831` in a lab."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from zkprov.hosts.own_files import own_files_digest
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode
 from zkprov.remote.backup.folder import manifest
 
-STORED = Path(__file__).parents[2] / "stored/77e3139"
+STORED = Path(__file__).parents[2] / "stored/0.1.0.dev831"
 
 
 def said(*arguments: str) -> str:

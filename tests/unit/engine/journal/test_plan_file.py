@@ -96,7 +96,7 @@ def test_sorted_keys_and_other_spellings_are_the_same_plan(path: Path, encoding:
 
 
 def test_a_sorted_plan_of_the_first_release_is_read(path: Path) -> None:
-    stored = Path(__file__).parents[3] / "stored/77e3139/plan.json"
+    stored = Path(__file__).parents[3] / "stored/0.1.0.dev831/plan.json"
     path.write_text(as_jq_writes(stored.read_text()))
     assert load_plan(path) == load_plan(stored)
 

@@ -23,7 +23,7 @@ IN_FIPS_MODE = "import hashlib; hashlib.blake2b = lambda data=b'', usedforsecuri
 
 def old_file(path: Path) -> Path:
     """`STORY` in format 1."""
-    path.write_bytes(gzip.decompress((ROOT / "tests/stored/62429bd0/dead-letters.gz").read_bytes()))
+    path.write_bytes(gzip.decompress((ROOT / "tests/stored/1.13.5/dead-letters.gz").read_bytes()))
     return path
 
 

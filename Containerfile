@@ -1,13 +1,13 @@
 # zkprov for CI and jump hosts: docs/start/install.md says how it is built and run. Each stage is pinned by the version of its base.
 FROM docker.io/library/python:3.14.8-slim-trixie AS build
 WORKDIR /src
-COPY requirements-uv.lock ./
-RUN python -m pip install --no-cache-dir --require-hashes -r requirements-uv.lock
+COPY requirements/installer.lock requirements/
+RUN python -m pip install --no-cache-dir --require-hashes -r requirements/installer.lock
 COPY . .
 # Build requirements and dependencies have the locked versions. The build checks their hashes too.
-RUN uv build --wheel --build-constraints requirements.lock --require-hashes --out-dir /dist \
+RUN uv build --wheel --build-constraints requirements/main.lock --require-hashes --out-dir /dist \
     && uv venv /opt/zkprov \
-    && uv pip install --python /opt/zkprov/bin/python --constraints requirements.lock --compile-bytecode \
+    && uv pip install --python /opt/zkprov/bin/python --constraints requirements/main.lock --compile-bytecode \
         "$(echo /dist/*.whl)[notify,kubernetes]"
 
 FROM docker.io/library/python:3.14.8-slim-trixie

@@ -7,7 +7,7 @@ STAMP := $(VENV)/.installed
 setup: $(STAMP) ## Create .venv from the lock files (the default)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
-$(STAMP): requirements.lock requirements-uv.lock pyproject.toml .ci/setup
+$(STAMP): requirements/main.lock requirements/installer.lock pyproject.toml .ci/setup
 	@.ci/setup $(VENV)
 	@touch $@
 
@@ -55,8 +55,8 @@ mutants: $(STAMP) $(VENV)/.mutants-installed ## Count the planted defects that t
 	@$(PY) -m tests.mutants $(FILES) $(if $(SAMPLE),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(EFFORT),--effort $(EFFORT))
 
-$(VENV)/.mutants-installed: requirements-mutants.lock $(STAMP)
-	@UV_SYSTEM_CERTS=1 $(VENV)/bin/uv pip install -q --python $(PY) --require-hashes -r requirements-mutants.lock
+$(VENV)/.mutants-installed: requirements/mutants.lock $(STAMP)
+	@UV_SYSTEM_CERTS=1 $(VENV)/bin/uv pip install -q --python $(PY) --require-hashes -r requirements/mutants.lock
 	@touch $@
 
 # Random changes under random faults on busy ensembles: SEED=7 MINUTES=60 ZNODES=200000 make soak.
@@ -110,11 +110,11 @@ bench: $(STAMP) ## Run all benchmarks
 # Run this after a change of dependencies. Locked versions are kept where possible.
 lock: $(STAMP) ## Renew the lock files
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
-	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kubernetes --extra kafka --extra report --group dev pyproject.toml -o requirements.lock
+	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kubernetes --extra kafka --extra report --group dev pyproject.toml -o requirements/main.lock
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
-	  --no-emit-index-url --no-emit-find-links --group mutants -c requirements.lock -o requirements-mutants.lock
+	  --no-emit-index-url --no-emit-find-links --group mutants -c requirements/main.lock -o requirements/mutants.lock
 	@grep -o 'gssapi>=[0-9.]*' pyproject.toml | $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes \
-	  --no-annotate --no-header --no-emit-index-url --no-emit-find-links -c requirements.lock - -o requirements-kerberos.lock
+	  --no-annotate --no-header --no-emit-index-url --no-emit-find-links -c requirements/main.lock - -o requirements/kerberos.lock
 
 clean: ## Remove the virtual environments
 	rm -rf $(VENV) .venv-*

@@ -21,7 +21,7 @@ TOOLS = {
     "java": "default-jre-headless",
 }
 BUILD_TOOLS = {"gcc": "gcc", "krb5-config": "libkrb5-dev", "/usr/bin/python3-config": "python3-dev"}
-LOCK = Path(__file__).parent.parent / "requirements-kerberos.lock"
+LOCK = Path(__file__).parent.parent / "requirements/kerberos.lock"
 WHAT = "the tests with Kerberos"
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from pathlib import PurePosixPath
 
-PRODUCT = ("zkprov", "playbooks", "templates", "pyproject.toml", "requirements.lock", "requirements-kerberos.lock")
+PRODUCT = ("zkprov", "playbooks", "templates", "pyproject.toml", "requirements/main.lock", "requirements/kerberos.lock")
 CHECKS_ALL_FILES = "tests/unit/project/"
 VERSION_FILE = "zkprov/__init__.py"
 _VERSION = re.compile(rb"^__version__ = .*", re.MULTILINE)

@@ -131,5 +131,5 @@ AnsibleModule({}).fail_json(**Problem("busy", "another run has the fence", "ls /
 def test_the_newest_allowed_ansible_core_is_locked() -> None:
     dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     (bound,) = re.findall(r"ansible-core>=[\d.]+,<2\.(\d+)", " ".join(dependencies))
-    locked = re.findall(r"(?m)^ansible-core==2\.(\d+)", (ROOT / "requirements.lock").read_text())
+    locked = re.findall(r"(?m)^ansible-core==2\.(\d+)", (ROOT / "requirements/main.lock").read_text())
     assert max(map(int, locked)) == int(bound) - 1

@@ -31,7 +31,7 @@ def test_stages_are_pinned_by_version() -> None:
 
 def test_the_image_has_the_extras_for_notifications_and_kubernetes() -> None:
     assert '.whl)[notify,kubernetes]"' in TEXT
-    assert {"apprise", "kubernetes"} <= set(locked_packages("requirements.lock"))
+    assert {"apprise", "kubernetes"} <= set(locked_packages("requirements/main.lock"))
 
 
 @pytest.mark.programs
@@ -45,11 +45,11 @@ def test_copied_files_exist() -> None:
 
 
 def test_packages_and_files_that_its_commands_name_exist() -> None:
-    named = set(re.findall(r"[\w-]+\.lock", TEXT))
-    assert named == {"requirements.lock", "requirements-uv.lock"}
+    named = set(re.findall(r"[\w/-]+\.lock", TEXT))
+    assert named == {"requirements/main.lock", "requirements/installer.lock"}
     assert all((ROOT / name).is_file() for name in named)
-    assert "uv" in locked_packages("requirements-uv.lock"), "installed by pip, before it is used"
-    assert {"hatchling", "click"} <= set(locked_packages("requirements.lock")), "what builds the wheel is pinned too"
+    assert "uv" in locked_packages("requirements/installer.lock"), "installed by pip, before it is used"
+    assert {"hatchling", "click"} <= set(locked_packages("requirements/main.lock")), "the build is pinned too"
 
 
 def test_the_image_does_not_run_as_root() -> None:

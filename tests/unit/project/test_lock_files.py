@@ -11,7 +11,7 @@ from packaging.utils import canonicalize_name
 from tests.unit.project.repository import PROJECT, ROOT, locked_packages
 
 
-@pytest.mark.parametrize("name", sorted(path.name for path in ROOT.glob("requirements*.lock")))
+@pytest.mark.parametrize("name", sorted(f"requirements/{path.name}" for path in (ROOT / "requirements").iterdir()))
 def test_every_locked_package_has_a_hash_and_no_url(name: str) -> None:
     assert locked_packages(name)
     for package, entries in locked_packages(name).items():
@@ -23,7 +23,7 @@ def test_every_locked_package_has_a_hash_and_no_url(name: str) -> None:
 def test_the_lock_file_satisfies_pyproject() -> None:
     asked = [*PROJECT["project"]["dependencies"], *PROJECT["dependency-groups"]["dev"]]
     asked += [of for extra in PROJECT["project"]["optional-dependencies"].values() for of in extra]
-    versions = locked_packages("requirements.lock") | locked_packages("requirements-kerberos.lock")
+    versions = locked_packages("requirements/main.lock") | locked_packages("requirements/kerberos.lock")
     for requirement in map(Requirement, asked):
         of = versions.get(canonicalize_name(requirement.name))
         assert of, f"{requirement.name} is not locked: make lock"

@@ -190,7 +190,7 @@ FILES = {
     [
         ("zkprov/new.py", "abcd"),
         ("playbooks/new.yml", "abcd"),
-        ("requirements.lock", "abcd"),
+        ("requirements/main.lock", "abcd"),
         ("tests/conftest.py", "abcd"),
         ("tests/real/conftest.py", "abd"),
         ("tests/real/data.txt", "abd"),

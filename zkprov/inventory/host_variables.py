@@ -9,7 +9,8 @@ from typing import Any
 
 from zkprov.inventory.ssh_access import access_of
 from zkprov.inventory.text_values import structured, truth_of, unquoted
-from zkprov.inventory.validators import READERS, REMEDIES, address_of, checked_name, is_host_name
+from zkprov.inventory.validators import ADDRESS, BOOLEAN, ValueKind, checked_name, is_host_name
+from zkprov.inventory.variables import BY_FIELD
 from zkprov.model.config.jaas import LOGIN_CONFIG
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.connection_kinds import KNOWN_NAMES, ConnectionKind, connection_kind
@@ -26,56 +27,22 @@ PREFIX = "zkprov_"
 DECRYPTED = "decrypted by Ansible"
 """Key among a host's variables: the names of those that have a `!vault` value."""
 
-FIELDS = {variable_of(field): field for field in READERS}
-"""Every variable of a host, and the field of `InventoryHost` that it sets."""
-
 _NEED_SASL = {"quorum_sasl": ("quorum_sasl_user",), "client_sasl": ("sasl_user", "sasl_super", "sasl_users")}
 """The fields that switch SASL with passwords on, each with those that have no effect without it."""
 
-# Only the playbooks read these.
-_OF_PLAYBOOKS = ("zkprov_archive_keyring", "zkprov_java_package", "zkprov_stop_timeout")
-# These belong to the group, not to a host.
-_OF_GROUP = (
-    "zkprov_auth_file",
-    "zkprov_super_password",
-    "zkprov_lab",
-    "zkprov_ensemble",
-    "zkprov_canary",
-    "zkprov_dependents",
-    "zkprov_ca_file",
-    "zkprov_cert_file",
-    "zkprov_key_file",
-    "zkprov_quorum_sasl_password",
-    "zkprov_quorum_sasl_password_file",
-    "zkprov_sasl_password",
-    "zkprov_sasl_password_file",
-)
-VARIABLES = frozenset({*FIELDS, *_OF_PLAYBOOKS, *_OF_GROUP})
-
 _COMMANDS = ("start_command", "stop_command", "is_active_command")
-_STRUCTURED = (
-    "settings",
-    "kept_settings",
-    "releases",
-    "jvm_flags",
-    "classpath",
-    "other_servers",
-    "further_addresses",
-    "compose_files",
-)
 _OF_COMPOSE = ("zkprov_compose_file", "zkprov_compose_service", "zkprov_compose_project", "zkprov_compose_env_file")
-_MAY_BE_EMPTY = (*_COMMANDS, "jvm_flags", "classpath", "client_host", "admin_address", "admin_port")
 
 
-def _read(field: str, value: object) -> Any:
-    """The variable's value for that field, also if Ansible passes it as text. Raises ValueError."""
-    if field in _STRUCTURED:
+def _read(kind: ValueKind, value: object) -> Any:
+    """The checked value, also if Ansible passes it as text. Raises ValueError."""
+    if kind.is_structured:
         value = structured(value)
-    if field not in (*_COMMANDS, "jvm_flags"):  # in commands, quotes have a meaning
+    if not kind.keeps_quotes:
         value = unquoted(value)
-    if value == "" and field not in _MAY_BE_EMPTY:
+    if value == "" and not kind.may_be_empty:
         raise ValueError("is empty")
-    return READERS[field](value)
+    return kind.read(value)
 
 
 def problem_with(variable: str, variables: Mapping[str, Any], error: ValueError) -> str:
@@ -91,7 +58,7 @@ def flag_of(variables: Mapping[str, Any], variable: str, place: str) -> bool:
     try:
         return value is not None and truth_of(value)
     except ValueError as error:
-        raise BadInput(f"{variable}: {error}", place=place, remedy="write true or false") from None
+        raise BadInput(f"{variable}: {error}", place=place, remedy=BOOLEAN.remedy) from None
 
 
 def unknown_connections(hosts: Iterable[Mapping[str, Any]]) -> list[str]:
@@ -115,10 +82,10 @@ def host_of(name: str, variables: Mapping[str, Any], path: str, plugins: Collect
     has_bad_ansible_host = False
     if "address" not in fields and "zkprov_address" not in variables:
         try:
-            fields["address"] = address_of(variables.get("ansible_host", name))
+            fields["address"] = ADDRESS.read(variables.get("ansible_host", name))
         except ValueError as error:
             has_bad_ansible_host = True
-            errors.append(BadInput(f"ansible_host: {error}", place=place, remedy=REMEDIES["address"]))
+            errors.append(BadInput(f"ansible_host: {error}", place=place, remedy=ADDRESS.remedy))
     errors += _command_errors(place, variables)
 
     try:
@@ -148,22 +115,22 @@ def _check_host_name(name: str, place: str) -> None:
     what = "not a host name"
     if odd := odd_character(name):
         what += f": it has {odd}"
-    raise BadInput(what, place=place, remedy="use letters, digits, hyphens and dots, or an IP address")
+    raise BadInput(what, place=place, remedy=ADDRESS.remedy)
 
 
 def _read_fields(variables: Mapping[str, Any], place: str) -> tuple[dict[str, Any], list[BadInput]]:
     """The fields of `InventoryHost` that have a valid value, and the errors of the others."""
     fields: dict[str, Any] = {}
     errors = []
-    for variable, field in FIELDS.items():
-        value = variables.get(variable)
+    for field, variable in BY_FIELD.items():
+        value = variables.get(variable.name)
         if value is None:
             continue
         try:
-            fields[field] = _read(field, value)
+            fields[field] = _read(variable.kind, value)
         except ValueError as error:
-            what = f"{variable}: {problem_with(variable, variables, error)}"
-            errors.append(BadInput(what, place=place, remedy=REMEDIES.get(field, "")))
+            what = f"{variable.name}: {problem_with(variable.name, variables, error)}"
+            errors.append(BadInput(what, place=place, remedy=variable.remedy))
     if "data_dir" in fields:
         fields.setdefault("data_log_dir", fields["data_dir"])
     return fields, errors

@@ -14,12 +14,13 @@ from zkprov import limited_read
 from zkprov.inventory.ansible import Listing, known_connections, listing
 from zkprov.inventory.dependents import dependents_of
 from zkprov.inventory.findings import Finding, concerning, possible_cause, warn_of_skipped, warn_of_slips
-from zkprov.inventory.host_variables import PREFIX, VARIABLES, flag_of, host_of, raise_all, unknown_connections
+from zkprov.inventory.host_variables import PREFIX, flag_of, host_of, raise_all, unknown_connections
 from zkprov.inventory.ssh_access import access_of, digested
 from zkprov.inventory.templated_values import with_values
 from zkprov.inventory.text_values import unquoted
 from zkprov.inventory.validators import checked_name
 from zkprov.inventory.variable_names import PASSWORD, QUORUM_SASL, SASL, SASL_USERS
+from zkprov.inventory.variables import VARIABLES
 from zkprov.model.config.jaas import why_unusable
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.dependents import Watch

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.inventory.passwords import SaslPasswords, sasl_passwords
 from zkprov.inventory.read import read_password
-from zkprov.inventory.validators import READERS, REMEDIES
+from zkprov.inventory.validators import PRINCIPAL, SASL_USER
 from zkprov.inventory.variable_names import QUORUM_SASL, SASL, SASL_USERS
 from zkprov.model.config.jaas import jaas, why_unusable
 from zkprov.model.errors import BadInput
@@ -39,9 +39,9 @@ def kerberos_of_option(service: str) -> Kerberos:
     from zkprov.connect.kerberos import Kerberos
 
     try:
-        return Kerberos(str(READERS["kerberos_service"](service)))
+        return Kerberos(str(PRINCIPAL.read(service)))
     except ValueError as error:
-        raise BadInput(str(error), place="--kerberos-service", remedy=REMEDIES["kerberos_service"]) from None
+        raise BadInput(str(error), place="--kerberos-service", remedy=PRINCIPAL.remedy) from None
 
 
 def sasl_of(inventory: Inventory) -> Sasl | None:
@@ -58,9 +58,9 @@ def sasl_of_options(user: str, password_file: str) -> Sasl:
     The password is `$ZKPROV_SASL_PASSWORD`, otherwise the single line of the file.
     """
     try:
-        name = str(READERS["sasl_user"](user))
+        name = str(SASL_USER.read(user))
     except ValueError as error:
-        raise BadInput(str(error), place="--sasl-user", remedy=REMEDIES["sasl_user"]) from None
+        raise BadInput(str(error), place="--sasl-user", remedy=SASL_USER.remedy) from None
     if from_environment := os.environ.get(SASL_PASSWORD):
         password = _check_password(from_environment, SASL_PASSWORD, "$" + SASL_PASSWORD)
     elif password_file:

@@ -13,10 +13,10 @@ from pathlib import Path
 
 from zkprov.inventory.entries import Entry
 from zkprov.inventory.findings import Finding
-from zkprov.inventory.host_variables import VARIABLES
 from zkprov.inventory.odd_blanks import host_owners
 from zkprov.inventory.source_files import SourceFile
 from zkprov.inventory.variable_names import SECRETS, is_read
+from zkprov.inventory.variables import VARIABLES
 from zkprov.model.config.setting_mistakes import is_setting
 from zkprov.model.config.zoo_cfg import why_not_settable
 from zkprov.model.text.printable import printable

@@ -1,4 +1,4 @@
-"""Checks the value of each variable of an inventory, and has a remedy for each mistake."""
+"""The kinds of values that the variables of an inventory accept, each with its check and its remedy."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 import shlex
 from collections.abc import Callable
 from enum import StrEnum
-from typing import Any
+from typing import Any, NamedTuple
 
 from zkprov.inventory.text_values import truth_of, unquoted
 from zkprov.model.cluster.server import Role, ServerAddress
@@ -77,8 +77,6 @@ def _number(least: int, most: int, problem: str) -> Callable[[object], int]:
 
 
 _port = _number(1, 65535, "not a port: ports are from 1 to 65535")
-# For groups and weights, ZooKeeper accepts any long, but a large number is probably a mistake.
-_seat = _number(0, 1_000_000, "not a whole number from 0 to 1000000")
 
 
 def _admin_port(value: object) -> int | None:
@@ -86,7 +84,7 @@ def _admin_port(value: object) -> int | None:
     return None if is_off else _port(value)
 
 
-def address_of(value: object) -> str:
+def _address(value: object) -> str:
     if not is_host_name(value):
         raise ValueError(f"not a host name or address: {value!r:.80}")
     return str(value)
@@ -99,14 +97,14 @@ def _further_addresses(value: object) -> tuple[str, ...]:
     texts = tuple(_plain(unquoted(entry)).strip() for entry in entries)
     for text in texts:
         address = further_address(text, ServerAddress("localhost", 2888, 3888))
-        address_of(address.host)
+        _address(address.host)
         if address.quorum_port == address.election_port:
             raise ValueError(f"quorum port and election port must differ: {text!r:.80}")
     return texts
 
 
 def _client_host(value: object) -> str | None:
-    return None if value == "" else address_of(value)
+    return None if value == "" else _address(value)
 
 
 def _folder(value: object) -> str:
@@ -132,6 +130,8 @@ def _matching(pattern: str, problem: str) -> Callable[[object], str]:
 
 
 _release = _matching(r"\d{1,2}\.\d{1,2}\.\d{1,2}", "not a release")
+_user = _matching(r"[a-z_][a-z0-9_-]{0,31}", "not the name of a user")
+_subject = _matching(r"[A-Za-z0-9.]+=[^=]+(,[A-Za-z0-9.]+=[^=]+)*", "not the subject of a certificate")
 _sasl_user = _matching(r"[A-Za-z][A-Za-z0-9_.-]{0,63}", "not the name of a SASL user")
 _principal = _matching(r"[A-Za-z][\w.-]{0,63}(/[\w.-]{1,255}(@[\w.-]{1,255})?)?", "not the principal of a server")
 
@@ -214,16 +214,6 @@ def _command(value: object) -> str:
     except ValueError as error:
         raise ValueError(f"cannot be split into words: {error}") from None
     return text
-
-
-def _one_of(kind: type[StrEnum], problem: str) -> Callable[[object], StrEnum]:
-    def read(value: object) -> StrEnum:
-        try:
-            return kind(_plain(value))
-        except ValueError:
-            raise ValueError(f"{problem}: {value!r:.60}") from None
-
-    return read
 
 
 def _archive(value: object) -> str:
@@ -338,113 +328,128 @@ def _compose_files(value: object) -> tuple[str, ...]:
     raise ValueError("is empty")
 
 
-_CONTAINER_NAME = r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}"
+class ValueKind(NamedTuple):
+    """What a variable accepts.
 
-READERS: dict[str, Callable[[object], Any]] = {
-    "id": _number(0, HIGHEST_ID, f"not an id: ids are from 0 to {HIGHEST_ID}"),
-    "address": address_of,
-    "client_port": _port,
-    "client_host": _client_host,
-    "quorum_port": _port,
-    "election_port": _port,
-    "admin_port": _admin_port,
-    "admin_address": _client_host,
-    "tunnel": truth_of,
-    "config_dir": _folder,
-    "config_file": _folder,
-    "data_dir": _folder,
-    "data_log_dir": _folder,
-    "log_dir": _folder,
-    "release": _release,
-    "java": _java,
-    "classpath": _classpath,
-    "jvm_flags": _flags,
-    "settings": _settings,
-    "start_command": _command,
-    "stop_command": _command,
-    "is_active_command": _command,
-    "role": _one_of(Role, "not a role"),
-    "archive": _archive,
-    "archive_sha512": _sha512,
-    "install_dir": _folder,
-    "unit": _unit,
-    "user": _matching(r"[a-z_][a-z0-9_-]{0,31}", "not the name of a user"),
-    "heap": _heap,
-    "posture": _one_of(TlsMode, "not a TLS mode"),
-    "secure_client_port": _port,
-    "key_store": _folder,
-    "trust_store": _folder,
-    "super_dn": _matching(r"[A-Za-z0-9.]+=[^=]+(,[A-Za-z0-9.]+=[^=]+)*", "not the subject of a certificate"),
-    "enforce_auth": truth_of,
-    "quorum_sasl": truth_of,
-    "quorum_sasl_user": _sasl_user,
-    "client_sasl": truth_of,
-    "sasl_user": _sasl_user,
-    "sasl_super": truth_of,
-    "sasl_users": _sasl_users,
-    "kerberos_service": _principal,
-    "other_servers": _folders,
-    "kept_settings": _setting_names,
-    "backup_dir": _folder,
-    "backup_keep": _number(1, 1000, "not between 1 and 1000"),
-    "releases": _releases,
-    "foreign_config_manager": _stopped,
-    "quorum_group": _seat,
-    "quorum_weight": _seat,
-    "further_addresses": _further_addresses,
-    "is_absent": _is_absent,
-    "container_name": _matching(_CONTAINER_NAME, "not the name of a container"),
-    "container_runtime": _one_of(Runtime, "not a container runtime"),
-    "compose_files": _compose_files,
-    "compose_service": _matching(_CONTAINER_NAME, "not the name of a service"),
-    "compose_project": _matching(_CONTAINER_NAME, "not the name of a project"),
-    "compose_env_file": _folder,
-}
-"""Field of `InventoryHost` → the function that reads its value, or raises ValueError."""
+    `read`: returns the checked value, or raises ValueError
+    `description`: for the manual
+    `remedy`: what to do about a wrong value
+    `is_structured`: whether a text with brackets stands for a list or a dictionary
+    `keeps_quotes`: whether quotes around a text have a meaning
+    """
 
-REMEDIES = {
-    "id": "write a number, usually from 1 to 255, or remove it to get the next free id",
-    **dict.fromkeys(
-        ("address", "client_host", "admin_address"), "use letters, digits, hyphens and dots, or an IP address"
-    ),
-    "further_addresses": "write a list of HOST or HOST:QUORUM_PORT:ELECTION_PORT",
-    "admin_port": "write a port, or 0 if there is no AdminServer",
-    "release": "write it like 3.9.5",
-    "settings": "write a dictionary of zoo.cfg settings and their values",
-    "jvm_flags": "write a list of flags; put settings with secrets into zkprov_settings",
-    **dict.fromkeys(
-        ("client_port", "quorum_port", "election_port", "secure_client_port"), "write a port, such as 2181"
-    ),
-    "role": "write participant or observer",
-    "is_absent": f"write {PRESENT}, or {ABSENT} if `zkprov sync` should remove the server",
-    "kept_settings": "write a list of names of zoo.cfg, such as [metricsProvider.token]",
-    "archive": "write a URL, or an absolute path on this machine",
-    "archive_sha512": "copy it from the .sha512 file that comes with the archive",
-    **dict.fromkeys(("unit", "user"), "write a name like zookeeper"),
-    "container_name": "write the name that `docker ps` or `podman ps` shows",
-    "container_runtime": f"write {' or '.join(Runtime)}",
-    "compose_files": "write the absolute path on the host, or a list of them",
-    "compose_service": "write the key below `services:` in the Compose file",
-    "compose_project": "write the name that Compose gets with -p",
-    "compose_env_file": "write the absolute path on the host",
-    "heap": "write a size like 512m or 4g",
-    "posture": f"write one of {', '.join(TlsMode)}",
-    "super_dn": "write the certificate's subject in the order of RFC 2253, like CN=zkprov,O=Example",
-    **dict.fromkeys(("enforce_auth", "quorum_sasl", "client_sasl", "sasl_super", "tunnel"), "write true or false"),
-    **dict.fromkeys(
-        ("quorum_sasl_user", "sasl_user"), "write a name like zookeeper: letters, digits, dots and hyphens"
-    ),
-    "kerberos_service": "write the principal of the section Server in the JAAS file, like zookeeper/_HOST",
-    "sasl_users": "write a dictionary of users and passwords, and vault the passwords or the whole file",
-    **dict.fromkeys(
-        ("config_dir", "data_dir", "data_log_dir", "log_dir", "install_dir", "backup_dir"),
-        "write an absolute path without blanks",
-    ),
-    "config_file": "write the whole path of the file, like /etc/kafka/zookeeper.properties",
-    "releases": "write a dictionary like 3.9.5: {archive: URL, sha512: …}, or for this machine {classpath: …, java: …}",
-    "backup_keep": "write how many backups to keep, such as 5",
-    "quorum_group": "write the number of the server's group, such as 2; only for configurations with groups",
-    "quorum_weight": "write the weight of the server's vote in its group: usually 1, or 0 for none",
-    "foreign_config_manager": f"write {STOPPED} when no other program writes zoo.cfg; until then, remove it",
-    **dict.fromkeys(("java", "classpath", "key_store", "trust_store", "other_servers"), "write absolute paths"),
-}
+    read: Callable[[object], Any]
+    description: str
+    remedy: str = ""
+    is_structured: bool = False
+    may_be_empty: bool = False
+    keeps_quotes: bool = False
+
+
+def _choice(values: type[StrEnum], problem: str, remedy: str) -> ValueKind:
+    def read(value: object) -> StrEnum:
+        try:
+            return values(_plain(value))
+        except ValueError:
+            raise ValueError(f"{problem}: {value!r:.60}") from None
+
+    *others, last = (f"`{value}`" for value in values)
+    return ValueKind(read, f"{', '.join(others)} or {last}", remedy)
+
+
+def _name_of(thing: str, remedy: str) -> ValueKind:
+    return ValueKind(_matching(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}", f"not the name of a {thing}"), "name", remedy)
+
+
+_WRITE_ADDRESS = "use letters, digits, hyphens and dots, or an IP address"
+_WRITE_PATHS = "write absolute paths"
+
+BOOLEAN = ValueKind(truth_of, "true or false", "write true or false")
+ID = ValueKind(
+    _number(0, HIGHEST_ID, f"not an id: ids are from 0 to {HIGHEST_ID}"),
+    "[0 or more](settings.md#server-ids), usually 1 to 255",
+    "write a number, usually from 1 to 255, or remove it to get the next free id",
+)
+ROLE = _choice(Role, "not a role", "write participant or observer")
+STATE = ValueKind(
+    _is_absent, "`present` or `absent`", "write present, or absent if `zkprov sync` should remove the server"
+)
+# For groups and weights, ZooKeeper accepts any long, but a large number is probably a mistake.
+GROUP_OR_WEIGHT = ValueKind(_number(0, 1_000_000, "not a whole number from 0 to 1000000"), "0 to 1000000")
+BACKUP_COUNT = ValueKind(
+    _number(1, 1000, "not between 1 and 1000"), "1 to 1000", "write how many backups to keep, such as 5"
+)
+CONFIRMATION = ValueKind(
+    _stopped, "`stopped`", "write stopped when no other program writes zoo.cfg; until then, remove it"
+)
+
+ADDRESS = ValueKind(_address, "host name or address", _WRITE_ADDRESS)
+LISTEN_ADDRESS = ValueKind(_client_host, "host name or address, or empty", _WRITE_ADDRESS, may_be_empty=True)
+ADDRESSES = ValueKind(
+    _further_addresses,
+    "list of `HOST` or `HOST:PORT:PORT`",
+    "write a list of HOST or HOST:QUORUM_PORT:ELECTION_PORT",
+    is_structured=True,
+)
+PORT = ValueKind(_port, "port", "write a port, such as 2181")
+ADMIN_PORT = ValueKind(
+    _admin_port, "port, or 0 for none", "write a port, or 0 if there is no AdminServer", may_be_empty=True
+)
+
+FOLDER = ValueKind(_folder, "absolute path", "write an absolute path without blanks")
+FILE = ValueKind(_folder, "absolute path", _WRITE_PATHS)
+FILES = ValueKind(_folders, "absolute path, or a list of them", _WRITE_PATHS, is_structured=True)
+
+RELEASE = ValueKind(_release, "release, like 3.9.7", "write it like 3.9.5")
+RELEASES = ValueKind(
+    _releases,
+    "dictionary",
+    "write a dictionary like 3.9.5: {archive: URL, sha512: …}, or for this machine {classpath: …, java: …}",
+    is_structured=True,
+)
+ARCHIVE = ValueKind(_archive, "URL or absolute path", "write a URL, or an absolute path on this machine")
+SHA512 = ValueKind(_sha512, "SHA-512, in hex", "copy it from the .sha512 file that comes with the archive")
+JAVA = ValueKind(_java, "program or absolute path", _WRITE_PATHS)
+CLASSPATH = ValueKind(_classpath, "list of absolute paths", _WRITE_PATHS, is_structured=True, may_be_empty=True)
+
+SETTINGS = ValueKind(
+    _settings, "dictionary", "write a dictionary of zoo.cfg settings and their values", is_structured=True
+)
+SETTING_NAMES = ValueKind(
+    _setting_names,
+    "list of names",
+    "write a list of names of zoo.cfg, such as [metricsProvider.token]",
+    is_structured=True,
+)
+HEAP = ValueKind(_heap, "size, like 512m or 4g", "write a size like 512m or 4g")
+JVM_FLAGS = ValueKind(
+    _flags,
+    "list of JVM flags",
+    "write a list of flags; put settings with secrets into zkprov_settings",
+    is_structured=True,
+    may_be_empty=True,
+    keeps_quotes=True,
+)
+COMMAND = ValueKind(_command, "command", may_be_empty=True, keeps_quotes=True)
+UNIT = ValueKind(_unit, "name of a systemd unit", "write a name like zookeeper")
+USER = ValueKind(_user, "name of a user", "write a name like zookeeper")
+
+CONTAINER = _name_of("container", "write the name that `docker ps` or `podman ps` shows")
+RUNTIME = _choice(Runtime, "not a container runtime", f"write {' or '.join(Runtime)}")
+COMPOSE_FILES = FILES._replace(read=_compose_files, remedy="write the absolute path on the host, or a list of them")
+COMPOSE_SERVICE = _name_of("service", "write the key below `services:` in the Compose file")
+COMPOSE_PROJECT = _name_of("project", "write the name that Compose gets with -p")
+
+TLS_MODE = _choice(TlsMode, "not a TLS mode", f"write one of {', '.join(TlsMode)}")
+SUBJECT = ValueKind(
+    _subject, "subject (RFC 2253)", "write the certificate's subject in the order of RFC 2253, like CN=zkprov,O=Example"
+)
+SASL_USER = ValueKind(_sasl_user, "name", "write a name like zookeeper: letters, digits, dots and hyphens")
+SASL_USERS = ValueKind(
+    _sasl_users,
+    "dictionary of names and passwords",
+    "write a dictionary of users and passwords, and vault the passwords or the whole file",
+)
+PRINCIPAL = ValueKind(
+    _principal, "principal", "write the principal of the section Server in the JAAS file, like zookeeper/_HOST"
+)

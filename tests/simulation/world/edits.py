@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from tests.simulation.world.compose import Compose, ComposeService
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
-from zkprov.inventory.host_variables import FIELDS, PREFIX
-from zkprov.inventory.validators import READERS
+from zkprov.inventory.host_variables import PREFIX
+from zkprov.inventory.variables import BY_FIELD, FIELDS
 from zkprov.model.inventory.hosts import ABSENT, PRESENT, InventoryHost, ReleaseSource
 
 SETTING = "settings."
@@ -27,7 +27,7 @@ def edit(machine: Machine, name: str, value: str) -> None:
         machine.host = _with_release(host, value)
     else:
         field = FIELDS[PREFIX + name]
-        machine.host = replace(host, **{field: READERS[field](value)})
+        machine.host = replace(host, **{field: BY_FIELD[field].kind.read(value)})
 
 
 def _with_release(host: InventoryHost, release: str) -> InventoryHost:

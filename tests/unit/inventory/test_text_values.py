@@ -9,9 +9,10 @@ import pytest
 from ansible.module_utils.parsing.convert_bool import BOOLEANS_FALSE, BOOLEANS_TRUE
 
 from tests.support.inventories import own_cache, refused, write
-from zkprov.inventory.host_variables import FIELDS, flag_of, host_of
+from zkprov.inventory.host_variables import flag_of, host_of
 from zkprov.inventory.read import read_inventory
 from zkprov.inventory.text_values import truth_of
+from zkprov.inventory.variables import FIELDS
 from zkprov.model.errors import BadInput
 
 __all__ = ["own_cache", "write"]

@@ -16,7 +16,7 @@ from tests.support.surveys import healthy
 from tools.docs_generator import variables
 from tools.docs_generator.commands import shared_options
 from zkprov.cli import man_page, zkprov
-from zkprov.inventory.host_variables import VARIABLES
+from zkprov.inventory.variables import VARIABLES
 from zkprov.model.release.release import TABLE
 from zkprov.plan.plan import FORMAT as PLAN_FORMAT
 from zkprov.reports.status.document import status_document
@@ -129,7 +129,7 @@ def every_problem_of_a_release_has_its_place(site: Path) -> None:
 
 
 def test_no_variable_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(variables.host_variables, "VARIABLES", VARIABLES | {"zkprov_new"})
+    monkeypatch.setattr(variables.declared, "VARIABLES", VARIABLES | {"zkprov_new"})
     with pytest.raises(KeyError, match="zkprov_new"):
         list(variables.variables())
 

@@ -8,7 +8,8 @@ import pytest
 import yaml
 
 from tools.docs_generator import variables
-from zkprov.inventory.host_variables import VARIABLES, host_of
+from zkprov.inventory.host_variables import host_of
+from zkprov.inventory.variables import VARIABLES
 from zkprov.model.cluster.server import Role
 from zkprov.model.security.tls_mode import TlsMode
 

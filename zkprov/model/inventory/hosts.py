@@ -110,45 +110,16 @@ class ReleaseSource(msgspec.Struct, frozen=True):
 class InventoryHost(msgspec.Struct, frozen=True):
     """One host with its `zkprov_*` variables, read and checked. Paths are absolute, and on that host.
 
-    `address`: its name or address in server lines
-    `further_addresses`: the other addresses in its server line, each `HOST` or
-        `HOST:QUORUM_PORT:ELECTION_PORT`; None if not set
-    `id`: None to take the next free id
+    `inventory/variables.py` says what each variable means. These fields are no variables, or differ from theirs:
+
     `connection`: Ansible's (`local`, `ssh`, …)
     `access`: how to reach the host, unless it is `local`
-    `unit`, `user`: the server's systemd unit and system user
-    `config_file`: what a server that another tool installed reads in place of zoo.cfg in `config_dir`;
-        its folder may have files of other programs
-    `install_dir`: has the releases, and the link `current`
-    `archive`: a path on this machine, or a URL
-    `heap`: heap of the JVM, as in `-Xmx` (`512m`); empty to derive it from the host's memory
-    `client_host`: address in the client part of the server line; None to write only the port
-    `admin_address`: where the AdminServer listens; None means all addresses
-    `tunnel`: whether to reach the client port and the AdminServer over SSH, wherever they listen
-    `posture`: the TLS mode
-    `key_store`, `trust_store`: PEM, PKCS#12 or JKS files
-    `super_dn`: subject of the client certificate that makes its owner the super user (RFC 2253)
-    `enforce_auth`: whether clients must identify themselves by a certificate or by SASL, as far as
-        these are enabled
-    `quorum_sasl`, `client_sasl`: whether servers, and clients, authenticate by SASL
-    `quorum_sasl_user`: the name that all servers use
-    `sasl_user`: zkprov's name, which is the super user's with `sasl_super`
-    `sasl_users`: names of other clients
-    `kerberos_service`: the principal of its server; with it, zkprov logs in with Kerberos
-    `releases`: the releases that `upgrade` may choose from, with their sources
-    `release`: the one that the operator wants in the end
-    `other_servers`: zoo.cfg of other ensembles' servers on the same host
-    `backup_dir`: where backups are kept; empty for a folder beside the data
-    `backup_keep`: how many backups are kept
-    `quorum_group`, `quorum_weight`: where it votes if there are groups; None if not set (the weight
-        is then 1)
-    `foreign_config_manager`: `stopped` once no other program (Puppet, Chef, Ansible) writes
-        zoo.cfg; otherwise empty
-    `kept_settings`: the lines of zoo.cfg whose values are not in the inventory, but stay as the servers have them
-    `is_absent`: whether its server should not be a member (`zkprov_state: absent`)
-    `container_name`, `container_runtime`, `compose_…`: see `container`. With a container, the folders are still those on
-        the host, where its mounts lead, and the ports are those that it publishes
-    `inner_client_port`: the port that its container publishes as `client_port`. It is no variable: a survey finds it
+    `client_host`: None to write only the port into the server line
+    `admin_address`: None means all addresses
+    `further_addresses`, `quorum_group`, `quorum_weight`: None if not set
+    `sasl_users`: only the names
+    `is_absent`: whether `zkprov_state` is `absent`
+    `inner_client_port`: the port that its container publishes as `client_port`. A survey finds it
     `found_beside`: if the inventory's file lacks it, the host in whose Compose project a survey has found it
     """
 

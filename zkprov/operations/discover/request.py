@@ -11,7 +11,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.templates import DEFAULTS
 from zkprov.inventory.ansible import OPENINGS
-from zkprov.inventory.validators import READERS
+from zkprov.inventory.variables import BY_FIELD
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.config.zoo_cfg import OF_VOTERS
@@ -290,7 +290,7 @@ def unfit(field: str, value: Any) -> str:
     if any(opening in texts for opening in OPENINGS):
         return "it contains a template"
     try:
-        READERS[field](list(value) if isinstance(value, tuple) else value)
+        BY_FIELD[field].kind.read(list(value) if isinstance(value, tuple) else value)
     except ValueError as error:
         return str(error)
     return ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.hosts.variables import EDITS, NOT_OF_THE_SERVER
-from zkprov.inventory.host_variables import FIELDS
+from zkprov.inventory.variables import FIELDS
 from zkprov.remote.read.running import compare_flags
 
 

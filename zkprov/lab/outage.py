@@ -19,7 +19,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host import disk_mark
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestion
-from zkprov.remote.process.server_processes import process_state
+from zkprov.remote.process.proc import ProcessStatus
 from zkprov.system.waiting import Deadline, wait_until
 
 _ANSWER_S = 10.0
@@ -153,4 +153,4 @@ def _await_state(lab: Lab, server_id: int, *, frozen: bool) -> None:
 
 
 def _is_frozen(pid: int) -> bool:
-    return process_state(pid)[0] == b"T"
+    return ProcessStatus(pid).state == "T"

@@ -41,8 +41,9 @@ from zkprov.remote.files.disk_space import (
 from zkprov.remote.files.safe_files import open_file, read_whole
 from zkprov.remote.process import tcp_peers
 from zkprov.remote.process.java_options import started_options
+from zkprov.remote.process.proc import bytes_read
 from zkprov.remote.process.server_owner import may_write
-from zkprov.remote.process.server_processes import bytes_read, java_started_at, read_server_command
+from zkprov.remote.process.server_processes import java_started_at, read_server_command
 
 if TYPE_CHECKING:
     from zkprov.hosts.host import Host

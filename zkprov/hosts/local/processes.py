@@ -15,9 +15,9 @@ import msgspec
 
 from zkprov.limited_read import read_bytes
 from zkprov.model.limits import SYSTEM_FILE
+from zkprov.remote.process.proc import ProcessStatus
 from zkprov.remote.process.server_owner import belongs_to, server_users
 from zkprov.remote.process.server_processes import MAIN_CLASS as MAIN_CLASS_BYTES
-from zkprov.remote.process.server_processes import process_state
 from zkprov.system.process_handle import handle_of
 from zkprov.system.waiting import Deadline
 
@@ -53,8 +53,8 @@ def server_process(pid: int) -> ServerProcess | None:
             arguments = file.readall().split(b"\0")
         if MAIN_CLASS_BYTES not in arguments:
             return None
-        state, started = process_state(pid)
-        if state in (b"Z", b"X"):
+        status = ProcessStatus(pid)
+        if status.has_ended:
             return None
         zoo_cfg = os.fsdecode(arguments[arguments.index(MAIN_CLASS_BYTES) + 1])
         # most servers are ours, and then no file needs to be read
@@ -62,7 +62,7 @@ def server_process(pid: int) -> ServerProcess | None:
             return None
     except OSError:
         return None
-    return ServerProcess(pid, started, zoo_cfg)
+    return ServerProcess(pid, status.started, zoo_cfg)
 
 
 def command_line(server: ServerProcess) -> tuple[str, ...]:
@@ -109,7 +109,7 @@ def await_end(servers: Iterable[ServerProcess], timeout_s: float) -> list[Server
     left = []
     for server in servers:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError), handle_of(server.pid) as handle:
-            is_same_process = process_state(server.pid)[1] == server.started
+            is_same_process = ProcessStatus(server.pid).started == server.started
             if is_same_process and not handle.ends_within(deadline.left_s):
                 left.append(server)
     return left

@@ -30,6 +30,7 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..logins.names import is_plain_value, setting_of
 from ..problem import Problem, result_of
 from ..process.java import find_java
+from ..process.proc import environment_of, executable_of, owner_of, services_of, variables_in, working_folder_of
 from ..process.server_owner import become_user, server_users
 from ..process.server_processes import ServerCommand, servers_on, unit_of
 from ..secrets.disclosure import public_text
@@ -308,11 +309,11 @@ def command(request: Dict[str, Any]) -> JavaLaunch:
 def launch_like(server: ServerCommand, more_flags: List[str], request: Dict[str, Any]) -> JavaLaunch:
     """Raises OSError if the server has ended."""
     words = [os.fsdecode(word) for word in server.words[1:]]
-    program = os.readlink("/proc/%d/exe" % server.pid)
+    program = executable_of(server.pid)
     # an update may have removed the Java that the server still runs
     java = program if os.path.exists(program) else inventory_java(request)
     flags = [*kept_flags(words + more_flags), "-cp", running_class_path(server.pid, words, request)]
-    return JavaLaunch(java, flags, folder=os.readlink("/proc/%d/cwd" % server.pid))
+    return JavaLaunch(java, flags, folder=working_folder_of(server.pid))
 
 
 def kept_flags(flags: List[str]) -> List[str]:
@@ -336,24 +337,16 @@ def running_class_path(pid: int, words: List[str], request: Dict[str, Any]) -> s
     for at, option in enumerate(words[:-1]):
         if option in ("-cp", "-classpath", "--class-path"):
             return words[at + 1]
-    with open("/proc/%d/environ" % pid, "rb") as file:
-        variables = file.read(1_000_000).split(b"\0")
-    for variable in variables:
-        if variable.startswith(b"CLASSPATH="):
-            return os.fsdecode(variable.partition(b"=")[2])
-    return inventory_class_path(request)
+    return variables_in(os.fsdecode(environment_of(pid))).get("CLASSPATH", inventory_class_path(request))
 
 
 def started_by_us(pid: int, request: Dict[str, Any]) -> bool:
     """Whether the server's unit, root or the user that runs this started the process."""
-    owner = os.stat("/proc/%d" % pid).st_uid
+    owner = owner_of(pid).st_uid
     if owner in (0, os.geteuid()):
         return True
-    with open("/proc/%d/cgroup" % pid) as file:
-        # number:controllers:path; a user can make groups only below the service of that user
-        groups = [line.strip().split(":", 2)[2].split("/") for line in file]
-    services = [name for group in groups for name in group if name.endswith(".service")]
-    return account_of_server(request) is not None and set(services) == {request["unit"] + ".service"}
+    # a user can make groups only below the service of that user
+    return account_of_server(request) is not None and set(services_of(pid)) == {request["unit"] + ".service"}
 
 
 def free_port() -> int:

@@ -14,8 +14,8 @@ from ..files.records import text_in, write
 from ..files.safe_files import follow_no_links_in, status_of
 from ..problem import Problem
 from ..process.fence import check_fence, control_locked
+from ..process.proc import ProcessStatus
 from ..process.programs import answer_of
-from ..process.server_processes import process_state
 from ..server.disabled_marker import check_enabled, enable, is_disabled_by_repair
 from ..server.host_actions import disable
 from ..server.new_server import NewFiles, check_no_data, written_checksums
@@ -149,7 +149,7 @@ class ContainerActs(object):
             return False
         mounts = mounts_of(present)
         pid = present["State"]["Pid"]
-        running = [(pid, process_state(pid)[1])]
+        running = [(pid, ProcessStatus(pid).started)]
 
         def file_in_use() -> str:
             named = dynamic_file(zoo_cfg)

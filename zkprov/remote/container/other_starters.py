@@ -2,7 +2,8 @@
 
 import os
 
-from ..process.server_processes import list_pids, unit_of
+from ..process.proc import command_line_of, list_pids, working_folder_of
+from ..process.server_processes import unit_of
 from ..process.shared_unit import GENERAL_UNITS
 from .compose import PROJECT, project_folder
 from .runtime import inspect, labels_of, output_of
@@ -12,7 +13,6 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Sequence
 
 DETACHED = {"-d", "--detach", "--wait", "--no-start"}
-MOST_BYTES = 1000000
 LET_IT_DETACH = 'let that unit run `up -d` once: see docs/platforms/containers.md, "A unit that runs Compose"'
 DROP_DEPENDENCY = "remove that depends_on, and create those containers again"
 
@@ -25,11 +25,10 @@ def unit_attached_to(container: "Dict[str, Any]", inspected: "Optional[Dict[str,
     folder = project_folder(container, inspected)
     for pid in list_pids():
         try:
-            with open("/proc/%d/cmdline" % pid, "rb") as file:
-                words = os.fsdecode(file.read(MOST_BYTES)).split("\0")
+            words = [os.fsdecode(word) for word in command_line_of(pid)]
             if not is_foreground_up(words):
                 continue
-            is_ours = os.readlink("/proc/%d/cwd" % pid) == folder or container["compose_files"][0] in words
+            is_ours = working_folder_of(pid) == folder or container["compose_files"][0] in words
         except OSError:
             continue
         unit = unit_of(pid) if is_ours else ""

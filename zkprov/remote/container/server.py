@@ -3,6 +3,7 @@
 import os
 
 from ..files.zoo_cfg import properties
+from ..process.proc import proc_path
 from ..process.server_processes import ServerCommand, full_path, list_server_commands
 from ..process.started_by import lineage_of
 from .paths import mounts_of
@@ -33,7 +34,7 @@ def server_in(inspected: "Optional[Dict[str, Any]]") -> "Optional[ServerCommand]
 def view_of(runtime: str, inspected: "Dict[str, Any]") -> ContainerView:
     pid = pid_of(inspected)
     # only root may look into the process of another user
-    if pid and os.access("/proc/%d/root/" % pid, os.X_OK):
+    if pid and os.access(proc_path(pid, "root/"), os.X_OK):
         return ContainerView(mounts_of(inspected), pid)
     from .copies import Copies
 

@@ -8,6 +8,7 @@ import os
 import stat
 
 from ..files.safe_files import MOST_LINKS, OPEN_FILE, OPEN_FOLDER, READ_FOLDER, Place
+from ..process.proc import proc_path
 from .paths import is_within
 
 TYPE_CHECKING = False
@@ -92,7 +93,7 @@ class ContainerView:
             with Place(source) as (folder, name):
                 return walk(folder, os.fsdecode(name), target, path, with_data)
         if self.pid:
-            root = os.open("/proc/%d/root/" % self.pid, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+            root = os.open(proc_path(self.pid, "root/"), os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
                 return walk(root, ".", "/", path, with_data)
             finally:

@@ -3,6 +3,8 @@
 import os
 import socket
 
+from ..process.proc import account_of_process
+
 MAGIC = b"\xffzkprov\xff"
 """To ZooKeeper this is an unknown protocol, so a server that gets it by mistake only closes the connection."""
 GREETING_BYTES = 20000
@@ -30,19 +32,14 @@ def become_user_of(pid: int) -> None:
     """A firewall may have rules for the server's user. Only for a program that has a process of its own."""
     "".encode("idna")  # that user may be unable to read Python's library
     try:
-        owner = os.stat("/proc/%d" % pid)
+        uid, groups = account_of_process(pid)
         if os.geteuid() == 0:
-            os.setgroups(groups_of(pid))
-            os.setegid(owner.st_gid)
-            os.seteuid(owner.st_uid)
+            os.setgroups(groups)
+            os.setegid(groups[0])
+            os.seteuid(uid)
     except OSError:
         # no server runs
         pass
-
-
-def groups_of(pid: int) -> "list[int]":
-    with open("/proc/%d/status" % pid, "rb") as status:
-        return [int(gid) for line in status if line.startswith(b"Groups:") for gid in line.split()[1:]]
 
 
 def error_text(error: Exception) -> str:

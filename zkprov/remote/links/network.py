@@ -6,6 +6,7 @@ Only for a program that has a process of its own, and no other thread yet. No co
 import os
 
 from ..files.file_changes import create_file
+from ..process.proc import proc_path, shares_with_us
 
 NEW_NETWORK = 0x40000000
 NEW_MOUNTS = 0x20000
@@ -22,7 +23,7 @@ class NotEntered(Exception):
 def differs_from_own(pid: int, entry: str) -> bool:
     """Whether the process is known to have another `entry` of /proc than this program."""
     try:
-        return not os.path.samestat(os.stat("/proc/%d/%s" % (pid, entry)), os.stat("/proc/self/" + entry))
+        return not shares_with_us(pid, entry)
     except OSError:
         return False
 
@@ -32,7 +33,7 @@ def enter_network_of(pid: int, hosts_file: str = "") -> str:
     has_own_files = differs_from_own(pid, "root/")
     try:
         if differs_from_own(pid, "ns/net"):
-            with open("/proc/%d/ns/net" % pid) as network:
+            with open(proc_path(pid, "ns/net")) as network:
                 call_libc("setns", network.fileno(), NEW_NETWORK)
         if has_own_files:
             take_resolver_of(pid, hosts_file or "/etc/hosts")
@@ -60,7 +61,7 @@ def take_resolver_of(pid: int, hosts_file: str) -> None:
 
 def read_inside(pid: int, path: str) -> bytes:
     """Empty if the process has no such file."""
-    inside = "/proc/%d/root%s" % (pid, path)
+    inside = proc_path(pid, "root" + path)
     if not os.path.isfile(inside):
         return b""
     with open(os.open(inside, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:

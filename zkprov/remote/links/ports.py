@@ -3,7 +3,7 @@
 import contextlib
 import os
 
-from ..process.server_processes import list_pids
+from ..process.proc import ProcessStatus, list_pids, open_by, owner_of, proc_path
 from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, UID, readable, split_endpoint
 from .greeting import MARK
 
@@ -12,27 +12,13 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Set
 
 
-def open_by(pid: int) -> "Optional[Set[str]]":
-    """The paths and the sockets (`socket:[INODE]`) that a process has open; None if we may not see them."""
-    targets = set()
-    try:
-        for number in os.listdir("/proc/%d/fd" % pid):
-            try:
-                targets.add(os.readlink("/proc/%d/fd/%s" % (pid, number)))
-            except FileNotFoundError:
-                continue
-    except OSError:
-        return None
-    return targets
-
-
 def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, Any]]":
     """`address`, `port` and `own` of each listening socket in the network of the server `pid`. Raises OSError if it has ended.
 
     `opened`: from `open_by`. Without it, the sockets of the server's user count as its own.
     """
     rows = lasting_rows(pid)
-    user = os.stat("/proc/%d" % pid).st_uid
+    user = owner_of(pid).st_uid
     of_user = {row[INODE] for row in rows if int(row[UID]) == user}
     if opened is None:
         own = of_user
@@ -64,8 +50,8 @@ def named_listeners(pid: int) -> "List[Dict[str, Any]]":
 
 def program_of(pid: int) -> str:
     """Only its name and number, because its arguments may have secrets. Empty if it has ended."""
-    with contextlib.suppress(OSError), open("/proc/%d/comm" % pid, errors="replace") as file:
-        return "%s (pid %d)" % ("".join(filter(str.isprintable, file.read(100))), pid)
+    with contextlib.suppress(OSError):
+        return "%s (pid %d)" % ("".join(filter(str.isprintable, ProcessStatus(pid).name)), pid)
     return ""
 
 
@@ -73,11 +59,11 @@ def lasting_rows(pid: int) -> "List[List[str]]":
     """The listening sockets, without those with which a zkprov tests links at this moment."""
 
     def read_rows() -> "List[List[str]]":
-        return listening_rows("/proc/%d/net/tcp" % pid) + listening_rows("/proc/%d/net/tcp6" % pid)
+        return listening_rows(proc_path(pid, "net/tcp")) + listening_rows(proc_path(pid, "net/tcp6"))
 
     # if a listener of zkprov is there before and after, its mark is there in between
     earlier = {row[INODE] for row in read_rows()}
-    with open("/proc/%d/net/unix" % pid, errors="replace") as table:
+    with open(proc_path(pid, "net/unix"), errors="replace") as table:
         names = {line.rpartition("@")[2].strip() for line in table}
     return [row for row in read_rows() if row[INODE] in earlier and MARK % split_endpoint(row[LOCAL])[1] not in names]
 

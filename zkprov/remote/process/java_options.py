@@ -9,6 +9,7 @@ import re
 from ..files.safe_files import may_read, open_file
 from ..secrets.disclosure import public_flag
 from ..secrets.harmless_names import PROPERTY_FLAGS
+from .proc import environment_of, owner_of, proc_path, variables_in, working_folder_of
 from .server_processes import ServerCommand, java_started_at
 
 MOST_BYTES = 1_000_000
@@ -20,18 +21,16 @@ _QUOTED = r""""([^"\n]*)"|'([^'\n]*)'"""
 def started_options(server: ServerCommand, reads_files: bool = True) -> "list[str]":
     """The last of equal options counts. `reads_files`: False in a container, whose paths mean other files on the host."""
     options = [os.fsdecode(word) for word in server.words[1:]]
-    environment = "/proc/%d/environ" % server.pid
     try:
-        with open(environment, "rb") as file:
-            options = with_variables(options, os.fsdecode(file.read(MOST_BYTES)))
+        options = with_variables(options, os.fsdecode(environment_of(server.pid)))
     except OSError:
-        options.append("@" + environment)
+        options.append("@" + proc_path(server.pid, "environ"))
     return [flag for option in options for flag in _as_started(option, server)] if reads_files else options
 
 
 def with_variables(arguments: "list[str]", environment: str) -> "list[str]":
     """Adds the options that Java takes from its variables. `environment`: as in /proc."""
-    variables = dict(entry.partition("=")[::2] for entry in environment.split("\0"))
+    variables = variables_in(environment)
     options = _words(variables.get("JAVA_TOOL_OPTIONS", "")) + _words(variables.get("JDK_JAVA_OPTIONS", ""))
     options += arguments + _words(variables.get("_JAVA_OPTIONS", ""))
     return [re.sub(r"\A-XX:VMOptionsFile=", "@", option) for option in options]
@@ -42,8 +41,8 @@ def _as_started(option: str, server: ServerCommand) -> "list[str]":
     if not option.startswith("@"):
         return [option]
     try:
-        path = option[1:] if option.startswith("@/") else os.readlink("/proc/%d/cwd" % server.pid) + "/" + option[1:]
-        if not may_read(path, os.stat("/proc/%d" % server.pid)):
+        path = option[1:] if option.startswith("@/") else working_folder_of(server.pid) + "/" + option[1:]
+        if not may_read(path, owner_of(server.pid)):
             return [option]
         with open_file(path) as file:
             content = file.read(MOST_BYTES)

@@ -10,6 +10,7 @@ import stat
 
 from ..files.safe_files import MOST_LINKS, groups_of, is_trusted, status_of
 from ..files.zoo_cfg import settings_in
+from .proc import owner_of, proc_path
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,16 +48,15 @@ def data_folders(zoo_cfg: str) -> "List[str]":
     return [os.path.join(os.path.dirname(zoo_cfg), path) for path in named]
 
 
-def belongs_to(pid: "int | str", users: "Set[int] | None") -> bool:
+def belongs_to(pid: int, users: "Set[int] | None") -> bool:
     """Whether a process belongs to one of these users. Raises OSError if it has ended."""
     if users is None:
         return True
-    # the owner of this folder is always the user that the process runs as
-    if os.stat("/proc/%s" % pid).st_uid not in users:
+    if owner_of(pid).st_uid not in users:
         return False
     try:
         # any user can start a setuid program such as `su`, which then runs as root
-        return not os.stat("/proc/%s/exe" % pid).st_mode & (stat.S_ISUID | stat.S_ISGID)
+        return not os.stat(proc_path(pid, "exe")).st_mode & (stat.S_ISUID | stat.S_ISGID)
     except PermissionError:
         # it belongs to another user, and we are not root
         return True
@@ -68,14 +68,14 @@ def may_write(pid: int, folder: "str | bytes", may_fork: bool = True) -> "bool |
     A new process with the rights of that user tries it, so that access lists and read-only mounts count.
     """
     try:
-        owner = os.stat("/proc/%d" % pid)
+        owner = owner_of(pid)
     except OSError:
         return None
     if os.geteuid() not in (0, owner.st_uid):
         return None
     # a unit may see the folder on a read-only mount of its own, as with ProtectSystem
     try:
-        as_seen = b"/proc/%d/root" % pid + os.path.realpath(os.fsencode(folder))
+        as_seen = os.fsencode(proc_path(pid, "root")) + os.path.realpath(os.fsencode(folder))
         if os.statvfs(as_seen).f_flag & os.ST_RDONLY:
             return False
     except OSError:

@@ -7,17 +7,25 @@ import os
 import time
 
 from ..files.start_paths import start_folder
+from .proc import (
+    ProcessStatus,
+    command_line_of,
+    list_pids,
+    proc_path,
+    services_of,
+    shares_with_us,
+    threads_of,
+    working_folder_of,
+)
 from .server_owner import belongs_to
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Iterator, List, Set, Tuple
+    from typing import Iterator, List, Set
 
 
 MAIN_CLASS = b"org.apache.zookeeper.server.quorum.QuorumPeerMain"
 CLOCK_BOOTTIME = 7
-ENDED_STATES = (b"Z", b"X")
-"""States of a process that has ended, but is still listed in /proc."""
 
 
 class ServerCommand:
@@ -41,16 +49,17 @@ class ServerCommand:
     def sees_as_its_own(self, zoo_cfg: str) -> bool:
         """Whether a mount leads from its own zoo.cfg to this one."""
         try:
-            return os.path.samefile(b"/proc/%d/root%s" % (self.pid, full_path(self.pid, self.argument)), zoo_cfg)
+            its_own = os.fsdecode(full_path(self.pid, self.argument))
+            return os.path.samefile(proc_path(self.pid, "root" + its_own), zoo_cfg)
         except OSError:
             return False
 
 
 def is_contained(pid: int) -> bool:
     """Whether a process is in a container of Docker or podman. False if we may not see that."""
-    root = "/proc/%d/root/" % pid
+    root = proc_path(pid, "root/")
     try:
-        has_own_root = not os.path.samefile(root, "/")
+        has_own_root = not shares_with_us(pid, "root/")
     except OSError:
         return False
     return has_own_root and any(os.path.lexists(root + mark) for mark in (".dockerenv", "run/.containerenv"))
@@ -69,21 +78,16 @@ def list_server_commands() -> "List[ServerCommand]":
     return commands
 
 
-def list_pids() -> "List[int]":
-    return [int(name) for name in os.listdir("/proc") if name.isdigit()]
-
-
 def read_server_command(pid: int) -> "ServerCommand | None":
     """None if the process is not a running server. Raises OSError if there is no such process."""
-    with open("/proc/%d/cmdline" % pid, "rb") as file:
-        words = file.read(1_000_000).split(b"\0")
+    words = command_line_of(pid)
     if MAIN_CLASS not in words[:-1]:
         return None
-    state, started = process_state(pid)
-    if state in ENDED_STATES:
+    status = ProcessStatus(pid)
+    if status.has_ended:
         return None
     at = words.index(MAIN_CLASS)
-    return ServerCommand(pid=pid, started=started, words=words[:at], argument=words[at + 1])
+    return ServerCommand(pid=pid, started=status.started, words=words[:at], argument=words[at + 1])
 
 
 def servers_on(zoo_cfg: str, users: "Set[int] | None") -> "Iterator[ServerCommand]":
@@ -98,14 +102,6 @@ def servers_on(zoo_cfg: str, users: "Set[int] | None") -> "Iterator[ServerComman
             yield command
 
 
-def process_state(pid: int) -> "Tuple[bytes, int]":
-    """State, and start in clock ticks since boot. Raises OSError if there is no such process."""
-    with open("/proc/%d/stat" % pid, "rb") as file:
-        # the name of the program comes first, and may contain anything
-        fields = file.read().rpartition(b")")[2].split()
-    return fields[0], int(fields[19])
-
-
 def started_at(ticks: int) -> float:
     """The start of a process in seconds since 1970. `ticks`: the same in clock ticks since the boot."""
     age_s = time.clock_gettime(CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK")
@@ -118,29 +114,17 @@ def java_started_at(pid: int, ticks: int) -> float:
     A script may write zoo.cfg, and then become Java by `exec`. Java starts a second thread before it reads any file.
     """
     try:
-        # the kernel lists the threads in the order of their creation
-        threads = os.listdir("/proc/%d/task" % pid)
-        _, ticks = process_state(int(threads[1]))
+        ticks = ProcessStatus(threads_of(pid)[1]).started
     except (OSError, IndexError):
         pass
     return started_at(ticks)
-
-
-def bytes_read(pid: int) -> "int | None":
-    """How much a process has read from files and connections; None if this user may not see that."""
-    try:
-        with open("/proc/%d/io" % pid, "rb") as file:
-            name, _, value = file.readline().partition(b":")
-        return int(value) if name == b"rchar" else None
-    except (OSError, ValueError):
-        return None
 
 
 def is_zoo_cfg(pid: int, argument: bytes, zoo_cfg: str) -> bool:
     """Whether the argument of a process is this zoo.cfg, perhaps as a relative path or by a link."""
     path = zoo_cfg.encode("utf-8", "surrogateescape")
     try:
-        if argument == path or os.path.samefile(os.path.join(os.readlink(b"/proc/%d/cwd" % pid), argument), path):
+        if argument == path or os.path.samefile(os.path.join(os.fsencode(working_folder_of(pid)), argument), path):
             return True
     except OSError:
         return False
@@ -162,7 +146,7 @@ def runs_on_moved_file(pid: int, argument: bytes, zoo_cfg: str) -> bool:
 def full_path(pid: int, argument: bytes) -> bytes:
     """The full path of a file that a process was started with; the argument itself if it cannot be determined."""
     try:
-        return os.path.normpath(os.path.join(os.readlink(b"/proc/%d/cwd" % pid), argument))
+        return os.path.normpath(os.path.join(os.fsencode(working_folder_of(pid)), argument))
     except OSError:
         return argument
 
@@ -170,10 +154,8 @@ def full_path(pid: int, argument: bytes) -> bytes:
 def unit_of(pid: int) -> str:
     """The systemd service of a process, by its control group; empty if it has none."""
     try:
-        with open("/proc/%d/cgroup" % pid, "rb") as file:
-            groups = file.read(100_000).decode("utf-8", "replace").split("\n")
+        names = services_of(pid)
     except OSError:
         return ""
-    names = [name for group in groups for name in group.split("/") if name.endswith(".service")]
     # the last one, because a user's services are below that of their manager: user@0.service/app.slice/zk.service
     return names[-1] if names else ""

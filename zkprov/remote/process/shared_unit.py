@@ -3,7 +3,8 @@
 import os
 
 from ..files.start_paths import drop_in_path
-from .server_processes import ENDED_STATES, list_pids, unit_of
+from .proc import ProcessStatus, list_pids
+from .server_processes import unit_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -89,13 +90,10 @@ def processes_of_unit(name: str) -> "Processes":
         if unit_of(pid) != name:
             continue
         try:
-            with open("/proc/%d/stat" % pid, "rb") as file:
-                before, _, after = file.read().rpartition(b")")
+            status = ProcessStatus(pid)
         except OSError:
             # it has ended
             continue
-        state, parent = after.split()[:2]
-        if state not in ENDED_STATES:
-            program = before.partition(b"(")[2].decode("utf-8", "replace")
-            processes[pid] = (program, int(parent))
+        if not status.has_ended:
+            processes[pid] = (status.name, status.parent)
     return processes

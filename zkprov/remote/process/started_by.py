@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 
+from .proc import ProcessStatus
 from .server_processes import unit_of
 from .shared_unit import GENERAL_UNITS, why_shared
 
@@ -63,12 +64,9 @@ def lineage_of(pid: int) -> "List[int]":
     while pid > 0 and pid not in lineage:
         lineage.append(pid)
         try:
-            with open("/proc/%d/stat" % pid, "rb") as file:
-                after_name = file.read().rpartition(b")")[2]
+            pid = ProcessStatus(pid).parent
         except OSError:
             break
-        _state, parent = after_name.split()[:2]
-        pid = int(parent)
     return lineage
 
 

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 
 from .command_user import SYSTEM_PATH, first_changeable, user_name
+from .proc import command_line_of, owner_of, working_folder_of
 from .server_owner import belongs_to
 
 TYPE_CHECKING = False
@@ -30,7 +31,7 @@ def supervised_by(lineage: "List[int]") -> "Optional[Dict[str, Any]]":
     for pid in lineage[1:]:
         try:
             control = control_command(pid)
-            server_uid = os.stat("/proc/%d" % lineage[0]).st_uid
+            server_uid = owner_of(lineage[0]).st_uid
         except (OSError, KeyError):
             # it has ended, or its user has no name
             continue
@@ -55,10 +56,9 @@ def is_safe_to_run(control: "List[str]", server_uid: int) -> bool:
 
 def control_command(pid: int) -> "List[str]":
     """`supervisorctl` with its options, as the user of this process. Empty if the process is no supervisord."""
-    with open("/proc/%d/cmdline" % pid, "rb") as file:
-        words = [os.fsdecode(word) for word in file.read(100000).split(b"\0")]
+    words = [os.fsdecode(word) for word in command_line_of(pid)]
     daemon = next((word for word in words[:3] if os.path.basename(word) == "supervisord"), "")
-    uid = os.stat("/proc/%d" % pid).st_uid
+    uid = owner_of(pid).st_uid
     if not daemon or not belongs_to(pid, {uid}):
         return []
     beside = os.path.join(os.path.dirname(daemon), "supervisorctl")
@@ -78,7 +78,7 @@ def supervisor_file(pid: int, words: "List[str]") -> str:
     named = [words[at + 1] for at, option in enumerate(words[:-1]) if option in ("-c", "--configuration")]
     named += [word.partition("=")[2] for word in words if word.startswith("--configuration=")]
     try:
-        folder = os.readlink("/proc/%d/cwd" % pid)
+        folder = working_folder_of(pid)
     except PermissionError:
         folder = "/"
     paths = [os.path.join(folder, path) for path in named or (*SUPERVISOR_FILES, DEBIANS_SUPERVISOR_FILE)]

@@ -1,7 +1,8 @@
 """The TCP ports on which this host listens, and the connections between its server and other servers."""
 
-import os
 import sys
+
+from .proc import descriptors_of, proc_path, targets_of
 
 DEFAULT_PORTS = (2888, 3888)
 """The default ports between servers."""
@@ -103,20 +104,14 @@ def socket_table(folder: str = "/proc/net") -> "dict[str, list[str]]":
 
 def sockets_of(pid: int, table: "dict[str, list[str]] | None" = None) -> "dict[str, list[int]] | None":
     """The fields of `Sockets` for a process; None if they are unknown. `table`: a recent `socket_table` of its network."""
-    folder = "/proc/%d/fd/" % pid
-    opened = []
     try:
-        numbers = os.listdir(folder)
-        if len(numbers) > MOST_OPEN_FILES:
+        descriptors = descriptors_of(pid)
+        if len(descriptors) > MOST_OPEN_FILES:
             return None
-        for number in numbers:
-            try:
-                opened.append(os.readlink(folder + number))
-            except FileNotFoundError:
-                continue
+        opened = targets_of(descriptors)
     except OSError:
         return None
-    table = table or socket_table("/proc/%d/net" % pid)
+    table = table or socket_table(proc_path(pid, "net"))
     rows = [table[name] for name in opened if name in table]
     listening = {split_endpoint(row[LOCAL])[1] for row in rows if row[STATE] == LISTENS}
     outgoing = [row for row in rows if split_endpoint(row[LOCAL])[1] not in listening]

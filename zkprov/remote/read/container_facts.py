@@ -20,12 +20,13 @@ from ..files.disk_space import config_space_at, disk_space_at, folder_to_measure
 from ..files.history import history_at
 from ..files.safe_files import follow_no_links_in
 from ..files.zoo_cfg import properties
-from ..links.ports import listeners_beside, open_by
+from ..links.ports import listeners_beside
 from ..problem import Problem
 from ..process.java import memory_kb
 from ..process.java_options import public_flags, started_options
+from ..process.proc import bytes_read, open_by, owner_of, proc_path
 from ..process.programs import answer_of
-from ..process.server_processes import ServerCommand, bytes_read, java_started_at, list_server_commands
+from ..process.server_processes import ServerCommand, java_started_at, list_server_commands
 from ..process.tcp_peers import connected, established, sockets_of
 from .answer_budget import AnswerBudget
 from .at_boot import NAMES_CONTAINERS, boot_properties, may_start_at_boot, unit_starts_at_boot
@@ -340,8 +341,8 @@ def may_write_config(command: ServerCommand) -> "Optional[bool]":
     """Whether the server may make files beside its zoo.cfg; None if unknown."""
     folder = ContainerView([], command.pid).real_path(os.path.dirname(zoo_cfg_of(command)))
     try:
-        user = os.stat("/proc/%d" % command.pid)
-        path = "/proc/%d/root%s" % (command.pid, folder)
+        user = owner_of(command.pid)
+        path = proc_path(command.pid, "root" + folder)
         status = os.stat(path)
         if os.statvfs(path).f_flag & os.ST_RDONLY:
             return False
@@ -366,7 +367,7 @@ def peers_of(own: "Optional[ServerCommand]", ports: "List[int]", inspected: "Opt
     if own is None or not shares_network(inspected):
         return []
     try:
-        users = {os.stat("/proc/%d" % own.pid).st_uid}
+        users = {owner_of(own.pid).st_uid}
     except OSError:
         return []
     return connected(ports, established(ports, users=users))

@@ -20,10 +20,10 @@ from ..files.vote_barrier import without_barrier
 from ..files.zoo_cfg import properties
 from ..process.command_user import ServerFiles, as_right_user
 from ..process.java_options import public_flags, started_options
+from ..process.proc import bytes_read, hides_processes
 from ..process.server_owner import belongs_to, may_write, server_users
 from ..process.server_processes import (
     ServerCommand,
-    bytes_read,
     full_path,
     is_contained,
     java_started_at,
@@ -297,8 +297,7 @@ def running_servers(zoo_cfg: str, others: "list[str]", users: "set[int] | None")
             server.update(contained=True, mounts_ours=command.sees_as_its_own(zoo_cfg))
         servers.append(server)
 
-    # every user may read every command line, unless /proc hides them (hidepid)
-    return servers, not os.access("/proc/1/cmdline", os.R_OK)
+    return servers, hides_processes()
 
 
 def facts_of_own_server(command: ServerCommand, zoo_cfg: str) -> "dict[str, Any]":

@@ -3,7 +3,6 @@
 `zkprov.observe.host.installed` has the arguments, and `RunningDifferences` describes the answer.
 """
 
-import contextlib
 import glob
 import json
 import os
@@ -14,6 +13,7 @@ from ..files.start_paths import start_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import find_java
 from ..process.java_options import options_in_file, started_options
+from ..process.proc import descriptors_of, executable_of, owner_of, proc_path, targets_of
 from ..process.server_owner import server_users
 from ..process.server_processes import ServerCommand, servers_on
 
@@ -56,7 +56,7 @@ def compare_flags(wanted: "Sequence[str]", running: "Sequence[str]") -> "Dict[st
 
 def other_java(server: ServerCommand, java: str) -> str:
     """This function and the next ones return what the server has instead; empty if it has the wanted value."""
-    running = os.readlink("/proc/%d/exe" % server.pid).replace(" (deleted)", "")
+    running = executable_of(server.pid).replace(" (deleted)", "")
     path = find_java(java) or java
     # after an update of Java, the link in its command leads elsewhere
     named = find_java(os.fsdecode(server.words[0])) or running
@@ -65,7 +65,7 @@ def other_java(server: ServerCommand, java: str) -> str:
 
 
 def other_user(server: ServerCommand, user: str) -> str:
-    uid = os.stat("/proc/%d" % server.pid).st_uid
+    uid = owner_of(server.pid).st_uid
     try:
         name = pwd.getpwuid(uid).pw_name
     except KeyError:
@@ -74,10 +74,11 @@ def other_user(server: ServerCommand, user: str) -> str:
 
 
 def other_log_dir(server: ServerCommand, folder: str) -> str:
+    if any(word.endswith(os.fsencode("=" + folder)) for word in server.words):
+        return ""
     files = [os.path.split(path) for path in open_files(server) if path.endswith((".log", ".out"))]
     logs = {place for place, name in files if "gc" not in name}
-    is_named = any(word.endswith(os.fsencode("=" + folder)) for word in server.words)
-    return "" if is_named or os.path.realpath(folder) in logs else min(logs, default="")
+    return "" if os.path.realpath(folder) in logs else min(logs, default="")
 
 
 def other_classpath(server: ServerCommand, classpath: str) -> str:
@@ -87,11 +88,7 @@ def other_classpath(server: ServerCommand, classpath: str) -> str:
 
 
 def open_files(server: ServerCommand) -> "List[str]":
-    paths = []
-    for link in glob.glob("/proc/%d/fd/*" % server.pid):
-        with contextlib.suppress(OSError):  # it was closed meanwhile
-            paths.append(os.readlink(link))
-    return paths
+    return targets_of(descriptors_of(server.pid))
 
 
 COMPARISONS = {"java": other_java, "user": other_user, "log_dir": other_log_dir, "classpath": other_classpath}
@@ -109,15 +106,18 @@ def running_differences(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
     server = next(servers_on(zoo_cfg, server_users(zoo_cfg, wanted["user"], wanted["folders"])), None)
     if server is None:
         return {}
-    try:
-        values = {field: COMPARISONS[field](server, value) for field, value in wanted["values"].items()}
-    except OSError:
-        return {"unread": "/proc/%d" % server.pid}
+    differences = compare_flags(wanted["flags"], started_options(server))
+    values = {}
+    for field, value in wanted["values"].items():
+        try:
+            values[field] = COMPARISONS[field](server, value)
+        except OSError:
+            differences["unread"] = proc_path(server.pid).rstrip("/")
     adopted = start_folder(wanted["unit"]) + "/current"
     if os.path.islink(adopted) and os.readlink(adopted) != wanted["install_dir"] + "/current":
         values["install_dir"] = os.path.dirname(os.readlink(adopted))
     others = {field: value for field, value in values.items() if value}
-    return dict(compare_flags(wanted["flags"], started_options(server)), values=others)
+    return dict(differences, values=others)
 
 
 if "ARGUMENTS" in globals():

@@ -19,6 +19,15 @@ from ..logins.jaas import QUORUM_LEARNER, SERVER, JaasSyntaxError, kerberos_opti
 from ..logins.names import is_login_flag, jaas_path
 from ..process.java import find_java
 from ..process.java_options import public_flags
+from ..process.proc import (
+    executable_of,
+    hides_processes,
+    open_by,
+    owner_of,
+    proc_path,
+    shares_with_us,
+    working_folder_of,
+)
 from ..process.server_processes import ServerCommand, full_path, is_contained, list_server_commands
 from ..process.started_by import (
     SOURCED_FILES,
@@ -98,14 +107,12 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
         except OSError:
             # it has ended
             continue
-    # every user may read every command line, unless /proc hides them (hidepid)
-    hidden = not os.access("/proc/1/cmdline", os.R_OK)
     return {
         "hostname": socket.gethostname(),
         "servers": servers,
         "others": others,
         "installed": describe_installed(wanted["zoo_cfgs"]) if wanted["installed"] else [],
-        "hidden": hidden,
+        "hidden": hides_processes(),
         "install_dir_taken": is_foreign_release(DEFAULT_INSTALL_DIR),
         "addresses": {name: own_addresses(name) for name in wanted["names"]},
     }
@@ -137,13 +144,13 @@ def describe_containers(commands: "list[ServerCommand]") -> "dict[int, dict[str,
 
 def release_of_open_jar(pid: int) -> str:
     """By its name alone, because its path is one of the container; empty if unknown."""
-    named = (JAR_OF_RELEASE.fullmatch(os.path.basename(path)) for path in open_files(pid) or ())
+    named = (JAR_OF_RELEASE.fullmatch(os.path.basename(path)) for path in open_by(pid) or ())
     return next((match.group(1) for match in named if match), "")
 
 
 def own_sockets(pid: int) -> "list[tuple[str, int]] | None":
     """Where a process listens in its own network; None if that cannot be seen."""
-    from ..links.ports import listeners_beside, open_by
+    from ..links.ports import listeners_beside
 
     try:
         return [(one["address"], one["port"]) for one in listeners_beside(pid, open_by(pid)) if one["own"]]
@@ -167,7 +174,7 @@ def own_addresses(name: str) -> "list[str]":
 
 
 def describe_server(pid: int, words: "list[bytes]", argument: bytes) -> "dict[str, Any]":
-    owner = os.stat("/proc/%d" % pid)
+    owner = owner_of(pid)
     zoo_cfg, contained = locate_zoo_cfg(pid, argument)
     text, problem = (None, "") if contained else content(zoo_cfg, owner)
     settings = properties(text or "")
@@ -295,7 +302,7 @@ def locate_zoo_cfg(pid: int, argument: bytes) -> "tuple[str, bool]":
         # this link leads elsewhere after an upgrade
         path = real_path_of_argument(pid, argument) or path
     try:
-        there = os.stat("/proc/%d/root%s" % (pid, path))
+        there = os.stat(proc_path(pid, "root" + path))
     except OSError:
         # another user's process, or `..` after a link
         if not os.path.exists(path):
@@ -310,7 +317,7 @@ def locate_zoo_cfg(pid: int, argument: bytes) -> "tuple[str, bool]":
 def real_path_of_argument(pid: int, argument: bytes) -> str:
     """The same path with its links followed; empty if there is no such file."""
     try:
-        path = os.path.realpath(os.path.join(os.readlink(b"/proc/%d/cwd" % pid), argument))
+        path = os.path.realpath(os.path.join(os.fsencode(working_folder_of(pid)), argument))
     except OSError:
         path = os.path.realpath(argument)
     return path.decode("utf-8", "surrogateescape") if os.path.exists(path) else ""
@@ -362,7 +369,7 @@ def java_of_process(pid: int, words: "list[bytes]") -> "dict[str, Any]":
     """`path`: the Java that runs the server; `usual`: whether `java` starts the same one here."""
     typed = words[0].decode("utf-8", "surrogateescape") if words else ""
     try:
-        real = os.readlink("/proc/%d/exe" % pid).replace(" (deleted)", "")
+        real = executable_of(pid).replace(" (deleted)", "")
     except OSError:
         real = os.path.realpath(typed) if typed.startswith("/") else ""
     usual = find_java("java")
@@ -377,43 +384,26 @@ def listening_ports(pid: int) -> "list[tuple[str, int]] | None":
 
     The ports of a container's own network are not this host's.
     """
-    links = open_files(pid)
-    if links is None:
-        return None
+    links = open_by(pid)
     try:
-        if os.stat("/proc/%d/ns/net" % pid).st_ino != os.stat("/proc/self/ns/net").st_ino:
+        if not shares_with_us(pid, "ns/net"):
             return []
+    except PermissionError:
+        return None
     except OSError:
         # it has ended
         return []
-    table = socket_table("/proc/%d/net" % pid)
+    if links is None:
+        return None
+    table = socket_table(proc_path(pid, "net"))
     rows = [table[link] for link in links if link in table]
     endpoints = {split_endpoint(row[LOCAL]) for row in rows if row[STATE] == LISTENS}
     return sorted({(readable(address), port) for address, port in endpoints})
 
 
-def open_files(pid: int) -> "list[str] | None":
-    """What the descriptors of a process lead to. None for a process of another user, unless we are root."""
-    folder = "/proc/%d/fd/" % pid
-    targets = []
-    try:
-        names = os.listdir(folder)
-    except PermissionError:
-        return None
-    except OSError:
-        return []
-    for name in names:
-        try:
-            targets.append(os.readlink(folder + name))
-        except OSError:
-            # it was closed meanwhile
-            continue
-    return targets
-
-
 def log_dir(pid: int, words: "list[bytes]") -> str:
     """The folder to which the server writes its log: by its open files, otherwise by its flags. Empty if unknown."""
-    logs = sorted(link for link in open_files(pid) or () if link.startswith("/") and LOGS.fullmatch(link))
+    logs = sorted(link for link in open_by(pid) or () if link.startswith("/") and LOGS.fullmatch(link))
     if logs:
         return os.path.dirname(logs[0])
     return log_dir_by_flags(pid, words)

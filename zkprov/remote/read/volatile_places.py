@@ -10,6 +10,7 @@ from ..files.start_paths import drop_in_path
 from ..files.volatile import Cleaners, lasting_folder
 from ..files.zoo_cfg import settings_in, zoo_cfg_in_use
 from ..problem import disk_problem, result_of
+from ..process.proc import working_folder_of
 from ..process.server_processes import servers_on
 from ..software.server_software import classpath_entries, variables_of_process, written_classpath
 from ..software.start_software import server_jars_of
@@ -57,7 +58,7 @@ def read_with_unit(places: "Dict[str, Any]") -> "List[Dict[str, str]]":
     for server in servers_on(zoo_cfg_in_use(places), None):
         with contextlib.suppress(OSError):
             written = written_classpath(server.words, variables_of_process(server.pid))
-            jars += server_jars_of(classpath_entries(written, os.readlink("/proc/%d/cwd" % server.pid)))
+            jars += server_jars_of(classpath_entries(written, working_folder_of(server.pid)))
     return volatile_places(places, unit_settings(places["unit"]) if places["unit"] else {}, jars)
 
 

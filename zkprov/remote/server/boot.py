@@ -13,8 +13,9 @@ from ..files.records import text_in, write
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem, access_problem, result_of
 from ..process.fence import check_fence, control_locked
+from ..process.proc import ProcessStatus
 from ..process.programs import run_program
-from ..process.server_processes import list_server_commands, process_state
+from ..process.server_processes import list_server_commands
 
 DELAY_S = 1
 """Time for the answer to reach zkprov before the reboot."""
@@ -25,7 +26,7 @@ def boot() -> str:
     try:
         with open("/proc/sys/kernel/random/boot_id") as file:
             boot_id = file.read().strip()
-        began = process_state(1)[1]
+        began = ProcessStatus(1).started
         space = os.readlink("/proc/self/ns/pid")
     except (OSError, ValueError, IndexError) as error:
         raise Problem(

@@ -5,6 +5,7 @@ import re
 
 from ..files.records import text_in
 from ..problem import Problem
+from ..process.proc import working_folder_of
 from ..process.server_processes import list_server_commands
 from ..process.systemd import systemctl
 from ..software.jar_places import (
@@ -95,7 +96,7 @@ def former_places(unit: str, server: int, recorded: "Dict[str, Any]") -> "Dict[s
 def classpath_of_process(pid: int, words: "List[bytes]") -> "List[str]":
     """The entries of a running server's classpath, as full paths. `words`: its command line before the main class."""
     classpath = written_classpath(words, variables_of_process(pid))
-    return classpath_entries(classpath, os.readlink("/proc/%d/cwd" % pid))
+    return classpath_entries(classpath, working_folder_of(pid))
 
 
 def check_systemd_can_mount() -> None:

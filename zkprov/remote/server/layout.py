@@ -25,10 +25,11 @@ from ..files.safe_files import is_folder, is_there, status_of
 from ..files.start_paths import drop_in_path, parked_drop_in_path, plain_drop_in_path, start_folder
 from ..files.volatile import lasting_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..links.ports import listeners_beside, open_by
+from ..links.ports import listeners_beside
 from ..problem import Problem, disk_problem, result_of
 from ..process.fence import check_fence
 from ..process.java import java_of
+from ..process.proc import descriptors_of, executable_of, open_by, owner_of
 from ..process.server_owner import may_write
 from ..process.server_processes import full_path, list_server_commands, unit_of
 from ..process.service import at_rest, expect_server, servers
@@ -90,7 +91,7 @@ def plain_start(unit: str) -> Dict[str, Any]:
 
 
 def java_major_of(pid: int) -> Any:
-    return java_of(os.readlink("/proc/%d/exe" % pid))["major"]
+    return java_of(executable_of(pid))["major"]
 
 
 def ports_of(pid: int) -> List[int]:
@@ -150,7 +151,7 @@ def new_record(arguments: Dict[str, Any], pid: int) -> Dict[str, Any]:
     check_plain_file(os.path.realpath(arguments["zoo_cfg"]))
     places = former_places(arguments["unit"], 0 if adopted or record else pid, record.get("places", {}))
     folder = folder_for_zoo_cfg(arguments, pid)
-    process = os.stat("/proc/%d" % pid) if pid else None
+    process = owner_of(pid) if pid else None
     zoo_cfg = status_of(arguments["zoo_cfg"])
     rights = [zoo_cfg.st_uid, zoo_cfg.st_gid, stat.S_IMODE(zoo_cfg.st_mode)]
     return {
@@ -190,10 +191,9 @@ def is_in_place(arguments: Dict[str, Any], start: Dict[str, Any], pid: int) -> b
 def runs_current(arguments: Dict[str, Any], pid: int) -> bool:
     """Whether the server has opened a jar in `current`."""
     folder = arguments["install_dir"] + "/current/lib/"
-    descriptors = "/proc/%d/fd/" % pid
     # inside the unit, a jar may have another path
     jars = {identity_of(folder + name) for name in jars_in_folder(folder)} - {None}
-    return any(identity_of(descriptors + name) in jars for name in os.listdir(descriptors))
+    return any(identity_of(descriptor) in jars for descriptor in descriptors_of(pid))
 
 
 def identity_of(path: str) -> Optional[Tuple[int, int]]:

@@ -9,6 +9,7 @@ import tempfile
 from ..files.safe_files import Refused
 from ..problem import Problem
 from ..process.command_user import ServerFiles, as_right_user, leaves_root, program_on_host, without_roots_variables
+from ..process.proc import shares_with_us
 from ..process.programs import run_program
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
@@ -108,7 +109,7 @@ class OperatorCommands(object):
 def is_contained(pid: int) -> bool:
     """Whether a process is in a container, where the same path means another file."""
     try:
-        return os.stat("/proc/%d/ns/pid" % pid).st_ino != os.stat("/proc/self/ns/pid").st_ino
+        return not shares_with_us(pid, "ns/pid")
     except PermissionError:
         return False
 

@@ -10,8 +10,9 @@ import time
 from ..files.file_changes import make_folders, remove_file
 from ..files.records import write
 from ..problem import Problem
+from ..process.proc import ProcessStatus, threads_of
 from ..process.programs import run_program
-from ..process.server_processes import process_state, unit_of
+from ..process.server_processes import unit_of
 from ..process.service import servers
 from ..process.shared_unit import why_not_stopped
 from ..process.systemd import systemctl, unit_state
@@ -149,12 +150,11 @@ def runs(server: "Tuple[int, int]") -> bool:
     """
     pid, started = server
     try:
-        state, since = process_state(pid)
-        if since != started:
+        status = ProcessStatus(pid)
+        if status.started != started:
             # another process has this number now
             return False
-        is_zombie = state in (b"Z", b"X")
-        return not is_zombie or len(os.listdir("/proc/%d/task" % pid)) > 1
+        return not status.has_ended or len(threads_of(pid)) > 1
     except OSError:
         return False
 

@@ -12,6 +12,7 @@ from ..files.safe_files import entries, is_there, status_of
 from ..files.start_paths import links_folder, start_folder
 from ..problem import Problem
 from ..process.java import java_of
+from ..process.proc import executable_of
 from ..process.service import at_rest, servers
 from ..process.systemd import parse_properties, systemctl
 from .jar_places import places_of_unit
@@ -67,7 +68,7 @@ def current(install_dir: str) -> str:
 def check_java_version(zoo_cfg: str, release: str, least: int) -> None:
     """Raises `Problem` if the server runs with an older Java than `release` needs. Java is unknown while the server is down."""
     for pid, _ in servers(zoo_cfg):
-        java = java_of(os.readlink(f"/proc/{pid}/exe"))
+        java = java_of(executable_of(pid))
         if 0 < java["major"] < least:
             text = "{} is Java {}, and ZooKeeper {} needs Java {}".format(java["path"], java["major"], release, least)
             raise Problem("unhealthy", text, f"install Java {least} or later, and make the server's unit use it")

@@ -7,6 +7,7 @@ import subprocess
 
 from ..files.start_paths import START_FOLDERS, start_folder
 from ..problem import Problem
+from ..process.proc import environment_of, variables_in
 from ..process.systemd import systemctl
 from .releases import current, starts_current
 
@@ -25,12 +26,9 @@ FILES_OF_RELEASE = ("bin/zkServer.sh", "lib/zookeeper*.jar", "zookeeper*.jar")
 def variables_of_process(pid: int) -> "Dict[str, str]":
     """The environment of a process; empty if we may not read it."""
     try:
-        with open("/proc/%d/environ" % pid, "rb") as file:
-            text = file.read(1_000_000).decode("utf-8", "replace")
+        return variables_in(environment_of(pid).decode("utf-8", "replace"))
     except OSError:
         return {}
-    pairs = [pair.partition("=") for pair in text.split("\0")]
-    return {name: value for name, _, value in pairs}
 
 
 def written_classpath(words: "List[bytes]", variables: "Dict[str, str]") -> str:

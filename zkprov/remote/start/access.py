@@ -31,16 +31,6 @@ FS_IOC_GETFLAGS = 0x80086601
 IMMUTABLE_OR_APPEND_ONLY = 0x10 | 0x20
 
 
-def account_of_process(pid: int) -> "Account":
-    with open("/proc/%d/status" % pid, "rb") as file:
-        lines = [line.partition(b":") for line in file]
-    status = {key: value.split() for key, _, value in lines}
-    # the second id is the effective one
-    uid = int(status[b"Uid"][1])
-    groups = [status[b"Gid"][1], *status[b"Groups"]]
-    return uid, [int(gid) for gid in groups]
-
-
 def account_of_unit(settings: "Dict[str, List[str]]") -> "Optional[Account]":
     """The account that a unit names; None if it names none. Raises KeyError if the host does not know a name."""
     users = settings.get("User")

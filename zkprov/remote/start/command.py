@@ -9,9 +9,9 @@ from ..files.records import plain_record
 from ..files.safe_files import open_file, read_whole
 from ..files.start_paths import links_unit_path, parked_drop_in_path, plain_folder, start_folder
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
-from ..links.ports import open_by
 from ..process.java_command import expanded
 from ..process.java_options import options_in_file
+from ..process.proc import open_by
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped

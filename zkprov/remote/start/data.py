@@ -12,7 +12,7 @@ from ..files.data_format import DAMAGE, LOG_HEADER_BYTES, LogReader, has_snapsho
 from ..files.history import has_log_header, list_data_files, read_epochs
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
 from ..files.snapshots import has_right_seal
-from ..links.ports import open_by
+from ..process.proc import open_by
 from .access import OUT_OF_REACH
 
 TYPE_CHECKING = False

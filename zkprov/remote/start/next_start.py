@@ -14,6 +14,7 @@ from ..links.ports import listeners_beside
 from ..logins.names import LOGIN_CONFIG, jaas_path, login_properties, properties_in, setting_of
 from ..problem import Problem
 from ..process.java import memory_kb
+from ..process.proc import account_of_process, working_folder_of
 from ..process.server_processes import unit_of
 from ..read.at_boot import NAMES_SERVER, may_start_at_boot
 from ..read.jvm import describe_flags
@@ -34,7 +35,6 @@ from .access import (
     MAY_CHANGE,
     MAY_READ,
     OUT_OF_REACH,
-    account_of_process,
     account_of_unit,
     data_folders_in,
     needed_files,
@@ -247,7 +247,7 @@ class StartSurvey(StartCommand):
         if not self.server or self.wanted["release"] or self.opened is None:
             return None
 
-        variables = dict(variables_of_process(self.pid), PWD=os.readlink("/proc/%d/cwd" % self.pid))
+        variables = dict(variables_of_process(self.pid), PWD=working_folder_of(self.pid))
         running = start_of_command([*map(os.fsdecode, self.server.words), SERVER_CLASS], variables)
         running.java_path = self.facts.get("java") or running.java_path
         running.classpath = start.classpath if knows_jars else running.classpath

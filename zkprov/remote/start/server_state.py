@@ -5,7 +5,6 @@
 
 import contextlib
 import json
-import os
 import socket
 import time
 from typing import Any, Dict, List, Optional, Set
@@ -15,8 +14,9 @@ from ..container.server import server_in
 from ..files.safe_files import follow_no_links_in
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..links.ports import named_listeners
+from ..process.proc import ProcessStatus, bytes_read, threads_of
 from ..process.server_owner import server_users
-from ..process.server_processes import CLOCK_BOOTTIME, ServerCommand, bytes_read, process_state, servers_on, started_at
+from ..process.server_processes import CLOCK_BOOTTIME, ServerCommand, servers_on, started_at
 from ..read.server_error import answer as logged_failure
 from ..read.service_state import state_of_container, state_of_unit
 from .data import read_data
@@ -75,23 +75,23 @@ def watch_process(server: ServerCommand) -> Optional[Dict[str, Any]]:
         for _ in range(LOOKS):
             time.sleep(LOOK_S)
             blocked &= blocked_threads(pid)
-        state, _ = process_state(pid)
+        state = ProcessStatus(pid).state
     except OSError:
         return None
     return {
         "pid": pid,
         "age_s": max(0.0, time.time() - started_at(server.started)),
-        "is_suspended": state in (b"T", b"t"),
+        "is_suspended": state in ("T", "t"),
         "waits_for_disk": bool(blocked),
         "is_reading": (bytes_read(pid) or 0) - read_before >= MUCH_READING,
     }
 
 
-def blocked_threads(pid: int) -> Set[str]:
+def blocked_threads(pid: int) -> Set[int]:
     blocked = set()
-    for thread in os.listdir("/proc/%d/task" % pid):
+    for thread in threads_of(pid):
         with contextlib.suppress(OSError):
-            if process_state(int(thread))[0] == b"D":
+            if ProcessStatus(thread).state == "D":
                 blocked.add(thread)
     return blocked
 

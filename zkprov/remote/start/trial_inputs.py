@@ -5,6 +5,8 @@ import hashlib
 import os
 import re
 
+from ..process.proc import proc_path
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Dict, Iterable, List, Optional, Tuple
@@ -54,7 +56,7 @@ def library_variables(environment: "Dict[str, str]") -> "Dict[str, str]":
 def runs_java(pid: int, java: str) -> bool:
     """The link or the variable that chooses Java may now name another one, whose files are all old."""
     try:
-        return os.path.samefile("/proc/%d/exe" % pid, java)
+        return os.path.samefile(proc_path(pid, "exe"), java)
     except OSError:
         return False
 

@@ -1,7 +1,6 @@
 """Asks systemd whether it would begin to start a unit: with its dependencies and its conditions, and within its limits."""
 
-import os
-
+from ..process.proc import descriptors_of, threads_of
 from ..process.programs import run_program
 from ..process.systemd import parse_properties, systemctl
 from ..read.at_boot import BOOT_PROPERTIES, unit_starts_at_boot
@@ -65,8 +64,8 @@ def is_met(condition: str) -> bool:
 
 def too_low_limits(settings: "Dict[str, List[str]]", pid: int) -> "Iterator[str]":
     """A sentence for each limit of a unit that the running server exceeds. A trial needs less, because it has no clients."""
-    threads = len(os.listdir("/proc/%d/task" % pid))
-    files = len(os.listdir("/proc/%d/fd" % pid))
+    threads = len(threads_of(pid))
+    files = len(descriptors_of(pid))
     in_use = {
         "LimitNPROC": (threads, "threads"),
         "TasksMax": (threads, "threads"),

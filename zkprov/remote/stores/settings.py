@@ -4,6 +4,7 @@ import os
 
 from ..files.safe_files import open_file
 from ..process.java_options import started_options
+from ..process.proc import working_folder_of
 from ..process.server_processes import read_server_command
 from .content import Damaged, Unchecked
 
@@ -73,7 +74,7 @@ def settings_in_flags(words: "Iterable[str]") -> "dict[str, str]":
 def working_folder(pid: int, otherwise: str) -> str:
     """Where the relative paths of a running server begin. `otherwise`: if there is none, or we may not see it."""
     try:
-        return os.readlink("/proc/%d/cwd" % pid)
+        return working_folder_of(pid)
     except OSError:
         return otherwise
 

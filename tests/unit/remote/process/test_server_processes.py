@@ -8,7 +8,8 @@ import time
 
 import pytest
 
-from zkprov.remote.process.server_processes import java_started_at, process_state, started_at
+from zkprov.remote.process.proc import ProcessStatus
+from zkprov.remote.process.server_processes import java_started_at, started_at
 
 pytestmark = pytest.mark.programs
 
@@ -32,7 +33,7 @@ def test_java_begins_with_the_second_thread_of_its_process() -> None:
             process.stdout.readline()
             return before - TOLERANCE_S, time.time() + TOLERANCE_S
 
-        _, ticks = process_state(process.pid)
+        ticks = ProcessStatus(process.pid).started
         assert java_started_at(process.pid, ticks) == pytest.approx(started_at(ticks), abs=TOLERANCE_S)
         earliest, latest = start_thread()
         start_thread()

@@ -4,7 +4,7 @@ import os
 import shlex
 
 from ..problem import Problem
-from ..process.systemd import systemctl, unit_state
+from ..process.systemd import runs_systemd, systemctl, unit_state
 from ..shell.words import UNKNOWN
 from ..software.unit_command import command_of_line, environment_of_unit, with_specifiers
 from ..software.unit_files import fragment_of, service_name, unit_settings
@@ -83,7 +83,7 @@ def names_container(words: "List[str]", name: str) -> bool:
 
 def unit_that_starts(runtime: str, name: str) -> str:
     """The active service that starts this container, without `.service`; empty if there is none."""
-    if not os.path.isdir("/run/systemd/system"):
+    if not runs_systemd():
         return ""
     listing = systemctl("list-units", "--type=service", "--state=active", "--plain", "--no-legend", "--full")
     for service in (line.split()[0] for line in listing.splitlines() if line.strip()):

@@ -4,9 +4,11 @@ import os
 import re
 import subprocess
 
+from ..problem import Problem
 from .proc import ProcessStatus
 from .server_processes import unit_of
 from .shared_unit import GENERAL_UNITS, why_shared
+from .systemd import runs_systemd, show_unit
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,6 +22,7 @@ SCRIPT_VARIABLES = re.compile(
 """The variables that `zkServer.sh` takes from its caller, besides the folders for its configuration and its log."""
 SOURCED_FILES = ("java.env", "zookeeper-env.sh")
 """The files in its configuration folder that `zkServer.sh` runs."""
+MAIN_PROCESS_S = 8.0
 
 
 def unit_of_server(pid: int) -> "Dict[str, Any]":
@@ -30,10 +33,13 @@ def unit_of_server(pid: int) -> "Dict[str, Any]":
     """
     name = unit_of(pid)
     unit = {"name": name, "own": False, "shared": ""}  # type: Dict[str, Any]
-    if not name or not os.path.isdir("/run/systemd/system"):
+    if not name or not runs_systemd():
         return unit
 
-    properties = read_main_process(name)
+    try:
+        properties = show_unit(name, ("MainPID", "LoadState"), MAIN_PROCESS_S)
+    except (OSError, Problem, subprocess.TimeoutExpired):
+        return unit
     main_pid = int(properties.get("MainPID") or 0)
     # a server that was started manually is often in the group of sshd or Puppet, whose main process is another one
     if properties.get("LoadState") != "loaded" or main_pid not in [0, *lineage_of(pid)]:
@@ -45,17 +51,6 @@ def unit_of_server(pid: int) -> "Dict[str, Any]":
     if main_pid and template not in GENERAL_UNITS:
         unit["shared"] = shared
     return unit
-
-
-def read_main_process(service: str) -> "Dict[str, str]":
-    """`MainPID` and `LoadState` of a service; empty if systemd does not answer."""
-    words = ["systemctl", "show", "--no-pager", "--property=MainPID", "--property=LoadState", "--", service]
-    try:
-        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=8, check=False)
-    except (OSError, subprocess.TimeoutExpired):
-        return {}
-    lines = done.stdout.decode("utf-8", "replace").splitlines()
-    return dict(line.split("=", 1) for line in lines if "=" in line)
 
 
 def lineage_of(pid: int) -> "List[int]":

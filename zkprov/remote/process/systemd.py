@@ -1,18 +1,19 @@
 """Asks and commands the systemd of this host."""
 
+# Each survey of a host imports this, and the import of subprocess takes too long. So it comes late.
+
 import os
 import re
-import subprocess
 
 from ..problem import Problem
-from .programs import run_program
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict, Sequence
+    from typing import Dict, List, Sequence
 
 
 RUNNING_SYSTEMD = "/run/systemd/system"
+SHOW_S = 25.0
 STATE_PROPERTIES = (
     "LoadState",
     "ActiveState",
@@ -29,49 +30,69 @@ STATE_PROPERTIES = (
 )
 
 
-def systemctl(*arguments: str) -> str:
+def runs_systemd() -> bool:
+    return os.path.isdir(RUNNING_SYSTEMD)
+
+
+def systemctl(*arguments: str, timeout_s: float = 90.0) -> str:
     """The output of the command. Raises `Problem` if it fails."""
+    from .programs import run_program
+
     command = ["systemctl", *arguments]
-    done = run_program(command, timeout_s=90.0)
+    done = run_program(command, timeout_s)
     if done.returncode != 0:
-        raise _failure_of(command, done)
+        errors = done.stderr.decode(errors="replace").strip().splitlines()
+        reason = errors[-1][:200] if errors else done.returncode
+        shown = command[:2] if arguments[0] == "show" else command
+        raise Problem("unhealthy", "{}: {}".format(" ".join(shown), reason), "run it manually to see why")
     return done.stdout.decode(errors="replace")
 
 
-def _failure_of(command: "Sequence[str]", done: "subprocess.CompletedProcess[bytes]") -> Problem:
-    errors = done.stderr.decode(errors="replace").strip().splitlines()
-    reason = errors[-1][:200] if errors else done.returncode
-    return Problem("unhealthy", "{}: {}".format(" ".join(command), reason), "run it manually to see why")
-
-
-def unit_state(unit: str) -> "Dict[str, str]":
-    """The `STATE_PROPERTIES` of a systemd unit; empty without systemd, and for a server without a unit.
-
-    Raises `Problem` if systemd runs and gives no answer, because an empty state would pass for a stopped unit.
-    """
-    if not unit:
-        return {}
-    command = ["systemctl", "show", "--property=" + ",".join(STATE_PROPERTIES), unit + ".service"]
-    try:
-        done = run_program(command, timeout_s=20.0)
-    except OSError:
-        return {}
-    if done.returncode != 0 and os.path.isdir(RUNNING_SYSTEMD):
-        raise _failure_of(command[:2], done)
-    return parse_properties(done.stdout.decode(errors="replace"))
+def show_arguments(units: "Sequence[str]", names: "Sequence[str]") -> "List[str]":
+    """The arguments with which `systemctl` prints these properties. `units`: each with its suffix."""
+    return ["show", "--property=" + ",".join(names), "--", *units]
 
 
 def parse_properties(output: str) -> "Dict[str, str]":
-    """Name → value, from the output of `systemctl show`."""
-    lines = (line.partition("=") for line in output.splitlines())
-    return {name: value for name, _, value in lines}
+    """Name → value, from what `systemctl` has printed for one unit. The values of a repeated name are joined."""
+    values = {}  # type: Dict[str, List[str]]
+    for name, equals, value in (line.partition("=") for line in output.splitlines()):
+        if equals:
+            values.setdefault(name, []).append(value)
+    return {name: " ".join(parts) for name, parts in values.items()}
+
+
+def show_units(units: "Sequence[str]", names: "Sequence[str]", timeout_s: float = SHOW_S) -> "List[Dict[str, str]]":
+    """The properties of each unit, without those that this systemd does not know. They are empty without systemd.
+
+    Raises `Problem` or `TimeoutExpired` if systemd gives no answer, because an empty state would pass for a stopped unit.
+    """
+    try:
+        output = systemctl(*show_arguments(units, names), timeout_s=timeout_s) if units else ""
+    except FileNotFoundError:
+        output = ""
+    except (OSError, Problem):
+        if runs_systemd():
+            raise
+        output = ""
+    return [parse_properties(part) for part in output.split("\n\n")]
+
+
+def show_unit(unit: str, names: "Sequence[str]", timeout_s: float = SHOW_S) -> "Dict[str, str]":
+    return show_units([unit], names, timeout_s)[0]
+
+
+def unit_state(unit: str) -> "Dict[str, str]":
+    """The `STATE_PROPERTIES` of a service, as from `show_units`; empty for a server without a unit."""
+    return show_unit(unit + ".service", STATE_PROPERTIES) if unit else {}
 
 
 def systemd_version() -> int:
     """Such as 252; 0 if it is unknown."""
+    from subprocess import TimeoutExpired
+
     try:
-        output = subprocess.check_output(["systemctl", "--version"], stdin=subprocess.DEVNULL, timeout=20)
-    except (OSError, subprocess.SubprocessError):
+        match = re.match(r"systemd (\d+)", systemctl("--version", timeout_s=SHOW_S))
+    except (OSError, Problem, TimeoutExpired):
         return 0
-    match = re.match(rb"systemd (\d+)", output)
     return int(match.group(1)) if match else 0

@@ -3,7 +3,7 @@
 import os
 import re
 
-from ..process.systemd import RUNNING_SYSTEMD, parse_properties, systemctl
+from ..process.systemd import runs_systemd, show_unit
 from ..shell.trace import script_text
 
 TYPE_CHECKING = False
@@ -42,12 +42,12 @@ def unit_starts_at_boot(shown: "Dict[str, str]", seen: "Sequence[str]" = ()) -> 
 
 
 def boot_properties(name: str) -> "Dict[str, str]":
-    return parse_properties(systemctl("show", "--property=" + ",".join(BOOT_PROPERTIES), "--", name))
+    return show_unit(name, BOOT_PROPERTIES)
 
 
 def may_start_at_boot(pattern: str) -> bool:
     """For a server without a unit: whether a file that a boot runs has the pattern outside its comments."""
-    if os.geteuid() or not os.path.isdir(RUNNING_SYSTEMD):
+    if os.geteuid() or not runs_systemd():
         return True  # only root sees the crontabs, and other init systems have other places
     named = re.compile(r"(?im)^[^#\n]*(?:%s)" % pattern)
     texts = map(script_text, boot_files())

@@ -6,12 +6,15 @@ import os
 import select
 import time
 
+from ..process.systemd import parse_properties, runs_systemd, show_arguments
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
 COMMAND_S = 25.0
 MOST_OUTPUT_BYTES = 4000
+UNIT_PROPERTIES = ("LoadState", "ActiveState", "SubState", "UnitFileState")
 
 
 class Child:
@@ -110,11 +113,10 @@ def exit_status(pid: int) -> "int | None":
 
 def start_unit_query(unit: str) -> "Child | OSError | None":
     """Starts `systemctl show` for `read_unit`. None if the host has no systemd."""
-    if not unit or not os.path.isdir("/run/systemd/system"):
+    if not unit or not runs_systemd():
         return None
     name = unit if unit.rpartition(".")[2] in ("service", "target", "socket") else unit + ".service"
-    options = ["--property=" + key for key in ("LoadState", "ActiveState", "SubState", "UnitFileState")]
-    return start_program(["systemctl", "show", "--no-pager", *options, "--", name])
+    return start_program(["systemctl", *show_arguments([name], UNIT_PROPERTIES)])
 
 
 def read_unit(process: "Child | OSError | None") -> "dict[str, Any] | None":
@@ -124,7 +126,7 @@ def read_unit(process: "Child | OSError | None") -> "dict[str, Any] | None":
     if result["status"] != 0:
         lines = result["said"].strip().splitlines()
         return {"problem": lines[-1] if lines else "systemctl failed"}
-    properties = dict(line.split("=", 1) for line in result["said"].splitlines() if "=" in line)
+    properties = parse_properties(result["said"])
     return {
         "load": properties.get("LoadState", ""),
         "active": properties.get("ActiveState", ""),

@@ -11,8 +11,9 @@ import subprocess
 
 from ..files.safe_files import Refused, open_file
 from ..files.zoo_cfg import zoo_cfg_in_use
+from ..problem import Problem
 from ..process.java import find_java, memory_kb
-from ..process.systemd import systemd_version
+from ..process.systemd import runs_systemd, show_unit, systemd_version
 from ..software.releases import current, releases
 from .running import running_differences
 
@@ -41,20 +42,17 @@ def content(path: str, max_bytes: int) -> "dict[str, Any]":
 
 
 def read_unit(name: str, max_bytes: int) -> "dict[str, Any] | None":
-    if not name or not os.path.isdir("/run/systemd/system"):
+    if not name or not runs_systemd():
         return None
-    options = ["--property=" + key for key in UNIT_PROPERTIES]
-    words = ["systemctl", "show", "--no-pager", *options, "--", name + ".service"]
     try:
-        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=25, check=False)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        return {"problem": str(getattr(error, "strerror", None) or "systemctl does not end")}
-    output = done.stdout.decode("utf-8", "replace")
-    if done.returncode:
-        lines = output.strip().splitlines()
-        return {"problem": lines[-1] if lines else "systemctl failed"}
+        properties = show_unit(name + ".service", UNIT_PROPERTIES)
+    except subprocess.TimeoutExpired:
+        return {"problem": "systemctl does not end"}
+    except (OSError, Problem) as error:
+        return {"problem": str(error)}
+    if not properties:
+        return {"problem": "systemctl cannot be run"}
 
-    properties = dict(line.split("=", 1) for line in output.splitlines() if "=" in line)
     path = properties.get("FragmentPath", "")
     file = content(path, max_bytes) if path else {"absent": True}
     # without a path, the file was removed after systemd had read it

@@ -7,8 +7,7 @@ from typing import Any, Dict, Optional
 
 from ..container.runtime import is_running, time_of
 from ..problem import Problem
-from ..process.programs import run_program
-from ..process.systemd import parse_properties
+from ..process.systemd import show_unit
 from .server_error import public_line
 
 PROPERTIES = (
@@ -33,12 +32,10 @@ SIGNALS = {BY_SIGNAL + number: number.name for number in signal.Signals}
 def state_of_unit(unit: str) -> Dict[str, Any]:
     """Empty if systemd does not tell."""
     try:
-        done = run_program(
-            ["systemctl", "show", "--property=" + ",".join(PROPERTIES), unit + ".service"], timeout_s=SHOW_S
-        )
+        shown = show_unit(unit + ".service", PROPERTIES, SHOW_S)
     except (OSError, Problem, subprocess.TimeoutExpired):
         return {}
-    return {} if done.returncode else state_in(parse_properties(done.stdout.decode(errors="replace")))
+    return state_in(shown) if shown else {}
 
 
 def state_in(shown: Dict[str, str]) -> Dict[str, Any]:

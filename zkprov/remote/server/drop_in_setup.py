@@ -7,7 +7,7 @@ from ..files.records import text_in
 from ..problem import Problem
 from ..process.proc import working_folder_of
 from ..process.server_processes import list_server_commands
-from ..process.systemd import systemctl
+from ..process.systemd import show_unit, systemctl
 from ..software.jar_places import (
     RELEASE_DROP_INS,
     SERVER_JAR,
@@ -77,8 +77,7 @@ def describe_start(request: "Dict[str, Any]", places: "Dict[str, Any]", own_fold
 
 def is_sandboxed(unit: str) -> bool:
     """Whether the unit makes folders of the system read-only."""
-    output = systemctl("show", "--property=ProtectSystem", unit + ".service")
-    return not output.strip().endswith("=no")
+    return show_unit(unit + ".service", ["ProtectSystem"]).get("ProtectSystem") != "no"
 
 
 def former_places(unit: str, server: int, recorded: "Dict[str, Any]") -> "Dict[str, Any]":

@@ -13,6 +13,7 @@ from ..process.proc import shares_with_us
 from ..process.programs import run_program
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
+from ..process.systemd import runs_systemd
 from ..waiting import wait_until
 
 TYPE_CHECKING = False
@@ -116,7 +117,7 @@ def is_contained(pid: int) -> bool:
 
 def own_scope() -> "List[str]":
     """The words that go before a command; none without root or systemd."""
-    if os.geteuid() != 0 or not os.path.isdir("/run/systemd/system"):
+    if os.geteuid() != 0 or not runs_systemd():
         return []
     try:
         works = run_program([*OWN_SCOPE, "true"], 20.0).returncode == 0

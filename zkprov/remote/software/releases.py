@@ -14,7 +14,7 @@ from ..problem import Problem
 from ..process.java import java_of
 from ..process.proc import executable_of
 from ..process.service import at_rest, servers
-from ..process.systemd import parse_properties, systemctl
+from ..process.systemd import show_unit
 from .jar_places import places_of_unit
 
 TYPE_CHECKING = False
@@ -76,17 +76,12 @@ def check_java_version(zoo_cfg: str, release: str, least: int) -> None:
 
 def starts_current(install_dir: str, unit: str) -> bool:
     """Whether the unit names `current` in its command, or has zkprov's drop-in for the jars that it names now."""
-    try:
-        output = systemctl("show", "--property=ExecStart,BindPaths,BindReadOnlyPaths", unit + ".service")
-    except OSError:
-        # no systemd
-        return False
-    settings = parse_properties(output)
+    settings = show_unit(unit + ".service", ("ExecStart", "BindPaths", "BindReadOnlyPaths"))
     mounts = (settings.get("BindPaths", "") + " " + settings.get("BindReadOnlyPaths", "")).split()
     own_sources = (links_folder(unit) + "/jars:", start_folder(unit) + "/current.jar:")
     covered = {os.path.realpath(mount.split(":")[1]) for mount in mounts if mount.startswith(own_sources)}
     if not covered:
-        return re.search(re.escape(install_dir) + r"/current(?=[/\s:;]|\Z)", output) is not None
+        return re.search(re.escape(install_dir) + r"/current(?=[/\s:;]|\Z)", " ".join(settings.values())) is not None
 
     link = start_folder(unit) + "/current"
     if not os.path.islink(link) or os.readlink(link) != install_dir + "/current":

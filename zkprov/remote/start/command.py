@@ -15,7 +15,7 @@ from ..process.proc import open_by
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
-from ..process.systemd import systemctl
+from ..process.systemd import runs_systemd, systemctl
 from ..shell.words import UNKNOWN, file_test
 from ..software.jar_places import RELEASE_DROP_IN, RELEASE_DROP_INS, jar_places, jars_in_folder, places_of_unit
 from ..software.releases import folder_of, is_installed, starts_current
@@ -43,7 +43,6 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Set
 
 
-RUNNING_SYSTEMD = "/run/systemd/system"
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
 MEMBER_KEYS = ("server.", "group", "weight")
 UNKNOWN_JARS = "the start command does not show which jars it uses"
@@ -370,6 +369,6 @@ def had_server_jar(opened: "Optional[Set[str]]") -> bool:
 
 def manager_environment() -> "Dict[str, str]":
     """The variables that systemd gives to all units."""
-    if not os.path.isdir(RUNNING_SYSTEMD):
+    if not runs_systemd():
         return {}
     return unit_variables(systemctl("show-environment"))

@@ -16,6 +16,7 @@ from ..problem import Problem
 from ..process.java import memory_kb
 from ..process.proc import account_of_process, working_folder_of
 from ..process.server_processes import unit_of
+from ..process.systemd import runs_systemd
 from ..read.at_boot import NAMES_SERVER, may_start_at_boot
 from ..read.jvm import describe_flags
 from ..read.volatile_places import volatile_places
@@ -41,7 +42,7 @@ from .access import (
     why_closed,
     why_no_user_writes,
 )
-from .command import RUNNING_SYSTEMD, StartCommand, content_of
+from .command import StartCommand, content_of
 from .data import read_data
 from .data_settings import read_data_settings
 from .logins import LoginFiles, account_of_user, uses_kerberos, why_unreadable
@@ -288,7 +289,7 @@ class StartSurvey(StartCommand):
     def why_trial_fails(self, trial: Trial) -> str:
         jar = base64.b64decode(self.wanted["trial_jar"])
         is_confined = any(not line.startswith(("User=", "Group=", "Limit")) for line in sandbox_of(self.settings))
-        why = trial.why_fails_in_sandbox(jar, self.settings) if self.unit and os.path.isdir(RUNNING_SYSTEMD) else None
+        why = trial.why_fails_in_sandbox(jar, self.settings) if self.unit and runs_systemd() else None
         if why is None:
             if is_confined:
                 self.lacked_sandbox = True
@@ -299,7 +300,7 @@ class StartSurvey(StartCommand):
         return why
 
     def read_unit(self) -> None:
-        if self.unit and os.path.isdir(RUNNING_SYSTEMD) and "unit" not in self.planned:
+        if self.unit and runs_systemd() and "unit" not in self.planned:
             shown = job_properties(self.unit)
             self.facts["supervision"] = supervision_by(self.unit, shown)
             for why in why_no_job(self.unit, shown):

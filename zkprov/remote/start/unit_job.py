@@ -2,7 +2,7 @@
 
 from ..process.proc import descriptors_of, threads_of
 from ..process.programs import run_program
-from ..process.systemd import parse_properties, systemctl
+from ..process.systemd import show_unit, show_units
 from ..read.at_boot import BOOT_PROPERTIES, unit_starts_at_boot
 from ..software.unit_files import service_name, unit_settings
 
@@ -19,7 +19,7 @@ ANALYZE_S = 20.0
 def job_properties(unit: str) -> "Dict[str, str]":
     """All that `why_no_job` and `supervision_by` need, with one question. Raises `Problem`."""
     names = ("LoadState", "Restart", *DEPENDENCIES, *BOOT_PROPERTIES)
-    return parse_properties(systemctl("show", "--property=" + ",".join(names), service_name(unit)))
+    return show_unit(service_name(unit), names)
 
 
 def supervision_by(unit: str, own: "Dict[str, str]") -> "Dict[str, object]":
@@ -38,8 +38,7 @@ def why_no_job(unit: str, own: "Dict[str, str]") -> "Iterator[str]":
         yield "systemd rejects the settings of " + name
 
     needed = " ".join(own.get(kind, "") for kind in DEPENDENCIES).replace('"', "").replace("\\\\", "\\").split()
-    answers = systemctl("show", "--property=Id,LoadState", "--", *needed).split("\n\n") if needed else []
-    for other in map(parse_properties, answers):
+    for other in show_units(needed, ("Id", "LoadState")):
         if other.get("LoadState") in UNUSABLE:
             yield "{} requires {}, which is {}".format(name, other.get("Id"), other["LoadState"])
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from zkprov.remote.process import systemd
 from zkprov.remote.read import at_boot
 from zkprov.remote.read.container_facts import supervision_of
 
@@ -28,14 +29,14 @@ OTHER_UNITS = {
     ],
 )
 def test_a_unit_starts_if_the_boot_leads_to_it(monkeypatch, state: str, wanted_by: str, starts: bool) -> None:
-    monkeypatch.setattr(at_boot, "systemctl", lambda *words: OTHER_UNITS[words[-1]])
+    monkeypatch.setattr(systemd, "systemctl", lambda *words, **_: OTHER_UNITS[words[-1]])
     assert at_boot.unit_starts_at_boot({"UnitFileState": state, "WantedBy": wanted_by}) is starts
 
 
 @pytest.fixture
 def boot_file(monkeypatch, tmp_path):
     monkeypatch.setattr(at_boot, "BOOT_PLACES", [str(tmp_path)])
-    monkeypatch.setattr(at_boot, "RUNNING_SYSTEMD", "/")
+    monkeypatch.setattr(systemd, "RUNNING_SYSTEMD", "/")
     monkeypatch.setattr(at_boot.os, "geteuid", lambda: 0)
     return tmp_path / "job"
 

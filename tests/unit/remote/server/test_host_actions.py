@@ -212,8 +212,7 @@ SYSTEMCTL = """#!/bin/sh
 cd {folder}
 echo $1 >>asked
 case $1 in
-enable) echo UnitFileState=enabled >>state ;;
-disable) echo UnitFileState=disabled >>state ;;
+enable | disable) sed -i /UnitFileState/d state; echo UnitFileState=$1d >>state ;;
 cat) echo 'ConditionPathExists=!{folder.parent}/control/zk1/disabled' ;;
 show) cat state ;;
 stop) printf 'LoadState=loaded\\nActiveState={after_stop}\\n' >state ;;

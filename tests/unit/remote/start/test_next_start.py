@@ -56,7 +56,7 @@ class InProcess(Here):
 @pytest.fixture(autouse=True)
 def files(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(host.root / "cache"))
-    monkeypatch.setattr(next_start, "RUNNING_SYSTEMD", str(host.root / "no systemd"))
+    monkeypatch.setattr("zkprov.remote.process.systemd.RUNNING_SYSTEMD", str(host.root / "no systemd"))
     monkeypatch.setattr(start_command, "manager_environment", dict)
     host.write("zk/conf/zoo.cfg", "dataDir=ROOT/data\n")
     for name in ("snapshot.9", "snapshot.10", "log.11"):

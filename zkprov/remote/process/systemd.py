@@ -69,13 +69,13 @@ def show_units(units: "Sequence[str]", names: "Sequence[str]", timeout_s: float 
     """
     try:
         output = systemctl(*show_arguments(units, names), timeout_s=timeout_s) if units else ""
-    except FileNotFoundError:
-        output = ""
     except (OSError, Problem):
         if runs_systemd():
             raise
         output = ""
-    return [parse_properties(part) for part in output.split("\n\n")]
+    # a value may have an empty line too
+    parts = output.split("\n\n") if len(units) > 1 else [output]
+    return [parse_properties(part) for part in parts]
 
 
 def show_unit(unit: str, names: "Sequence[str]", timeout_s: float = SHOW_S) -> "Dict[str, str]":

@@ -48,6 +48,11 @@ def test_each_command_of_a_unit_is_read(monkeypatch):
     assert shown == [{"ExecStart": "{ a=1 } { b }"}, {"ExecStart": ""}]
 
 
+def test_an_empty_line_in_a_command_hides_no_state(monkeypatch):
+    monkeypatch.setattr(systemd, "systemctl", lambda *_, **__: "ExecStop={ sh -c a\n\nb }\nActiveState=active\n")
+    assert systemd.unit_state("zookeeper")["ActiveState"] == "active"
+
+
 def test_only_one_module_asks_for_the_properties_of_a_unit():
     sources = (PACKAGE / "remote").rglob("*.py")
     assert {path.name for path in sources if '"show"' in path.read_text()} == {"systemd.py"}

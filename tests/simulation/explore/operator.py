@@ -18,8 +18,8 @@ from tests.simulation.explore.properties import CheckedStage, Promise, Violation
 from tests.simulation.language.script import Fault, Operator
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
-from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
+from zkprov.checks.start.commands import OLDER_DATA
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestion

@@ -28,8 +28,8 @@ from tests.simulation.world.oracle import (
     two_leaders_are_possible,
     two_quorums_run,
 )
-from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.checks.overall import Condition
+from zkprov.checks.start.commands import OLDER_DATA
 from zkprov.engine.journal.event_kinds import StepBegun
 from zkprov.engine.journal.events import Event
 from zkprov.model.cluster.members import Members

@@ -1,1 +1,1 @@
-"""Decides whether a change may be made: which servers may stop, who may lead next, and what a start needs."""
+"""Decides whether a change may be made: which servers may stop, and who may lead next."""

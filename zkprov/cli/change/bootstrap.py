@@ -39,7 +39,7 @@ def bootstrap(args: FoundingArguments) -> None:
 
     It starts one server, then adds the others one at a time. If it is interrupted, run the same command again.
     """
-    from zkprov.checks.changes.lost_quorum import OLDER_DATA
+    from zkprov.checks.start.commands import OLDER_DATA
     from zkprov.operations.bootstrap.request import request_bootstrap
     from zkprov.operations.bootstrap.steps import bootstrap as carry_out
     from zkprov.operations.local_archives import check_new_hosts

@@ -102,7 +102,7 @@ def _plan_or_continue(
     ensemble: Ensemble, args: RecoverArguments, attested: Attested, unfit: Mapping[str, Unfit]
 ) -> Recovery | UnfinishedRecovery | Refusal | None:
     """The recovery that this machine has begun, otherwise a new one; None if a quorum serves."""
-    from zkprov.checks.changes.lost_quorum import OLDER_DATA
+    from zkprov.checks.start.commands import OLDER_DATA
     from zkprov.engine.journal.last_members import last_members
     from zkprov.operations.rebuild.later_losses import reconsider
     from zkprov.operations.recover.arguments import RecoverRequest

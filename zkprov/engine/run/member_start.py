@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker, start_blocker
+from zkprov.checks.start.rule import StartBlocker, other_members_blocker, start_blocker
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.checked_data import with_checked_data

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.start_again import StartBlocker, missing_setting
 from zkprov.checks.gates.data_settings import DATA_LOSS
+from zkprov.checks.start.rule import StartBlocker, missing_setting
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.model.host.start_facts import UNCHANGED

@@ -12,9 +12,9 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.checks.changes.former_data import former_data, unsearched_hosts, ways_to_former_data
-from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
+from zkprov.checks.start.commands import OLDER_DATA
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.cluster.server_ids import USUAL_IDS

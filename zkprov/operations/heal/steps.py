@@ -13,7 +13,6 @@ from functools import partial
 from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.changes.effects import why_not_stopped
-from zkprov.checks.changes.start_again import second_quorum_by_start
 from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
@@ -22,6 +21,7 @@ from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
+from zkprov.checks.start.rule import second_quorum_by_start
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun

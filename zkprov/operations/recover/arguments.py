@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import OLDER_DATA
+from zkprov.checks.start.commands import OLDER_DATA
 from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command

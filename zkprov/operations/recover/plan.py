@@ -11,7 +11,6 @@ from itertools import combinations, islice
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.cluster.electorate import configs_on_disk, servers_of
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.quorum_state import refusing_members
@@ -24,6 +23,7 @@ from zkprov.checks.copies.dropped import lost_by_election
 from zkprov.checks.copies.table import copies_table, describe_surplus
 from zkprov.checks.gates.rivals import has_quorum_of_old_disks
 from zkprov.checks.health import Condition, Health
+from zkprov.checks.start.advice import ways_to_quorum
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role

@@ -15,7 +15,6 @@ from typing import ClassVar
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import (
     Leaver as NamedServer,
 )
@@ -33,6 +32,7 @@ from zkprov.checks.gates.damaged_data import DataDamage, damage_of
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
 from zkprov.checks.health import Condition, Health
+from zkprov.checks.start.member_states import not_serving
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker
 from zkprov.checks.cluster.refill import (
     OLDEST,
     is_static,
@@ -17,6 +16,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.refill import suggest_giving_up_writes, why_leader_may_lack_writes
 from zkprov.checks.gates.start_obstacles import judge_start
 from zkprov.checks.health import Health
+from zkprov.checks.start.rule import StartBlocker, other_members_blocker
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Disk

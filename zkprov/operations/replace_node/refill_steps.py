@@ -6,10 +6,10 @@ while it is empty, even if a reboot or an operator starts it. If its start remov
 
 from __future__ import annotations
 
-from zkprov.checks.changes.start_again import StartBlocker, other_members_blocker
 from zkprov.checks.cluster.refill import NO_EMPTY_VOTE
 from zkprov.checks.gates.damaged_data import damage_of
 from zkprov.checks.health import Health
+from zkprov.checks.start.rule import StartBlocker, other_members_blocker
 from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun

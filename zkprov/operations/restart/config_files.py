@@ -6,9 +6,9 @@ import secrets
 from collections.abc import Mapping
 
 from zkprov.checks.changes.effects import files_replaced, why_not_in_force, why_other_heap
-from zkprov.checks.changes.start_again import second_quorum_by_start
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
+from zkprov.checks.start.rule import second_quorum_by_start
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed

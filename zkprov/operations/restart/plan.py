@@ -19,8 +19,6 @@ from zkprov.checks.changes.leader_handover import (
     why_may_stall,
     why_no_transfer,
 )
-from zkprov.checks.changes.lost_quorum import not_serving
-from zkprov.checks.changes.start_again import hidden_loss, start_blocker
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_named
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import expected_elsewhere
@@ -31,6 +29,8 @@ from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.needs import UNNEEDED_FOR_START
 from zkprov.checks.security.weakening import ProtectionChange
+from zkprov.checks.start.member_states import not_serving
+from zkprov.checks.start.rule import hidden_loss, start_blocker
 from zkprov.checks.verdict import first_stop
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode

@@ -11,10 +11,10 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from zkprov.checks.changes.start_again import StartBlocker
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
+from zkprov.checks.start.rule import StartBlocker
 from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun

@@ -11,17 +11,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import (
-    OLDER_DATA,
-    MemberState,
-    ids_with,
-    lacks_quorum,
-    member_states,
-    ways_despite_silence,
-    ways_to_quorum,
-    ways_to_repair_zoo_cfg,
-)
-from zkprov.checks.changes.silent_quorum import silent_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.topology import Topology
@@ -31,6 +20,10 @@ from zkprov.checks.gates.one_quorum import one_quorum_for_repair
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.incident import Shape
+from zkprov.checks.start.advice import ways_despite_silence, ways_to_quorum, ways_to_repair_zoo_cfg
+from zkprov.checks.start.commands import OLDER_DATA
+from zkprov.checks.start.member_states import MemberState, ids_with, lacks_quorum, member_states
+from zkprov.checks.start.silent_quorum import silent_quorum
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, unknown_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode

@@ -8,25 +8,20 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence, Set
 from typing import NamedTuple
 
-from zkprov.checks.changes.lost_quorum import (
-    OLDER_DATA,
-    MemberState,
-    accepting_start,
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.all_copies import copies_of
+from zkprov.checks.copies.dropped import LostByElection, lost_by_election
+from zkprov.checks.copies.table import describe_surplus
+from zkprov.checks.start.advice import (
     damaged_winners,
-    doubts_about_data,
-    ids_with,
-    member_states,
     newer_than,
-    start_command,
     ways_despite_doubts,
     ways_to_keep_newer,
     ways_to_quorum,
     wins_only_by_epoch,
 )
-from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.copies.all_copies import copies_of
-from zkprov.checks.copies.dropped import LostByElection, lost_by_election
-from zkprov.checks.copies.table import describe_surplus
+from zkprov.checks.start.commands import OLDER_DATA, accepting_start, start_command
+from zkprov.checks.start.member_states import MemberState, doubts_about_data, ids_with, member_states
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import History
 from zkprov.model.rules import Rule

@@ -10,12 +10,13 @@ from functools import partial
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states, ways_to_quorum
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
+from zkprov.checks.start.advice import ways_to_quorum
+from zkprov.checks.start.member_states import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, is_rebuild
 from zkprov.engine.admission.open_run import idle_run_on

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from zkprov.checks.changes.leader_handover import leader_in
-from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gates.configuration import same_config
 from zkprov.checks.health import Health
+from zkprov.checks.start.member_states import not_serving
 from zkprov.checks.verdict import Purpose
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import member_name

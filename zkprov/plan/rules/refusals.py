@@ -6,8 +6,6 @@ from collections.abc import Mapping, Set
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import ways_to_quorum
-from zkprov.checks.changes.start_again import hidden_loss, second_quorum_by_start
 from zkprov.checks.changes.stop_or_remove import Reason, configuration_unknown, current_blockers
 from zkprov.checks.cluster.newcomers import wait_for_newcomers
 from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_client_port
@@ -23,6 +21,8 @@ from zkprov.checks.gates.configuration import (
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_new, why_not_start
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE, StartVerdict
 from zkprov.checks.health import Health
+from zkprov.checks.start.advice import ways_to_quorum
+from zkprov.checks.start.rule import hidden_loss, second_quorum_by_start
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from zkprov.checks.changes.former_data import former_data, look_empty, unsearched_hosts, ways_to_former_data
-from zkprov.checks.changes.lost_quorum import lacks_quorum, ways_to_quorum, ways_to_repair_zoo_cfg, ways_without_start
 from zkprov.checks.changes.removed_servers import (
     can_finish_removal,
     suggest_ending,
@@ -25,6 +24,8 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.rivals import suggest_clearing_former
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
+from zkprov.checks.start.advice import ways_to_quorum, ways_to_repair_zoo_cfg, ways_without_start
+from zkprov.checks.start.member_states import lacks_quorum
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.connect_commands import suggest_discover
 from zkprov.model.inventory.hosts import ABSENT, STATE

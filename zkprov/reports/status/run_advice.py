@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from zkprov.checks.changes.lost_quorum import not_serving, ways_to_quorum
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.rivals import suggest_clearing_former
 from zkprov.checks.health import Health
+from zkprov.checks.start.advice import ways_to_quorum
+from zkprov.checks.start.member_states import not_serving
 from zkprov.model.suggestion import Suggestion, Suggestions, each_once, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun

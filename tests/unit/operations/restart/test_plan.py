@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 
 from tests.support.plans import PROVENANCE
 from tests.support.surveys import FakeSurvey, ensemble, healthy, inventory, members
-from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.health import check_health
+from zkprov.checks.start.member_states import lacks_quorum
 from zkprov.checks.verdict import Purpose
 from zkprov.model.host.boot import Boot
 from zkprov.operations.registry import HANDLERS, traits_of

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, members
-from zkprov.checks.changes.lost_quorum import OLDER_DATA, ways_to_quorum
+from zkprov.checks.start.advice import ways_to_quorum
+from zkprov.checks.start.commands import OLDER_DATA
 from zkprov.model.host.disk_facts import History
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.registry import traits_of

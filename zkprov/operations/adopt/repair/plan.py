@@ -16,8 +16,6 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import lacks_quorum
-from zkprov.checks.changes.silent_quorum import silent_quorum
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import (
     confirmed_version,
@@ -32,6 +30,8 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import digests
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.health import Health
+from zkprov.checks.start.member_states import lacks_quorum
+from zkprov.checks.start.silent_quorum import silent_quorum
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.config.zoo_cfg import POINTER

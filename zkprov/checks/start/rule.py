@@ -10,18 +10,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import (
-    OLDER_DATA,
-    MemberState,
-    damaged_winners,
-    ids_with,
-    known_as_newer,
-    lacks_quorum,
-    member_states,
-    reach_of,
-    start_command,
-    suggest_keeping,
-)
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_file, was_dynamic
 from zkprov.checks.cluster.topology import Topology, topology_of
@@ -34,6 +22,9 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import SettingChange
 from zkprov.checks.gates.own_disk import why_not_its_disk, why_not_start, would_lead_alone
 from zkprov.checks.incidents.lost_history import hosts_that_may_hide_loss
+from zkprov.checks.start.advice import damaged_winners, known_as_newer, reach_of
+from zkprov.checks.start.commands import OLDER_DATA, start_command, suggest_keeping
+from zkprov.checks.start.member_states import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server

@@ -1,109 +1,32 @@
-"""What each member can contribute to an ensemble without a quorum, and which command brings a quorum back."""
+"""Says which command brings a quorum back."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from enum import StrEnum
 from functools import partial
 
-from zkprov.checks.changes.silent_quorum import (
-    REPAIR_DESPITE_SILENCE,
-    SILENT_HOSTS,
-    SilentQuorum,
-    silent_quorum,
-    suggest_ending_doubt,
-)
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, overwritten
-from zkprov.checks.cluster.quorum_state import refusing_members
-from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.copy import newest_on
 from zkprov.checks.copies.dropped import LostByElection, lost_by_election
 from zkprov.checks.copies.writes import writes_in_survey
-from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.gates.rivals import FROM_NEWEST_DISK, has_quorum_of_old_disks
 from zkprov.checks.gates.start_obstacles import NEXT_START
+from zkprov.checks.start.commands import OLDER_DATA, accepting_start, start_command, suggest_keeping
+from zkprov.checks.start.member_states import MemberState, doubts_about_data, ids_with, lacks_quorum, member_states
+from zkprov.checks.start.silent_quorum import (
+    REPAIR_DESPITE_SILENCE,
+    SILENT_HOSTS,
+    SilentQuorum,
+    silent_quorum,
+    suggest_ending_doubt,
+)
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Server
-from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
-from zkprov.model.text.shell import shell_command
 
-OLDER_DATA = "older-data"
-"""The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
 IF_DESTROYED = Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost")
-
-
-class MemberState(StrEnum):
-    """The state of a member while there is no quorum."""
-
-    WAITS = "waits"  # it runs, and has data or an unread disk
-    STARTABLE = "startable"  # it is down, and may be started with its own data
-    EMPTY = "empty"  # it has lost its data; it may be running
-    UNREAD = "unread"  # it does not answer, and its disk was not read
-    UNFIT = "unfit"  # it has data, but hangs, or cannot be started with its files
-
-
-def lacks_quorum(topology: Topology) -> bool:
-    """Whether the members are known, and none of them serves. Members that refuse zkprov may serve other clients."""
-    none_serves = topology.live is not None and not any(facts.serving for facts in topology.members)
-    return none_serves and not refusing_members(topology)
-
-
-def member_states(topology: Topology) -> dict[int, MemberState]:
-    """Id → the state of each member of the live configuration."""
-    return {server.id: _part_of(server, topology.member(server.id)) for server in topology.live_servers}
-
-
-def _part_of(server: Server, facts: ServerFacts | None) -> MemberState:
-    if facts is None:
-        return MemberState.UNREAD
-    disk = facts.disk.value
-    if facts.disk.outcome is FactOutcome.ABSENT or (disk is not None and is_blank(disk)):
-        return MemberState.EMPTY
-    if facts.up or facts.may_vote_unseen:
-        return MemberState.WAITS
-    if disk is None:
-        return MemberState.UNREAD
-    if not _is_stopped(facts) or why_not_start(disk, server):
-        return MemberState.UNFIT
-    return MemberState.STARTABLE
-
-
-def _is_stopped(facts: ServerFacts) -> bool:
-    """Whether the member is down, and its host is where the configuration has it.
-
-    A process whose port is closed counts as down: systemd starts a failing server again and again.
-    """
-    runs = facts.disk.value.active if facts.disk.value else None
-    is_down = runs is False or facts.is_port_closed
-    return is_down and not expected_elsewhere(facts)
-
-
-def ids_with(parts: dict[int, MemberState], *wanted: MemberState) -> frozenset[int]:
-    return frozenset(server_id for server_id, part in parts.items() if part in wanted)
-
-
-def doubts_about_data(topology: Topology) -> dict[int, str]:
-    """Id → why a voter that runs, or can be started, may lack writes that it has acknowledged."""
-    doubts = {}
-    for server_id in sorted(
-        ids_with(member_states(topology), MemberState.WAITS, MemberState.STARTABLE) & topology.live_voters
-    ):
-        facts = topology.member(server_id)
-        disk = facts.disk.value if facts else None
-        if facts and facts.may_vote_unseen:
-            doubts[server_id] = "zkprov cannot reach it, but it may be running without its data"
-        elif disk is None:
-            doubts[server_id] = "it runs, but its disk was not read; it may be empty"
-        elif disk.wiped:
-            doubts[server_id] = "its dataDir or dataLogDir was wiped, or is not mounted"
-        elif disk.history.doubt:
-            doubts[server_id] = disk.history.doubt
-    return doubts
 
 
 def reach_of(topology: Topology, ids: Iterable[int]) -> tuple[int, int]:
@@ -135,25 +58,6 @@ def damaged_winners(topology: Topology, intact: Collection[int]) -> frozenset[in
     return frozenset(number for number in damaged if reach_of(topology, [number]) >= reach_of(topology, intact))
 
 
-def not_serving(topology: Topology) -> frozenset[int]:
-    """The ids of the members that do not serve. They must not keep another member from being started."""
-    ids = topology.live.ids if topology.live else frozenset()
-    return ids - {topology.member_id(facts) for facts in topology.members if facts.serving}
-
-
-def start_command(topology: Topology, ids: Iterable[int]) -> str:
-    names = ",".join(map(topology.name_of, sorted(ids)))
-    return f"zkprov restart --only {names}"
-
-
-def accepting_start(topology: Topology, ids: Iterable[int], risks: Iterable[str]) -> str:
-    """`start_command` with these words for `--accept`, and with the one that an unread disk needs."""
-    words = set(risks)
-    if any(facts.is_disk_unanswered for facts in topology.members):
-        words.add(NEXT_START)
-    return " --accept ".join([start_command(topology, ids), *sorted(words)])
-
-
 def ways_despite_doubts(topology: Topology, wanted: Iterable[int], accepted: Collection[str] = ()) -> Suggestions:
     """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
     doubtful = topology.names_of(doubts_about_data(topology))
@@ -162,17 +66,6 @@ def ways_despite_doubts(topology: Topology, wanted: Iterable[int], accepted: Col
         suggestions.append(manual_step(f"or bring {topology.names_of(away)} back, with the disks that they had"))
     accepting = accepting_start(topology, wanted, [*accepted, OLDER_DATA])
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
-
-
-def suggest_keeping(lost: LostByElection) -> Suggestion:
-    newer = lost.ahead[0]
-    if lost.would_win(newer):
-        return Suggestion(f"zkprov restart --only {newer.name}", "starts the newest data first")
-    if newer.backup:
-        restore = shell_command("zkprov backup restore {} --data-of {}", newer.backup.name, newer.name)
-        return Suggestion(restore, f"this backup has writes that {lost.winner.name} lacks")
-    purpose = f"keeps the writes of {newer.name} that {lost.winner.name} lacks"
-    return Suggestion(f"zkprov recover --data-of {newer.name}", purpose)
 
 
 def ways_to_keep_newer(

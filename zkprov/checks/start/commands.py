@@ -1,0 +1,38 @@
+"""Spells the commands that start members."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.copies.dropped import LostByElection
+from zkprov.checks.gates.start_obstacles import NEXT_START
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.text.shell import shell_command
+
+OLDER_DATA = "older-data"
+"""The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
+
+
+def start_command(topology: Topology, ids: Iterable[int]) -> str:
+    names = ",".join(map(topology.name_of, sorted(ids)))
+    return f"zkprov restart --only {names}"
+
+
+def accepting_start(topology: Topology, ids: Iterable[int], risks: Iterable[str]) -> str:
+    """`start_command` with these words for `--accept`, and with the one that an unread disk needs."""
+    words = set(risks)
+    if any(facts.is_disk_unanswered for facts in topology.members):
+        words.add(NEXT_START)
+    return " --accept ".join([start_command(topology, ids), *sorted(words)])
+
+
+def suggest_keeping(lost: LostByElection) -> Suggestion:
+    newer = lost.ahead[0]
+    if lost.would_win(newer):
+        return Suggestion(f"zkprov restart --only {newer.name}", "starts the newest data first")
+    if newer.backup:
+        restore = shell_command("zkprov backup restore {} --data-of {}", newer.backup.name, newer.name)
+        return Suggestion(restore, f"this backup has writes that {lost.winner.name} lacks")
+    purpose = f"keeps the writes of {newer.name} that {lost.winner.name} lacks"
+    return Suggestion(f"zkprov recover --data-of {newer.name}", purpose)

@@ -1,0 +1,88 @@
+"""Says what each member can contribute to an ensemble that has no quorum."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from zkprov.checks.cluster.quorum_state import refusing_members
+from zkprov.checks.cluster.server_reports import expected_elsewhere
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.model.cluster.server import Server
+from zkprov.model.host.disk_facts import is_blank
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
+
+
+class MemberState(StrEnum):
+    """The state of a member while there is no quorum."""
+
+    WAITS = "waits"  # it runs, and has data or an unread disk
+    STARTABLE = "startable"  # it is down, and may be started with its own data
+    EMPTY = "empty"  # it has lost its data; it may be running
+    UNREAD = "unread"  # it does not answer, and its disk was not read
+    UNFIT = "unfit"  # it has data, but hangs, or cannot be started with its files
+
+
+def lacks_quorum(topology: Topology) -> bool:
+    """Whether the members are known, and none of them serves. Members that refuse zkprov may serve other clients."""
+    none_serves = topology.live is not None and not any(facts.serving for facts in topology.members)
+    return none_serves and not refusing_members(topology)
+
+
+def member_states(topology: Topology) -> dict[int, MemberState]:
+    """Id → the state of each member of the live configuration."""
+    return {server.id: _part_of(server, topology.member(server.id)) for server in topology.live_servers}
+
+
+def _part_of(server: Server, facts: ServerFacts | None) -> MemberState:
+    if facts is None:
+        return MemberState.UNREAD
+    disk = facts.disk.value
+    if facts.disk.outcome is FactOutcome.ABSENT or (disk is not None and is_blank(disk)):
+        return MemberState.EMPTY
+    if facts.up or facts.may_vote_unseen:
+        return MemberState.WAITS
+    if disk is None:
+        return MemberState.UNREAD
+    if not _is_stopped(facts) or why_not_start(disk, server):
+        return MemberState.UNFIT
+    return MemberState.STARTABLE
+
+
+def _is_stopped(facts: ServerFacts) -> bool:
+    """Whether the member is down, and its host is where the configuration has it.
+
+    A process whose port is closed counts as down: systemd starts a failing server again and again.
+    """
+    runs = facts.disk.value.active if facts.disk.value else None
+    is_down = runs is False or facts.is_port_closed
+    return is_down and not expected_elsewhere(facts)
+
+
+def ids_with(parts: dict[int, MemberState], *wanted: MemberState) -> frozenset[int]:
+    return frozenset(server_id for server_id, part in parts.items() if part in wanted)
+
+
+def doubts_about_data(topology: Topology) -> dict[int, str]:
+    """Id → why a voter that runs, or can be started, may lack writes that it has acknowledged."""
+    doubts = {}
+    for server_id in sorted(
+        ids_with(member_states(topology), MemberState.WAITS, MemberState.STARTABLE) & topology.live_voters
+    ):
+        facts = topology.member(server_id)
+        disk = facts.disk.value if facts else None
+        if facts and facts.may_vote_unseen:
+            doubts[server_id] = "zkprov cannot reach it, but it may be running without its data"
+        elif disk is None:
+            doubts[server_id] = "it runs, but its disk was not read; it may be empty"
+        elif disk.wiped:
+            doubts[server_id] = "its dataDir or dataLogDir was wiped, or is not mounted"
+        elif disk.history.doubt:
+            doubts[server_id] = disk.history.doubt
+    return doubts
+
+
+def not_serving(topology: Topology) -> frozenset[int]:
+    """The ids of the members that do not serve. They must not keep another member from being started."""
+    ids = topology.live.ids if topology.live else frozenset()
+    return ids - {topology.member_id(facts) for facts in topology.members if facts.serving}

@@ -14,13 +14,14 @@ from collections.abc import Iterator, Mapping, Set
 from pathlib import Path
 from typing import NamedTuple
 
-START = frozenset({"start_blocker", "prepare_start"})
+START = frozenset({"start_member"})
+"""A start has no guard that could come first. That function asks the rule itself, and any other start needs an exemption."""
 STOP = frozenset({"quorum_allows_stop", "prepare_stop", "check_may_stop"})
 RECONFIG = frozenset({"check_one_quorum", "prove_step", "prove_move", "transfer_proofs"})
 VOTE = frozenset({"promotion_blocker"})
 REMOVAL = frozenset({"why_vote_must_stay"})
 GUARDS = {
-    **dict.fromkeys(("service.start", "service.start_as_before", "start_with_members"), (START,)),
+    **dict.fromkeys(("service.start", "service.start_as_before"), (START,)),
     **dict.fromkeys(("service.stop", "service.stop_observer", "service.restart", "service.recreate"), (STOP,)),
     "service.start_with": (STOP,),
     "new_server.configure_and_start": (RECONFIG,),
@@ -38,9 +39,8 @@ OWN_GUARDS = {
 EXEMPT = {
     ("engine/clean_up.py:_clean_host", STOP): "its server is no member",
     ("engine/resume/second_voter.py:start_second_voter", STOP): "no member serves",
-    ("engine/resume/second_voter.py:start_second_voter", START): "a quorum of two voters has the writes of both",
-    ("engine/run/member_start.py:start_with_members", START): "each call of it counts as the act",
     ("engine/run/leader_watch.py:_carry_out", STOP): "no member serves",
+    ("engine/run/member_start.py:start_member", START): "it has asked `start_blocker`",
     ("engine/steps/reconfiguration.py:send_reconfig", RECONFIG): "each call of it counts as the act",
     ("engine/steps/reconfiguration.py:send_reconfig", VOTE): "each call of it counts as the act",
     ("engine/steps/reconfiguration.py:send_removal", REMOVAL): "each call of it counts as the act",
@@ -49,14 +49,17 @@ EXEMPT = {
     ("operations/add_node/steps.py:_clear_earlier_attempt", STOP): "its server is no member",
     ("operations/add_node/undo.py:_clear_host", STOP): "its server is no member",
     ("operations/add_node/undo.py:_request_removal", REMOVAL): "its server has no vote",
+    ("operations/adopt/conversion/steps.py:_restart_as_member", START): "its server is the only one",
+    ("operations/adopt/conversion/steps.py:roll_back", START): "its server is the only one",
+    ("operations/adopt/repair/steps.py:_start", START): "it starts a quorum at once, with the newest data",
     ("operations/bootstrap/run.py:_install", STOP): "there is no ensemble yet",
+    ("operations/rebuild/first_server.py:start_first", START): "its server begins a new ensemble",
     ("operations/remove_node/clients.py:_put_in", RECONFIG): "it restores a configuration, and changes no vote",
     ("operations/remove_node/clients.py:_put_in", VOTE): "its server is an observer",
     ("operations/remove_node/steps.py:_reconfigure", VOTE): "it takes a vote away",
     ("operations/remove_node/steps.py:_stop_for_good", STOP): "its server is no member any more",
     ("operations/replace_node/empty_start.py:explaining_barrier", STOP): "its server has no data",
     ("operations/replace_node/new_disk_steps.py:_configure_and_start", STOP): "its server has not joined",
-    ("operations/replace_node/refill_steps.py:_start", START): "its server has no data, and cannot vote",
     ("operations/replace_node/refill_steps.py:_stop_failing_server", STOP): "its server does not serve",
     ("operations/restart/handover.py:_give_vote_back", VOTE): "it returns the vote that the step took",
     ("operations/restart/handover.py:_take_vote", VOTE): "it takes a vote away",
@@ -95,8 +98,9 @@ class Package:
             for line, text in function.uses:
                 for guard in GUARDS.get(".".join(text.split(".")[-2:]), ()):
                     names = guard | own
-                    if not self._is_guarded(function, line, names, frozenset()):
-                        message = f"{function.file}:{line}: {text} needs one of {', '.join(sorted(names))} first"
+                    if guard is START or not self._is_guarded(function, line, names, frozenset()):
+                        needs = "start_member instead" if guard is START else f"one of {', '.join(sorted(names))} first"
+                        message = f"{function.file}:{line}: {text} needs {needs}"
                         yield Unguarded(f"{function.file}:{function.name}", guard, message)
 
     def _is_guarded(self, function: Function, line: int, guards: Set[str], seen: frozenset[Function]) -> bool:

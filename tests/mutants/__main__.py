@@ -29,6 +29,12 @@ CORE = (
     "zkprov/engine/run/ending.py",
     "zkprov/checks/cluster/newcomers.py",
     *(str(file.relative_to(ROOT)) for file in sorted(ROOT.glob("zkprov/proof/[a-z]*.py"))),
+    *(str(file.relative_to(ROOT)) for file in sorted(ROOT.glob("zkprov/checks/copies/[a-z]*.py"))),
+    "zkprov/checks/start/rule.py",
+    "zkprov/checks/start/first_quorum.py",
+    "zkprov/checks/start/own_files.py",
+    "zkprov/checks/start/member_states.py",
+    "zkprov/engine/run/member_start.py",
 )
 KNOWN_EFFORT_S = 600.0
 

@@ -106,3 +106,11 @@ def test_unacknowledged_writes_of_a_crashed_leader_do_not_keep_a_run_from_the_re
     scene = scene_with()
     scene.play("restart --reboot", f"at after stop zk2: {LEADER_CRASHES_AHEAD}")
     assert scene["zk2"].server.serves
+
+
+def test_a_start_by_the_operator_asks_again_after_its_hook() -> None:
+    scene = scene_with("before-start")
+    scene.play("crash zk2", "wait 3s", "crash zk1, zk3", "start zk3", "wait 15s")
+    scene.play("restart --only zk2", "at after hook before-start zk2: crash zk3; restore zk1; wait 15s")
+    assert scene["zk2"].server is None
+    assert "newer data is on zk3" in scene.last.render()

@@ -12,6 +12,7 @@ GUARDED_CALLER = "def step():\n    ask()\n    act()\ndef ask():\n    quorum_allo
     ("source", "is_guarded"),
     [
         (ACT, False),
+        ("def act():\n    start_blocker()\n    start_member()\n    host.service.start()\n", False),
         ("def act():\n    host.new_server.configure_and_start()\n", False),
         ("def act():\n    check_one_quorum()\n    send_reconfig()\n", False),
         ("def act():\n    check_one_quorum()\n    promotion_blocker()\n    send_reconfig()\n", True),

@@ -16,7 +16,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.all_copies import Copies
 from zkprov.checks.copies.copy import Copy, CopyKind
 from zkprov.checks.copies.writes import Difference, Surplus, Writes, files_of, jump_after, surplus, writes_in_survey
-from zkprov.model.host.disk_facts import History
+from zkprov.model.host.disk_facts import Extent, History
 from zkprov.model.survey.facts import ServerFacts
 
 
@@ -34,7 +34,7 @@ class LostByElection(NamedTuple):
     ahead: list[Copy]
 
     def would_win(self, copy: Copy) -> bool:
-        return copy.kind is CopyKind.VOTER and _vote_of(copy) > _vote_of(self.winner)
+        return copy.kind is CopyKind.VOTER and _extent_of(copy) > _extent_of(self.winner)
 
 
 def dropped_under_leader(topology: Topology, stopped: ServerFacts) -> DroppedWrites | None:
@@ -113,7 +113,7 @@ def lost_by_election(copies: Copies, electors: Set[int]) -> LostByElection | Non
     voters = [copy for copy in copies.of_kind(CopyKind.VOTER) if copy.line.id in electors]
     if not voters or not all(copy.writes and copy.writes.is_exact for copy in voters):
         return None
-    winner = _with_jumps(copies, max(voters, key=_vote_of))
+    winner = _with_jumps(copies, max(voters, key=_extent_of))
     ahead = [copy for copy in copies.ahead_of(winner) if _loses_committed(copy, winner)]
     return LostByElection(winner, ahead) if ahead else None
 
@@ -127,10 +127,9 @@ def _with_jumps(copies: Copies, winner: Copy) -> Copy:
     return replace(winner, writes=replace(winner.writes, jumps=(*winner.writes.jumps, *jumps)))
 
 
-def _vote_of(voter: Copy) -> tuple[int, int]:
-    """An election compares the epoch first, and then the zxid."""
-    epoch = voter.disk.history.current if voter.disk else None
-    return epoch or 0, voter.zxid
+def _extent_of(voter: Copy) -> Extent:
+    epoch = voter.disk.history.extent.epoch if voter.disk else 0
+    return Extent(epoch, voter.zxid)
 
 
 def _loses_committed(copy: Copy, winner: Copy) -> bool:

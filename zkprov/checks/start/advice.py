@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 from functools import partial
 
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, overwritten
@@ -10,11 +10,10 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.cluster.unread_hosts import silent_outsiders, suggest_reaching
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.copy import newest_on
-from zkprov.checks.copies.dropped import LostByElection, lost_by_election
-from zkprov.checks.copies.writes import writes_in_survey
 from zkprov.checks.gates.rivals import FROM_NEWEST_DISK, has_quorum_of_old_disks
 from zkprov.checks.gates.start_obstacles import NEXT_START
-from zkprov.checks.start.commands import OLDER_DATA, accepting_start, start_command, suggest_keeping
+from zkprov.checks.start.commands import accepting_start, start_command
+from zkprov.checks.start.first_quorum import FirstQuorum, Occasion, data_blocker
 from zkprov.checks.start.member_states import MemberState, doubts_about_data, ids_with, lacks_quorum, member_states
 from zkprov.checks.start.silent_quorum import (
     REPAIR_DESPITE_SILENCE,
@@ -27,57 +26,6 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 
 IF_DESTROYED = Suggestion("zkprov recover", "only if their disks are destroyed; recent writes can be lost")
-
-
-def reach_of(topology: Topology, ids: Iterable[int]) -> tuple[int, int]:
-    """The epoch and the zxid of the newest data among these members, as an election compares them."""
-    disks = filter(None, (topology.survey.disk(topology.name_of(server_id)) for server_id in ids))
-    return max(((disk.history.current or 0, disk.history.end or 0) for disk in disks), default=(0, 0))
-
-
-def wins_only_by_epoch(reach: tuple[int, int], other: tuple[int, int]) -> bool:
-    """Whether it has a later epoch than `other`, but fewer transactions."""
-    epoch, zxid = reach
-    other_epoch, other_zxid = other
-    return epoch > other_epoch and zxid < other_zxid
-
-
-def newer_than(
-    best: tuple[int, int], reaches: Mapping[int, tuple[int, int]], doubtful: Collection[int]
-) -> frozenset[int]:
-    """The ids whose data is newer than `best`. On a `doubtful` disk, a later epoch alone proves nothing."""
-    ahead = frozenset(server_id for server_id, reach in reaches.items() if reach > best)
-    by_epoch = {server_id for server_id in ahead if wins_only_by_epoch(reaches[server_id], best)}
-    return ahead - by_epoch.intersection(doubtful)
-
-
-def damaged_winners(topology: Topology, intact: Collection[int]) -> frozenset[int]:
-    """The running voters with damaged data that could win an election against `intact`. A gap does not lower a zxid."""
-    running = (facts for facts in topology.members if facts.up)
-    damaged = {topology.member_id(f) for f in running if f.disk.value and f.disk.value.history.is_damaged}
-    return frozenset(number for number in damaged if reach_of(topology, [number]) >= reach_of(topology, intact))
-
-
-def ways_despite_doubts(topology: Topology, wanted: Iterable[int], accepted: Collection[str] = ()) -> Suggestions:
-    """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
-    doubtful = topology.names_of(doubts_about_data(topology))
-    suggestions = [manual_step(f"make all data of {doubtful} readable; mount a disk that is missing")]
-    if away := ids_with(member_states(topology), MemberState.UNREAD, MemberState.UNFIT) & topology.live_voters:
-        suggestions.append(manual_step(f"or bring {topology.names_of(away)} back, with the disks that they had"))
-    accepting = accepting_start(topology, wanted, [*accepted, OLDER_DATA])
-    return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
-
-
-def ways_to_keep_newer(
-    topology: Topology, lost: LostByElection, wanted: Collection[int], accepted: Collection[str] = ()
-) -> Suggestions:
-    """What to do if the voters would elect a leader that lacks committed writes."""
-    # the newer disks stay down, so that `heal` can save them
-    older = set(wanted) - {copy.line.id for copy in lost.ahead if copy.is_member}
-    running = ids_with(member_states(topology), MemberState.WAITS)
-    is_enough = bool(older) and topology.live is not None and topology.live.quorums.contains_quorum(older | running)
-    accepting = accepting_start(topology, older if is_enough else wanted, [*accepted, OLDER_DATA])
-    return suggest_keeping(lost), Suggestion(accepting, "instead, to serve without those writes")
 
 
 def ways_despite_silence(
@@ -177,22 +125,16 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
     startable = ids_with(parts, MemberState.STARTABLE)
     doubtful = frozenset(doubts_about_data(topology))
     ready = ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)
-    if not live.quorums.contains_quorum(ready - doubtful):
-        return ways_despite_doubts(topology, startable) if startable else ()
-
-    intact = startable - doubtful
-    if not intact:
+    wanted = startable - doubtful if live.quorums.contains_quorum(ready - doubtful) else startable
+    if not wanted:
         return ()
-    if lost := lost_by_election(copies_of(topology), ready | ids_with(parts, MemberState.UNFIT)):
-        return ways_to_keep_newer(topology, lost, intact)
-    stay_down = live.voters - intact - ids_with(parts, MemberState.WAITS, MemberState.EMPTY)
-    if newer := known_as_newer(topology, stay_down, electors=(ready - doubtful) & live.voters):
-        return _bring_back_newer(topology, newer, intact)
+    if blocker := data_blocker(FirstQuorum(topology, live, wanted, Occasion.ADVICE, parts)):
+        return blocker.next
     if silent := [facts.name for facts in topology.members if facts.is_disk_unanswered]:
-        accepting = f"{start_command(topology, intact)} --accept {NEXT_START}"
+        accepting = f"{start_command(topology, wanted)} --accept {NEXT_START}"
         return *suggest_reaching(silent), Suggestion(accepting, "instead, if the configuration there is unchanged")
-    purpose = "starts it with its data" if len(intact) == 1 else "starts them with their data"
-    return (Suggestion(start_command(topology, intact), purpose),)
+    purpose = "starts it with its data" if len(wanted) == 1 else "starts them with their data"
+    return (Suggestion(start_command(topology, wanted), purpose),)
 
 
 def _ways_with_old_disks(topology: Topology, live: Members) -> Suggestions:
@@ -201,24 +143,6 @@ def _ways_with_old_disks(topology: Topology, live: Members) -> Suggestions:
     if not live.version:
         suggestions += step_then("write the correct server lines into every zoo.cfg", "zkprov status")
     return *suggestions, FROM_NEWEST_DISK
-
-
-def known_as_newer(topology: Topology, ids: Collection[int], electors: Collection[int]) -> frozenset[int]:
-    """Empty if the log of an elector was not read to its end. The start itself reads all logs."""
-    writes = map(writes_in_survey, filter(None, map(topology.member, electors)))
-    if not all(one is not None and one.is_exact for one in writes):
-        return frozenset()
-    reaches = {server_id: reach_of(topology, [server_id]) for server_id in ids}
-    return newer_than(reach_of(topology, electors), reaches, doubts_about_data(topology))
-
-
-def _bring_back_newer(topology: Topology, newer: Collection[int], others: Collection[int]) -> Suggestions:
-    """For voters that have the newest data, but hang or cannot start."""
-    names = topology.names_of(newer)
-    return (
-        *step_then(f"the newest data is on {names}: correct its fault; if it hangs, stop it", "zkprov status"),
-        Suggestion(accepting_start(topology, others, [OLDER_DATA]), f"instead; what only {names} has is then lost"),
-    )
 
 
 def _bring_back_unread(topology: Topology, parts: dict[int, MemberState]) -> Suggestions:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Set
 from enum import StrEnum
 
 from zkprov.checks.cluster.quorum_state import refusing_members
@@ -63,23 +64,23 @@ def ids_with(parts: dict[int, MemberState], *wanted: MemberState) -> frozenset[i
     return frozenset(server_id for server_id, part in parts.items() if part in wanted)
 
 
-def doubts_about_data(topology: Topology) -> dict[int, str]:
-    """Id → why a voter that runs, or can be started, may lack writes that it has acknowledged."""
-    doubts = {}
-    for server_id in sorted(
-        ids_with(member_states(topology), MemberState.WAITS, MemberState.STARTABLE) & topology.live_voters
-    ):
-        facts = topology.member(server_id)
-        disk = facts.disk.value if facts else None
-        if facts and facts.may_vote_unseen:
-            doubts[server_id] = "zkprov cannot reach it, but it may be running without its data"
-        elif disk is None:
-            doubts[server_id] = "it runs, but its disk was not read; it may be empty"
-        elif disk.wiped:
-            doubts[server_id] = "its dataDir or dataLogDir was wiped, or is not mounted"
-        elif disk.history.doubt:
-            doubts[server_id] = disk.history.doubt
-    return doubts
+def doubts_about_data(topology: Topology, also: Set[int] = frozenset()) -> dict[int, str]:
+    """Id → `doubt_about_data`, for the voters that run or can be started, and for the voters in `also`."""
+    ids = ids_with(member_states(topology), MemberState.WAITS, MemberState.STARTABLE) | also
+    doubts = {number: doubt_about_data(topology.member(number)) for number in sorted(ids & topology.live_voters)}
+    return {number: doubt for number, doubt in doubts.items() if doubt}
+
+
+def doubt_about_data(facts: ServerFacts | None) -> str:
+    """Why a member may lack writes that it has acknowledged; empty if nothing shows that."""
+    disk = facts.disk.value if facts else None
+    if facts and facts.may_vote_unseen:
+        return "zkprov cannot reach it, but it may be running without its data"
+    if disk is None:
+        return "it runs, but its disk was not read; it may be empty"
+    if disk.wiped:
+        return "its dataDir or dataLogDir was wiped, or is not mounted"
+    return disk.history.doubt
 
 
 def not_serving(topology: Topology) -> frozenset[int]:

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.second_voter import awaited_vote, is_second_vote
+from zkprov.checks.start.rule import Start
 from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.resume.stopped_server import member_serves
 from zkprov.engine.run.active_run import PlanRun
-from zkprov.engine.run.member_start import start_with_members
+from zkprov.engine.run.member_start import start_member
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError
@@ -51,7 +52,8 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     host.service.stop(STOP_S)
     if not vote.is_written:
         host.files.rewrite_dynamic_file(vote.path, vote.text, run.holder)
-    start_with_members(ensemble, host, run.plan.server(step.server), step.after)
+    # a quorum of two voters has the writes of both
+    start_member(ensemble, host, Start(step.host, run.plan.server(step.server), step.after), is_data_safe=lambda: True)
 
     served = run.survey_until(member_serves)
     if served is None:

@@ -6,14 +6,18 @@ show which one that is, because every host has had one since a release was insta
 
 from __future__ import annotations
 
+from functools import partial
+
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.missing_leader import suggest_for_quorum
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.checks.start.rule import Start
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.logged_causes import logged_causes
-from zkprov.engine.run.member_start import prepare_start
+from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_files import blocker_of_former_files
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
@@ -148,15 +152,28 @@ class _Starter:
 
     def _start(self, member: Restarted, host: Host) -> None:
         run = self._run
-        blocker = blocker_of_former_files(run, member.host) if self._step.files else None
-        survey = run.ensemble.survey(clients=False)  # its files may have been put back since the last one
-        blocker = blocker or prepare_start(run.ensemble, host, member.server, self._step.before, survey)
-        if blocker:
-            self.notes.append(f"{member.host} is not started: {blocker}")
-            if member.server.id == self._step.server:
-                self.corrections = blocker.next
+        if self._step.files and (blocker := blocker_of_former_files(run, member.host)):
+            self._leave_down(member, blocker)
             return
+        survey = run.ensemble.survey(clients=False)  # its files may have been put back since the last one
+        start = Start(member.host, member.server, self._step.before)
+        prepare = partial(self._prepare, member, host, survey)
+        try:
+            start_member(run.ensemble, host, start, survey=survey, prepare=prepare, as_before=True)
+        except StartBlocked as blocked:
+            self._leave_down(member, blocked.blocker)
+            return
+        self.has_started = True
+        self.running.append(member.host)
+        self.notes.append(f"{member.host} was started")
 
+    def _leave_down(self, member: Restarted, blocker: Blocker) -> None:
+        self.notes.append(f"{member.host} is not started: {blocker.line}")
+        if member.server.id == self._step.server:
+            self.corrections = blocker.next
+
+    def _prepare(self, member: Restarted, host: Host, survey: Survey) -> None:
+        run = self._run
         if member.server.id == self._step.server:
             why = f"this run stopped {member.host}"
         else:
@@ -164,12 +181,7 @@ class _Starter:
         run.events.emit(Fixing(what=f"no member serves; {why}: start {member.host}"))
         planned_release = releases_before(run.plan, self._step.number).get(member.server.id, "")
         report_other_release(run, member.host, planned_release)
-
         repair_interrupted_sync(run, host, survey)
-        host.service.start_as_before()
-        self.has_started = True
-        self.running.append(member.host)
-        self.notes.append(f"{member.host} was started")
 
 
 def _announce_wait(run: PlanRun) -> None:

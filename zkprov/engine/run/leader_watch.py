@@ -14,16 +14,18 @@ import math
 import threading
 from collections.abc import Iterator, Set
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from zkprov.checks.changes.missing_leader import Rescue, Stall, change_of_leader_s, choose_rescue
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import prepare_start, start_at_once
+from zkprov.engine.run.member_start import StartBlocked, start_at_once, start_member
 from zkprov.ensemble.surveys.readiness import judge_starts
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, ZkprovError
@@ -202,12 +204,14 @@ class LeaderWatch:
         line = topology.member_on(host.host)
         if line is None or topology.live is None:
             return []
-        if blocker := prepare_start(self._run.ensemble, host, line, topology.live, topology.survey):
-            note = f"{name} stays down: {blocker}"
+        start = Start(name, line, topology.live)
+        announce = partial(self._run.events.try_emit, Fixing(what=f"this run stopped {name}: start it"))
+        try:
+            start_member(self._run.ensemble, host, start, survey=topology.survey, prepare=announce)
+        except StartBlocked as blocked:
+            note = f"{name} stays down: {blocked.blocker.line}"
             self._run.events.try_emit(Fixing(what=note))
             return [note]
-        self._run.events.try_emit(Fixing(what=f"this run stopped {name}: start it"))
-        host.service.start()
         return [f"zkprov started {name} again"]
 
     def _other_serves(self, watched: _Watched) -> bool:
@@ -291,7 +295,7 @@ class LeaderWatch:
         live = topology.live or run.whole_plan.base
         for server in (server for server in live.servers if server.id in rescue.start):
             with _noting_errors(names[server.id], watched.notes):
-                start_at_once(run.ensemble, hosts[server.id], server, live)
+                start_at_once(run.ensemble, hosts[server.id], Start(names[server.id], server, live))
 
     def _lasted(self, watched: _Watched) -> str:
         return short_duration(round(self._run.clock.monotonic() - watched.served_at))

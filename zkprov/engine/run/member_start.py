@@ -1,69 +1,78 @@
-"""Asks whether a run may start a member that is down."""
+"""Starts a member that is down, if `start_blocker` allows it. `tests/guards.py` forbids any other start."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from zkprov.checks.start.rule import StartBlocker, other_members_blocker, start_blocker
+from zkprov.checks.blocker import Blocker
+from zkprov.checks.start.rule import Start, members_blocker, not_started, start_blocker
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts.host import Host
-from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Server
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
 
 
-def prepare_start(
-    ensemble: Ensemble, host: Host, server: Server, planned: Members, survey: Survey
-) -> StartBlocker | None:
-    """Runs the operator's hook if the server may be started. Returns why it must stay down. See `start_blocker`."""
-    blocker = _blocker_in(survey, ensemble, host, server, planned)
-    if blocker is None and host.service.run_hook_before_start():
-        blocker = _blocker_in(ensemble.survey(clients=False), ensemble, host, server, planned)
-    return blocker
+class StartBlocked(GateFailed):
+    """The server on the host `name` was not started."""
+
+    def __init__(self, name: str, blocker: Blocker) -> None:
+        super().__init__(not_started(name, blocker))
+        self.blocker = blocker
 
 
-def check_may_start(ensemble: Ensemble, host: Host, server: Server, planned: Members) -> None:
-    """Raises `GateFailed` if a fresh survey forbids the start. See `start_blocker`."""
-    if blocker := _blocker_in(ensemble.survey(clients=False), ensemble, host, server, planned):
-        raise GateFailed(blocker.as_gate(host.name))
-
-
-def start_with_members(
-    ensemble: Ensemble, host: Host, server: Server, planned: Members, after_hook: Callable[[], None] = lambda: None
+def start_member(  # noqa: PLR0913 - each keyword is optional, and none skips the rule by default
+    ensemble: Ensemble,
+    host: Host,
+    start: Start,
+    *,
+    survey: Survey | None = None,
+    is_checked: bool = False,
+    is_data_safe: Callable[[], bool] = lambda: False,
+    prepare: Callable[[], object] = lambda: None,
+    as_before: bool = False,
 ) -> None:
-    """Starts a member whose start the gates have allowed. Raises `GateFailed` if its files have become unsafe since then.
+    """Runs the operator's hook, asks the rule, and starts the member. Raises `StartBlocked` if it must stay down.
 
-    `after_hook`: a further check, after the operator's hook
+    `survey`: a fresh one. The rule judges it first, so that no hook runs for a server that must stay down
+    `is_checked`: whether that survey comes from `with_checked_data`
+    `is_data_safe`: asked after the hook. True if the caller knows that the start can lose no write, and must not wait
+        for a survey. Then only the members in the server's files are checked
+    `prepare`: called once the start is allowed
+    `as_before`: see `Service.start_as_before`
     """
-    host.service.run_hook_before_start()
-    after_hook()
-    # the ensemble may be waiting for this server, so it is surveyed only if a quick look leaves a doubt
-    if host.files.may_have_other_voters(planned, server.id):
-        survey = ensemble.survey(clients=False)
-        if blocker := other_members_blocker(survey, host.name, server, planned):
-            raise GateFailed(blocker.as_gate(host.name))
-    host.service.start()
+    if survey is not None:
+        _obey(start, start_blocker(survey if is_checked else with_checked_data(ensemble, survey), start))
+    has_hook = host.service.run_hook_before_start()
+    if is_data_safe():
+        if host.files.may_have_other_voters(start.planned, start.server.id):
+            _obey(start, members_blocker(ensemble.survey(clients=False), start))
+    elif survey is None or has_hook:
+        check_may_start(ensemble, start)
 
-
-def start_at_once(ensemble: Ensemble, host: Host, server: Server, planned: Members) -> None:
-    """Starts a member, also in an outage. Raises like `check_may_start`.
-
-    Hooks that are held run only if the server does not start without them.
-    """
-    try:
-        host.service.run_hook_before_start()
-        check_may_start(ensemble, host, server, planned)
+    prepare()
+    if as_before:
+        host.service.start_as_before()
+    else:
         host.service.start()
+
+
+def start_at_once(ensemble: Ensemble, host: Host, start: Start) -> None:
+    """Starts a member in an outage. Hooks that are held run only if the server does not start without them."""
+    try:
+        start_member(ensemble, host, start)
     except NotHealthyError:
         if not host.service.release_hooks():
             raise
-        start_at_once(ensemble, host, server, planned)
+        start_member(ensemble, host, start)
 
 
-def _blocker_in(
-    survey: Survey, ensemble: Ensemble, host: Host, server: Server, planned: Members
-) -> StartBlocker | None:
-    return start_blocker(with_checked_data(ensemble, survey), host.name, server, planned)
+def check_may_start(ensemble: Ensemble, start: Start) -> None:
+    """Takes a survey, and raises `StartBlocked` if the rule forbids the start."""
+    _obey(start, start_blocker(with_checked_data(ensemble, ensemble.survey(clients=False)), start))
+
+
+def _obey(start: Start, blocker: Blocker | None) -> None:
+    if blocker is not None:
+        raise StartBlocked(start.name, blocker)

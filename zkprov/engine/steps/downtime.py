@@ -9,11 +9,12 @@ from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.time_limits import patience_s
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import Evidence, failed_gate
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import check_may_start, start_at_once
+from zkprov.engine.run.member_start import start_at_once
 from zkprov.hosts.host import Host
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, manual_step
@@ -70,17 +71,15 @@ class Downtime:
         run = self._run
         name = self._step.host
         run.events.try_emit(Acting(what=f"{name}: start, because the others do not serve"))
-        start_at_once(run.ensemble, self._host, run.plan.server(self._step.server), self._live)
+        start_at_once(run.ensemble, self._host, Start(name, run.plan.server(self._step.server), self._live))
         limit = short_duration(round(self._limit_s))
         summary = f"{', '.join(self._others)} did not serve within {limit} after the stop of {name}"
         skipped = Evidence(name, f"started again at once, without {', '.join(self._waiting)}")
         raise GateFailed(failed_gate(Gate.QUORUM, summary, evidence=[skipped], remedy=(STATUS, CHECK_ELECTIONS)))
 
-    def check_after_hooks(self) -> None:
-        """Call it just before the start. Raises `GateFailed` if the others have failed during a hook, and the start is unsafe."""
-        run = self._run
-        if self._waiting and not self._others_serve():
-            check_may_start(run.ensemble, self._host, run.plan.server(self._step.server), self._live)
+    def is_data_safe(self) -> bool:
+        """Whether the survey before the stop still holds for the start: no hook has taken time, or the others serve."""
+        return not self._waiting or self._others_serve()
 
     def _others_serve(self) -> bool:
         """Only a survey finds a member outside the inventory, or a leader that accepts no clients."""

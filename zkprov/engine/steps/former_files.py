@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gates.data_settings import DATA_LOSS
-from zkprov.checks.start.rule import StartBlocker, missing_setting
+from zkprov.checks.start.own_files import missing_setting
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.model.host.start_facts import UNCHANGED
 
 
-def blocker_of_former_files(run: PlanRun, name: str) -> StartBlocker | None:
+def blocker_of_former_files(run: PlanRun, name: str) -> Blocker | None:
     """For a stopped server whose files were put back. Its data may need a setting that they lack."""
     if DATA_LOSS in run.plan.options.accepted:
         return None

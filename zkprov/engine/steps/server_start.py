@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -68,11 +69,12 @@ class _Judged(NamedTuple):
     survey: Survey | None = None
 
 
-def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float:
-    """Calls `start`, and returns when that began, by the monotonic clock. An error also names its cause in the server's log."""
+@contextmanager
+def explaining_start(run: ActiveRun, step: Step) -> Iterator[float]:
+    """Adds the cause in the server's log to an error of the start within `with`. Yields the time, by the monotonic clock."""
     began = run.clock.monotonic()
     try:
-        start()
+        yield began
     except UnreachableError:
         raise
     except NotHealthyError as error:
@@ -87,7 +89,6 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
             if remedy := suggest_for_failure(failure, host, has_quorum=True):
                 error.next = remedy
         raise
-    return began
 
 
 def await_serving(

@@ -7,6 +7,7 @@ on it has no vote yet. The ledger cannot be read meanwhile.
 from __future__ import annotations
 
 from collections.abc import Set
+from functools import partial
 from typing import NamedTuple
 
 from zkprov.checks.cluster.electorate import servers_of
@@ -14,9 +15,10 @@ from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
+from zkprov.checks.start.rule import Start
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, PlanRun
-from zkprov.engine.run.member_start import prepare_start, start_at_once
+from zkprov.engine.run.member_start import StartBlocked, start_at_once, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
@@ -100,10 +102,12 @@ def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
     run.ensure_alone()
     run.events.step = step.number
     host.fence.take(run.holder)
-    if prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey):
+    start = Start(step.host, run.plan.server(step.server), step.before)
+    announce = partial(run.events.emit, Fixing(what=f"this run stopped {step.host}: start it"))
+    try:
+        start_member(run.ensemble, host, start, survey=survey, prepare=announce)
+    except StartBlocked:
         return survey
-    run.events.emit(Fixing(what=f"this run stopped {step.host}: start it"))
-    host.service.start()
     return _await_commits(run)
 
 
@@ -128,7 +132,7 @@ def _restart_joiner(run: PlanRun, step: Step, survey: Survey, pending: PendingRe
     run.events.emit(Fixing(what=what))
     host.service.hold_hooks()
     host.service.stop(STOP_S)
-    start_at_once(run.ensemble, host, run.plan.server(step.server), step.before)
+    start_at_once(run.ensemble, host, Start(step.host, run.plan.server(step.server), step.before))
     return True
 
 

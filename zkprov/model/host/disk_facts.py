@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from enum import StrEnum
+from typing import NamedTuple
 
 import msgspec
 
@@ -56,6 +57,17 @@ ZooKeeper writes a new dynamic configuration and zoo.cfg, one right after the ot
 
 COMMITTED_AFTER_S = 60
 """By how much `History.committed` is older than `last`. `remote/files/history.py` has the same value."""
+
+
+class Extent(NamedTuple):
+    """The epoch and the last zxid on a disk. An election compares them in this order."""
+
+    epoch: int = 0
+    zxid: int = 0
+
+    def wins_only_by_epoch(self, other: Extent) -> bool:
+        """Whether it has a later epoch than `other`, but fewer transactions."""
+        return self.epoch > other.epoch and self.zxid < other.zxid
 
 
 class History(msgspec.Struct, frozen=True):
@@ -111,6 +123,10 @@ class History(msgspec.Struct, frozen=True):
             zxid for zxid in (self.last, self.committed, *self.snapshots[-1:], *self.logs[-1:]) if zxid is not None
         ]
         return max(known, default=None)
+
+    @property
+    def extent(self) -> Extent:
+        return Extent(epoch=self.current or 0, zxid=self.end or 0)
 
 
 class Peer(msgspec.Struct, frozen=True):

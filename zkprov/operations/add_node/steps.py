@@ -34,7 +34,7 @@ from zkprov.engine.steps.reconfiguration import (
     members_changed,
     send_reconfig,
 )
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_follower, start_server
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_follower, explaining_start
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.ensemble.preflight import run_preflight
 from zkprov.ensemble.server_files import render_joiner
@@ -104,7 +104,8 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     files = _render_files(run, step, health)
     install(run, host, step, files, is_installed=host.host == installed_for)
     # from here on, the host's fence stops this attempt if another has taken the run over
-    started_at = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
+    with explaining_start(run, step) as started_at:
+        host.new_server.configure_and_start(dict(files), run.holder)
     follows, survey = await_follower(run, host, step, started_at)
     topology = topology_of(survey)
     gates = (

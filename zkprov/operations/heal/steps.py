@@ -21,13 +21,14 @@ from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
-from zkprov.checks.start.rule import second_quorum_by_start
+from zkprov.checks.start.own_files import second_quorum_by_start
+from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_with_members
+from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.effects import prove_on
@@ -501,8 +502,7 @@ class HealSteps(QuorumlessRun):
                     continue
                 raise NotHealthyError(f"{name} was not started: {why}", place="R5 disk", remedy=STATUS)
             if blocker := second_quorum_by_start(topology_of(survey, self.members), name):
-                summary = f"{name} was not started: {blocker.what}"
-                raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=blocker.rule, remedy=blocker.next))
+                raise StartBlocked(name, blocker._replace(gate=Gate.ONE_QUORUM))
 
             host = self.ensemble.host(name)
             take_fence(self, host, step)
@@ -511,4 +511,5 @@ class HealSteps(QuorumlessRun):
             report_other_release(self, name, self.plan.releases.get(server.id, ""))
             if stop_first:
                 host.service.stop(STOP_S)
-            start_with_members(self.ensemble, host, server, self.members)
+            # the plan has chosen the data that is kept
+            start_member(self.ensemble, host, Start(name, server, self.members), is_data_safe=lambda: True)

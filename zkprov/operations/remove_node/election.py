@@ -11,7 +11,7 @@ If a stop would replace the leader's container, the leader hands over all the sa
 
 from __future__ import annotations
 
-from functools import cached_property
+from functools import cached_property, partial
 from typing import NamedTuple
 
 import msgspec
@@ -23,17 +23,18 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health
 from zkprov.checks.readiness.risks import Risk
+from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import prepare_start
+from zkprov.engine.run.member_start import start_member
 from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.readiness import ReadinessGate, measure_for_steps
 from zkprov.engine.steps.reconfiguration import live_of
-from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.engine.steps.server_start import await_serving, explaining_start
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
@@ -171,11 +172,9 @@ def start_observer(run: ActiveRun, step: Step, health: Health) -> None:
     take_fence(run, host, step)
     since = None
     if not host.service.is_active():
-        if blocker := prepare_start(
-            run.ensemble, host, run.plan.server(step.server), step.after, health.topology.survey
-        ):
-            raise GateFailed(blocker.as_gate(step.host))
-        run.events.emit(Acting(what=f"{step.host}: start"))
-        since = start_server(run, step, host.service.start_as_before)
+        start = Start(step.host, run.plan.server(step.server), step.after)
+        announce = partial(run.events.emit, Acting(what=f"{step.host}: start"))
+        with explaining_start(run, step) as since:
+            start_member(run.ensemble, host, start, survey=health.topology.survey, prepare=announce, as_before=True)
     await_serving(run, host, as_restart(step), since)
     run.gates.wait_until_passed(expect=step.after, needs=run.needs_after_step)

@@ -10,6 +10,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import failed_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import StartBlocked
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError, UnreachableError
@@ -30,7 +31,7 @@ def explaining_barrier(run: ActiveRun, host: Host, step: Step) -> Iterator[None]
     """If the start within `with` fails and zoo.cfg has lost its line, the error says so. The server may write no log."""
     try:
         yield
-    except UnreachableError:
+    except (UnreachableError, StartBlocked):
         raise
     except (GateFailed, NotHealthyError):
         if not needs_barrier(run, step) or not _has_lost_line(run, step.host):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.refill import (
     OLDEST,
     is_static,
@@ -16,7 +17,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.refill import suggest_giving_up_writes, why_leader_may_lack_writes
 from zkprov.checks.gates.start_obstacles import judge_start
 from zkprov.checks.health import Health
-from zkprov.checks.start.rule import StartBlocker, other_members_blocker
+from zkprov.checks.start.rule import Start, members_blocker
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Disk
@@ -26,41 +27,41 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, Survey
 
 
-def refill_blocker(health: Health, live: Members, server: Server, start: Fact[StartFacts]) -> StartBlocker | None:
+def refill_blocker(health: Health, live: Members, server: Server, start: Fact[StartFacts]) -> Blocker | None:
     """The first rule that forbids starting the member empty, with its present configuration. `start`: its next one."""
     topology = health.topology
     name = topology.name_of(server.id)
     disk = topology.survey.disk(name)
     again = _again(name)
     if disk is None or disk.start_config is None or not disk.start_config.members.servers:
-        return StartBlocker(Rule.EMPTY_JOINER, "it has no zoo.cfg with the members", (suggest_setting_up(name), again))
+        return Blocker(Rule.EMPTY_JOINER, "it has no zoo.cfg with the members", next=(suggest_setting_up(name), again))
     if disk.initialize:
         what = "with its `initialize` file it could vote while it is empty"
-        return StartBlocker(Rule.EMPTY_JOINER, what, (manual_step(f"remove that file on {name}"), again))
+        return Blocker(Rule.EMPTY_JOINER, what, next=(manual_step(f"remove that file on {name}"), again))
 
     # myid may have been lost with the data
     with_myid = replace(disk, my_id=server.id) if disk.my_id is None else disk
-    if blocker := other_members_blocker(_with_disk(topology.survey, name, with_myid), name, server, live):
+    if blocker := members_blocker(_with_disk(topology.survey, name, with_myid), Start(name, server, live)):
         return blocker._replace(next=blocker.next or (manual_step(f"correct that on {name}"), again))
     if not live.version and not _has_lines_of(live, disk.start_config.members, server):
         what = f"{disk.start_config.source} has other server lines than the ensemble"
-        return StartBlocker(Rule.LIVE_CONFIG, what, (manual_step(f"give {name} the server lines of the others"), again))
+        return Blocker(Rule.LIVE_CONFIG, what, next=(manual_step(f"give {name} the server lines of the others"), again))
     if why := why_leader_may_lack_writes(topology, live, server, disk):
-        return StartBlocker(Rule.EMPTY_JOINER, why, suggest_giving_up_writes(name))
+        return Blocker(Rule.EMPTY_JOINER, why, next=suggest_giving_up_writes(name))
     return _vote_blocker(topology, server, start)
 
 
-def _vote_blocker(topology: Topology, server: Server, start: Fact[StartFacts]) -> StartBlocker | None:
+def _vote_blocker(topology: Topology, server: Server, start: Fact[StartFacts]) -> Blocker | None:
     name = topology.name_of(server.id)
     verdict = judge_start(topology, name, start).without(StartPart.HISTORY)
     if not verdict.starting and verdict.obstacles:
         # these hide its release
-        return StartBlocker(Rule.ASK_EVERY_SERVER, f"it {verdict.lines[0]}", (*verdict.next, _again(name)))
+        return Blocker(Rule.ASK_EVERY_SERVER, f"it {verdict.lines[0]}", next=(*verdict.next, _again(name)))
     if why := why_may_vote_empty(topology, server, verdict.starting):
         # on an empty disk, a member of a dynamic ensemble gets its release and its files from zkprov
         can_be_installed = not is_static(topology) and min(verdict.expected, default=OLDEST) >= OLDEST
         as_new_disk = (suggest_stopping(name), manual_step("move its folders version-2 aside"), _again(name))
-        return StartBlocker(Rule.EMPTY_JOINER, why, as_new_disk if can_be_installed else suggest_copying(name, server))
+        return Blocker(Rule.EMPTY_JOINER, why, next=as_new_disk if can_be_installed else suggest_copying(name, server))
     return None
 
 

@@ -6,24 +6,29 @@ while it is empty, even if a reboot or an operator starts it. If its start remov
 
 from __future__ import annotations
 
+from functools import partial
+
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.refill import NO_EMPTY_VOTE
 from zkprov.checks.gates.damaged_data import damage_of
 from zkprov.checks.health import Health
-from zkprov.checks.start.rule import StartBlocker, other_members_blocker
+from zkprov.checks.start.first_quorum import Occasion
+from zkprov.checks.start.own_files import empty_vote_blocker
+from zkprov.checks.start.rule import Start
 from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.reconfiguration import live_of
-from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.engine.steps.server_start import await_serving, explaining_start
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.model.host.disk_facts import Disk, is_blank
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.ledger_entries import ASIDE
 from zkprov.operations.replace_node.empty_start import explaining_barrier, needs_barrier
 from zkprov.operations.replace_node.new_disk_steps import check_rules, finish_return
@@ -76,7 +81,7 @@ def _empty_disk(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
         check_start(run, health.topology, start._replace(is_emptied=False), start_facts)
         restart = Suggestion(f"zkprov restart --only {step.host}", "starts it with its present data")
         if not step.begun:
-            _obey(step, StartBlocker(Rule.EMPTY_JOINER, "it has data now, which shows no damage", (restart,)))
+            _obey(step, Blocker(Rule.EMPTY_JOINER, "it has data now, which shows no damage", next=(restart,)))
         return
     check_start(run, health.topology, start, start_facts)
 
@@ -84,7 +89,7 @@ def _empty_disk(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
     run.record_intent(step)  # this write also shows that the others commit without the server
     run.raise_if_interrupted()
     host.files.edit_zoo_cfg(_settings_for(disk), run.holder)
-    _check_cannot_vote(step, run.ensemble.survey([step.host], clients=False).disk(step.host))
+    _obey(step, empty_vote_blocker(run.ensemble.survey([step.host], clients=False).disk(step.host), step.host))
     for folder in host.data.empty(set_aside_label(run), step.server, run.holder, bars_vote=needs_barrier(run, step)):
         run.events.emit(Acting(what=f"{step.host}: its former data was moved to {folder}"))
 
@@ -93,7 +98,7 @@ def _stop_failing_server(run: ActiveRun, host: Host, step: Step, health: Health)
     """systemd may still try to start it."""
     facts = health.topology.survey.by_name(step.host)
     if facts is not None and facts.serving:
-        _obey(step, StartBlocker(Rule.EMPTY_JOINER, "it serves already"))
+        _obey(step, Blocker(Rule.EMPTY_JOINER, "it serves already"))
     check_rules(run, health, step, run.plan.server(step.server))
     host.service.stop(STOP_S)
 
@@ -107,29 +112,15 @@ def _settings_for(disk: Disk) -> dict[str, str]:
 
 
 def _start(run: ActiveRun, host: Host, step: Step) -> None:
-    host.service.run_hook_before_start()
-    survey = run.ensemble.survey(clients=False)
-    _obey(step, other_members_blocker(survey, step.host, run.plan.server(step.server), step.after))
-    disk = survey.disk(step.host)
-    if disk is None or is_blank(disk):
-        _check_cannot_vote(step, disk)
-    run.events.emit(Acting(what=f"{step.host}: start"))
-    with explaining_barrier(run, host, step):
-        start_server(run, step, host.service.start)
+    start = Start(step.host, run.plan.server(step.server), step.after, Occasion.REFILL)
+    announce = partial(run.events.emit, Acting(what=f"{step.host}: start"))
+    with explaining_barrier(run, host, step), explaining_start(run, step):
+        start_member(run.ensemble, host, start, prepare=announce)
 
 
-def _check_cannot_vote(step: Step, disk: Disk | None) -> None:
-    if disk is None:
-        _obey(step, StartBlocker(Rule.ASK_EVERY_SERVER, "its disk was not read"))
-    elif disk.autocreate or disk.initialize:
-        what = f"it could vote without data: its zoo.cfg lacks {NO_EMPTY_VOTE}, or it has an `initialize` file"
-        stop = manual_step(f"stop the program that changes the files of {step.host}")
-        _obey(step, StartBlocker(Rule.EMPTY_JOINER, what, (stop,)))
-
-
-def _obey(step: Step, blocker: StartBlocker | None) -> None:
+def _obey(step: Step, blocker: Blocker | None) -> None:
     if blocker is not None:
-        raise GateFailed(blocker.as_gate(step.host))
+        raise StartBlocked(step.host, blocker)
 
 
 def undo_refill(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:

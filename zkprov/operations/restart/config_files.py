@@ -8,10 +8,11 @@ from collections.abc import Mapping
 from zkprov.checks.changes.effects import files_replaced, why_not_in_force, why_other_heap
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.start.rule import second_quorum_by_start
+from zkprov.checks.start.own_files import second_quorum_by_start
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.member_start import StartBlocked
 from zkprov.engine.steps.effects import prove, prove_on
 from zkprov.ensemble.surveys.host_files import read_capacities, read_installed
 from zkprov.hosts.host import Host
@@ -72,7 +73,7 @@ class RenderedFiles:
         files = checked_files(run, health, step, unit)
         # the new zoo.cfg keeps the members of the present one, which may have changed since the stop
         if blocker := second_quorum_by_start(health.topology, step.host):
-            raise GateFailed(blocker.as_gate(step.host))
+            raise StartBlocked(step.host, blocker)
         host.files.replace(files, run.holder)
 
     def acts_to_write(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> list[Act[None]]:

@@ -17,7 +17,7 @@ from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_stop import prepare_stop
-from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.engine.steps.server_start import await_serving, explaining_start
 from zkprov.ensemble.preflight import next_container
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.suggestion import ABORT, STATUS, inventory_edit
@@ -37,7 +37,8 @@ def create(run: ActiveRun, step: Step) -> str:
         _await_permission(run, step)
         run.events.emit(Acting(what=f"{step.host}: create its container"))
         host.service.enable()
-        started_at = start_server(run, step, lambda: host.service.recreate("", STOP_S))
+        with explaining_start(run, step) as started_at:
+            host.service.recreate("", STOP_S)
     await_serving(run, host, step, started_at)
 
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, also=lambda now: _why_not_joined(now, step))

@@ -29,8 +29,9 @@ from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.needs import UNNEEDED_FOR_START
 from zkprov.checks.security.weakening import ProtectionChange
+from zkprov.checks.start.first_quorum import Occasion
 from zkprov.checks.start.member_states import not_serving
-from zkprov.checks.start.rule import hidden_loss, start_blocker
+from zkprov.checks.start.rule import Start, not_started, start_blocker
 from zkprov.checks.verdict import first_stop
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
@@ -273,9 +274,9 @@ def _refuse_start(roll: RollingRestart) -> Refusal | None:
         return refusal
     topology = draft.health.topology
     for member in roll.members:
-        blocker = start_blocker(topology.survey, member.host, member.server, draft.members)
-        if blocker := blocker or hidden_loss(topology, member.host, draft.options.accepted):
-            return refuse_by_gate(blocker.as_gate(member.host), draft.command)
+        start = Start(member.host, member.server, draft.members, Occasion.COMMAND, draft.options.accepted)
+        if blocker := start_blocker(topology.survey, start):
+            return refuse_by_gate(not_started(member.host, blocker), draft.command)
     return None
 
 

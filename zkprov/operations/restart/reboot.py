@@ -8,19 +8,20 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Sequence
+from functools import partial
 
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.start.rule import StartBlocker
+from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import prepare_start
-from zkprov.engine.steps.server_start import start_server
+from zkprov.engine.run.member_start import StartBlocked, start_member
+from zkprov.engine.steps.server_start import explaining_start
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.machine import this_machine
@@ -146,8 +147,8 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
     run.server_state = f"{step.host} was stopped, and its host was rebooted"
     if others_are_quorum and run.ensemble.hosts.has_hook("after-reboot") and not _any_member_serves(run):
         # if the server needs the hook, it is started after that
-        with contextlib.suppress(NotHealthyError):
-            _try_start(run, host, step)
+        with contextlib.suppress(NotHealthyError, StartBlocked):
+            _start_if_down(run, host, step)
     await_server(run, host, step)
 
 
@@ -206,22 +207,22 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
         return f"it is {seen.state}" if seen.under_way and not host.service.is_active() else ""
 
     _await_boot(run, host, step, why_wait)
-    if blocker := _try_start(run, host, step):
-        summary = f"{step.host} is not started: {blocker.what}"
-        raise GateFailed(failed_gate(Gate.REBOOT, summary, rule=blocker.rule, remedy=blocker.next or STATUS))
+    try:
+        _start_if_down(run, host, step)
+    except StartBlocked as blocked:
+        raise StartBlocked(step.host, blocked.blocker._replace(gate=Gate.REBOOT)) from None
 
 
-def _try_start(run: ActiveRun, host: Host, step: Step) -> StartBlocker | None:
-    """Starts a server that did not start with its host. Returns why it must stay down."""
+def _start_if_down(run: ActiveRun, host: Host, step: Step) -> None:
+    """Starts a server that did not start with its host. Raises `StartBlocked` if it must stay down."""
     if host.service.is_active():
-        return None
+        return
     # a configuration manager often runs at the boot
     survey = run.ensemble.survey(clients=False)
-    if blocker := prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey):
-        return blocker
-    run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))
-    start_server(run, step, host.service.start)
-    return None
+    start = Start(step.host, run.plan.server(step.server), step.before)
+    announce = partial(run.events.emit, Acting(what=f"{step.host}: start, because it did not start with its host"))
+    with explaining_start(run, step):
+        start_member(run.ensemble, host, start, survey=survey, prepare=announce)
 
 
 def _run_hook(run: ActiveRun, when: str, step: Step) -> None:

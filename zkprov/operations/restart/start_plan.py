@@ -7,7 +7,7 @@ follow one at a time: then the first quorum includes the newest data.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterator, Sequence, Set
 
 import msgspec
 
@@ -22,6 +22,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.start.advice import ways_despite_silence, ways_to_quorum, ways_to_repair_zoo_cfg
 from zkprov.checks.start.commands import OLDER_DATA
+from zkprov.checks.start.first_quorum import SHOW_STATUS, FirstQuorum, data_blocker
 from zkprov.checks.start.member_states import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.start.silent_quorum import silent_quorum
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, unknown_gate
@@ -31,7 +32,6 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.proved_steps import make_step
-from zkprov.operations.restart.start_rule import SHOW_STATUS, Extent, MembersStart, refuse_data_loss
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
@@ -43,12 +43,10 @@ from zkprov.plan.step_kinds import StepKind
 class StartRequest(Request, frozen=True):
     """A request to start these members, by their names in the survey.
 
-    `reached`: id → the epoch and the last zxid on its disk, for each member whose data was read
     `every`: the operator named no member, and so asked for a rolling restart
     """
 
     names: tuple[str, ...]
-    reached: Mapping[int, Extent] = {}
     every: bool = False
 
     @property
@@ -82,16 +80,17 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     if gate := gate_against_files(topology, wanted, request.options.accepted):
         return refuse_by_gate(gate, request.command)
 
-    start = MembersStart(topology, live, wanted, request.reached)
-    if refusal := refuse_data_loss(start, request.options.accepted):
-        return refusal
+    start = FirstQuorum(topology, live, wanted)
+    if blocker := data_blocker(start, request.options.accepted):
+        suggestions = blocker.next or (*ways_to_quorum(topology), SHOW_STATUS)
+        return Refusal(blocker.rule, f"{blocker.what}.", blocker.evidence, suggestions)
     order = start.order
     steps = _steps(health, live, order, start.running)
     plan = plan_of(health, live, inventory, request, kind=PlanKind.START, steps=steps)
     servers = [server for server in map(live.get, order) if server is not None]
     started = tuple(Restarted(topology.name_of(server.id), server, up=False) for server in servers)
     notes = tuple(_notes(start))
-    unchecked = tuple(_unchecked(topology, live, request))
+    unchecked = tuple(_unchecked(start))
     return msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
 
 
@@ -201,7 +200,7 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
     return steps
 
 
-def _notes(start: MembersStart) -> Iterator[str]:
+def _notes(start: FirstQuorum) -> Iterator[str]:
     names_of = start.topology.names_of
     yield "there is no quorum; no server is stopped, and the newest data starts first"
     if silent := silent_quorum(start.topology, start.live):
@@ -220,8 +219,10 @@ def _notes(start: MembersStart) -> Iterator[str]:
         yield f"accepted: the writes that only {lost.ahead[0].title} has are lost"
 
 
-def _unchecked(topology: Topology, live: Members, request: StartRequest) -> Iterator[str]:
-    if unread := live.voters - request.reached.keys() - ids_with(member_states(topology), MemberState.EMPTY):
+def _unchecked(start: FirstQuorum) -> Iterator[str]:
+    topology = start.topology
+    with_data = start.live.voters - ids_with(start.states, MemberState.EMPTY)
+    if unread := {server_id for server_id in with_data if start.disk_of(server_id) is None}:
         yield f"whether the data on {topology.names_of(unread)} is newer: it was not read"
     for facts in topology.survey.servers:
         if facts.why_backups_unread:

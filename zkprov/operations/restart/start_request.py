@@ -10,10 +10,8 @@ from zkprov.checks.start.member_states import lacks_quorum
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.checked_data import with_checked_data, with_signs_of_life
 from zkprov.ensemble.surveys.observation import Observation, observe
-from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
-from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 
@@ -46,17 +44,10 @@ def request_start(  # noqa: PLR0913 - the observation, and the fields of the req
     live = health.topology.live
     if live is None or not lacks_quorum(health.topology):
         return None
-    reached = extents_in(health.topology)
-    request = StartRequest(provenance, options, names=tuple(names), reached=reached, every=every)
+    request = StartRequest(provenance, options, names=tuple(names), every=every)
     return plan_start(health, live, ensemble.inventory, request)
 
 
 def _can_elect(topology: Topology) -> bool:
     running = frozenset(topology.member_id(facts) for facts in topology.members if facts.up)
     return topology.live is not None and topology.live.quorums.contains_quorum(running)
-
-
-def extents_in(topology: Topology) -> dict[int, Extent]:
-    """Id → the epoch and the last zxid on its disk, after `with_checked_data`. Members without known data are left out."""
-    disks = {topology.member_id(facts): facts.disk.value for facts in topology.members}
-    return {server_id: Extent.of(disk.history) for server_id, disk in disks.items() if disk and not is_blank(disk)}

@@ -13,11 +13,12 @@ import msgspec
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.start.advice import ways_to_quorum
-from zkprov.checks.start.member_states import MemberState, ids_with, lacks_quorum, member_states
-from zkprov.checks.verdict import Evidence, GateResult, failed_gate
+from zkprov.checks.start.first_quorum import Occasion
+from zkprov.checks.start.member_states import MemberState, ids_with, member_states
+from zkprov.checks.start.rule import Start
+from zkprov.checks.verdict import GateResult
 from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, is_rebuild
 from zkprov.engine.admission.open_run import idle_run_on
 from zkprov.engine.journal.event_kinds import Acting
@@ -27,7 +28,7 @@ from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_with_members
+from zkprov.engine.run.member_start import start_member
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.server_start import StartWatch
@@ -36,12 +37,10 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.restart.start_plan import gate_against_files, gate_against_start
-from zkprov.operations.restart.start_request import extents_in, observe_for_restart, request_start
-from zkprov.operations.restart.start_rule import MembersStart, refuse_data_loss_in_step
+from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import State
@@ -82,8 +81,9 @@ class StartRun(QuorumlessRun):
         topology = self._check_safe(step)
         since = self.clock.monotonic()
         if not host.service.is_active():
-            self.events.emit(Acting(what=f"{step.host}: start"))
-            start_with_members(self.ensemble, host, self.plan.server(step.server), self.plan.base)
+            start = self._start_of(step)
+            announce = partial(self.events.emit, Acting(what=f"{step.host}: start"))
+            start_member(self.ensemble, host, start, survey=topology.survey, is_checked=True, prepare=announce)
         self._await(host, lambda facts: facts.up, since)
 
         unseen = {topology.member_id(facts) for facts in topology.members if facts.may_vote_unseen}
@@ -127,16 +127,12 @@ class StartRun(QuorumlessRun):
         return not is_rebuild(run) and self.journal.get_run(run) is None
 
     def _check_safe(self, step: Step) -> Topology:
-        """A fresh survey. Raises `GateFailed` if it forbids starting the step's server."""
+        """Takes a survey, and raises `GateFailed` if its gates forbid starting the step's server."""
         health = check_health(with_checked_data(self.ensemble, self.ensemble.survey(clients=False)))
         if gate := gate_against_start(health, self.plan.options.accepted, step.host):
             raise GateFailed(gate)
         if gate := self._gate_against_files(health.topology.survey):
             raise GateFailed(gate)
-        if why := why_not_start(health.topology.survey.disk(step.host), self.plan.server(step.server)):
-            raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=STATUS))
-        if lacks_quorum(health.topology):
-            self._check_data(health.topology, step)
         return health.topology
 
     def _gate_against_files(self, survey: Survey) -> GateResult | None:
@@ -144,23 +140,12 @@ class StartRun(QuorumlessRun):
         wanted = [member.server.id for member in self.plan.restarted]
         return gate_against_files(topology, wanted, self.plan.options.accepted)
 
-    def _check_data(self, topology: Topology, step: Step) -> None:
-        """Raises `GateFailed` if the rest of the plan could lose acknowledged writes, as the members are now."""
+    def _start_of(self, step: Step) -> Start:
         plan = self.plan
-        earlier = {other.server for other in plan.steps_before(step.number)}
-        later = {other.server for other in plan.steps_after(step.number)}
-        startable = ids_with(member_states(topology), MemberState.STARTABLE)
-        still_to_start = (later & startable) | {step.server}
-
-        live = topology.live or plan.base
-        extents = extents_in(topology)
-        remaining_start = MembersStart(topology, live, wanted=still_to_start, reached=extents)
-        if refusal := refuse_data_loss_in_step(remaining_start, step.server, earlier, plan.options.accepted):
-            evidence = tuple(Evidence("", line) for line in refusal.evidence)
-            summary = refusal.headline.rstrip(".")
-            raise GateFailed(
-                failed_gate(Gate.DATA, summary, rule=Rule.EMPTY_JOINER, evidence=evidence, remedy=refusal.next)
-            )
+        earlier = frozenset(other.server for other in plan.steps_before(step.number))
+        later = frozenset(other.server for other in plan.steps_after(step.number))
+        server = plan.server(step.server)
+        return Start(step.host, server, plan.base, Occasion.COMMAND, plan.options.accepted, earlier, later)
 
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
         """Raises `GateFailed` if the server exits, cannot succeed, or is not ready in time."""

@@ -20,12 +20,12 @@ from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.needs import Needs
-from zkprov.checks.start.rule import hidden_loss, start_blocker
+from zkprov.checks.start.rule import Start, hidden_loss, start_blocker
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_with_members
+from zkprov.engine.run.member_start import StartBlocked, check_may_start, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.client_moves import move_clients
 from zkprov.engine.steps.downtime import Downtime
@@ -36,7 +36,7 @@ from zkprov.engine.steps.member_stop import check_may_stop
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
-from zkprov.engine.steps.server_start import ExitWatch, await_serving, start_server
+from zkprov.engine.steps.server_start import ExitWatch, await_serving, explaining_start
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.ensemble.ledger.requests import PATIENCE_S
 from zkprov.hosts.acts.files import CheckVoters
@@ -188,9 +188,11 @@ class _Restart:
                 host.service.stop(STOP_S)
                 downtime.release_hooks()
                 host.service.run_hook_before_start()
-                downtime.check_after_hooks()
+                if not downtime.is_data_safe():
+                    check_may_start(run.ensemble, Start(step.host, run.plan.server(step.server), live_of(health)))
             try:
-                start_server(run, step, partial(host.service.recreate, self._instance, STOP_S))
+                with explaining_start(run, step):
+                    host.service.recreate(self._instance, STOP_S)
             except StopPostponed as postponed:
                 run.server_state = ""
                 recreation_steps.report_postponed(run, host, postponed.problem, limit)
@@ -229,7 +231,8 @@ class _Restart:
         elif not changes_host and not host.service.involves_operator():
             run.events.emit(Acting(what=f"{step.host}: stop and start"))
             run.server_state = f"{step.host} was stopped"
-            start_server(run, step, partial(host.service.restart, STOP_S))
+            with explaining_start(run, step):
+                host.service.restart(STOP_S)
             return outage
         elif not self._changes:
             run.events.emit(Acting(what=f"{step.host}: stop"))
@@ -246,9 +249,10 @@ class _Restart:
                 reboot_steps.reboot(run, host, step, others_are_quorum=others_are_quorum)
                 return outage
             run.events.emit(Acting(what=f"{step.host}: start"))
-            server = run.plan.server(step.server)
-            start = partial(start_with_members, run.ensemble, host, server, step.after, downtime.check_after_hooks)
-            self._started_at = start_server(run, step, start)
+            start = Start(step.host, run.plan.server(step.server), step.after)
+            with explaining_start(run, step) as started_at:
+                start_member(run.ensemble, host, start, is_data_safe=downtime.is_data_safe)
+            self._started_at = started_at
 
         if others_are_quorum and (step.files or step.settings):
             # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
@@ -281,7 +285,7 @@ class _Restart:
                 check_may_stop(run, health, step)
             _check_will_start(health, step, run.plan.server(step.server))
             if run.plan.only_starts and (loss := hidden_loss(health.topology, step.host, run.plan.options.accepted)):
-                raise GateFailed(loss.as_gate(step.host))
+                raise StartBlocked(step.host, loss)
             check_start(run, health.topology, start, start_facts)
             self._prepare_host(health)
             self._changes = self._changes_for_one_call(health, hands_over=hands_over)
@@ -371,14 +375,15 @@ class _Restart:
         state_when_stopped = run.server_state if is_stopped else f"{step.host} was stopped"
         run.events.emit(Acting(what=f"{step.host}: {acts_text(step, is_stopped=is_stopped)}"))
         run.server_state = f"{step.host} may be down or restarting{change_text(step)}: see zkprov status"
-        start = partial(self._host.service.start_with, self._changes, stop_s=None if is_stopped else STOP_S)
         try:
-            self._started_at = start_server(run, step, start)
+            with explaining_start(run, step) as started_at:
+                self._host.service.start_with(self._changes, stop_s=None if is_stopped else STOP_S)
         except FailedBeforeStart as failure:
             run.server_state = state_when_stopped
             if isinstance(failure.error, ZooCfgChanged):
                 return False
             raise failure.error from None
+        self._started_at = started_at
         run.server_state = f"{step.host} may be restarting{change_text(step)}: see zkprov status"
         self._note_files_written()
         return True
@@ -552,8 +557,8 @@ def _check_will_start(health: Health, step: Step, meant: Server) -> None:
     if why := why_not_start(disk_at_restart(health.topology, step.host), meant):
         remedy = f"check the disk of {step.host}"
         raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=remedy))
-    if not step.definition and (blocker := start_blocker(health.topology.survey, step.host, meant, step.before)):
-        raise GateFailed(blocker.as_gate(step.host))
+    if not step.definition and (blocker := start_blocker(health.topology.survey, Start(step.host, meant, step.before))):
+        raise StartBlocked(step.host, blocker)
 
 
 def check_proofs(proofs: Iterable[tuple[str, ProofResult]]) -> None:

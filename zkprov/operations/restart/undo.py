@@ -7,19 +7,20 @@ from typing import NamedTuple
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.start.rule import Start
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
-from zkprov.engine.run.member_start import prepare_start
+from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.downtime import Downtime
 from zkprov.engine.steps.former_files import blocker_of_former_files
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
 from zkprov.engine.steps.member_stop import prepare_stop
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
-from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.engine.steps.server_start import await_serving, explaining_start
 from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
@@ -244,18 +245,15 @@ def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey:
 def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abort: bool) -> bool:
     """Returns whether the server was started. A failed start must not keep an operator from ending the run."""
     try:
-        blocker = None
         if step.files:
-            blocker = blocker_of_former_files(run, step.host)
+            if blocker := blocker_of_former_files(run, step.host):
+                raise StartBlocked(step.host, blocker)
             survey = run.ensemble.survey(clients=False)  # the search of its data has taken time
-        blocker = blocker or prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey)
-        if blocker:
-            run.report_not_undone(f"{step.host} stays down: {blocker}")
-            run.server_state = f"{step.host} is down"
-            return False
-        repair_interrupted_sync(run, host, survey)
-        report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
-        start_server(run, step, host.service.start_as_before)
+        _start_as_before(run, host, step, survey)
+    except StartBlocked as blocked:
+        run.report_not_undone(f"{step.host} stays down: {blocked.blocker.line}")
+        run.server_state = f"{step.host} is down"
+        return False
     except NotHealthyError as error:
         if host.service.release_hooks():
             # the server may need the hooks that were left out
@@ -265,6 +263,16 @@ def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abo
         _report_not_undone(run, step, error.problem)
         return False
     return True
+
+
+def _start_as_before(run: ActiveRun, host: Host, step: Step, survey: Survey) -> None:
+    def prepare() -> None:
+        repair_interrupted_sync(run, host, survey)
+        report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
+
+    start = Start(step.host, run.plan.server(step.server), step.before)
+    with explaining_start(run, step):
+        start_member(run.ensemble, host, start, survey=survey, prepare=prepare, as_before=True)
 
 
 def _serves_again(run: ActiveRun, host: Host, step: Step, since: float) -> bool:

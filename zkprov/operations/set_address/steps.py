@@ -11,6 +11,7 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.health import Health
+from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import failed_gate
 from zkprov.engine.abort import ServerState
 from zkprov.engine.composed_handler import ComposedHandler
@@ -175,7 +176,7 @@ def _write_address_and_start(run: ActiveRun, host: Host, step: Step, health: Hea
     host.files.rewrite_dynamic_file(disk.settings[POINTER], lines, run.holder)
     if settings:
         host.files.edit_zoo_cfg(settings, run.holder)
-    start_at_once(run.ensemble, host, run.plan.moved_server(step.server).to, live_of(health))
+    start_at_once(run.ensemble, host, Start(step.host, run.plan.moved_server(step.server).to, live_of(health)))
 
 
 def _settings_with_new_address(disk: Disk, to: Server) -> dict[str, str]:

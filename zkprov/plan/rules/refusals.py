@@ -22,7 +22,8 @@ from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_new, why
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE, StartVerdict
 from zkprov.checks.health import Health
 from zkprov.checks.start.advice import ways_to_quorum
-from zkprov.checks.start.rule import hidden_loss, second_quorum_by_start
+from zkprov.checks.start.own_files import second_quorum_by_start
+from zkprov.checks.start.rule import hidden_loss
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode

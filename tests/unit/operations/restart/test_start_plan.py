@@ -5,11 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, members
 from zkprov.checks.start.advice import ways_to_quorum
 from zkprov.checks.start.commands import OLDER_DATA
-from zkprov.model.host.disk_facts import History
+from zkprov.model.host.disk_facts import History, is_blank
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.registry import traits_of
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
@@ -33,9 +34,19 @@ ONE_WAITS = stopped(healthy(3), 2, 3).looking(1)
 RUNS_EMPTY = stopped(healthy(3), 2).down(3).looking(1).having(1, disk=disk_of(1, LIVE, history=History(0, 0, (0,))))
 
 
+def reaching(made: FakeSurvey, reached: Any) -> FakeSurvey:
+    """Gives each disk that has data this epoch and this last zxid."""
+    for server_id, (epoch, zxid) in reached.items():
+        disk = made.topology.survey.disk(f"zk{server_id}")
+        if disk is not None and not is_blank(disk):
+            history = replace(disk.history, current=epoch, last=zxid)
+            made = made.having(server_id, disk=replace(disk, history=history))
+    return made
+
+
 def planned(made: FakeSurvey, names: str, reached: Any = SAME, **options: Any) -> Plan | Refusal:
-    request = StartRequest(Provenance("4f1c00", 0.0, "you", "1"), Options(**options), tuple(names.split()), reached)
-    health = made.health()
+    request = StartRequest(Provenance("4f1c00", 0.0, "you", "1"), Options(**options), tuple(names.split()))
+    health = reaching(made, reached).health()
     assert health.topology.live is not None
     return plan_start(health, health.topology.live, inventory(), request)
 
@@ -49,7 +60,7 @@ def refused(made: FakeSurvey, names: str, reached: Any = SAME, **options: Any) -
 @pytest.mark.parametrize(
     ("made", "names", "reached", "order"),
     [
-        (ALL_DOWN, "zk1 zk2 zk3", {1: (8, 1), 2: (7, 99), 3: (8, 0)}, ("zk1", "zk3", "zk2")),
+        (ALL_DOWN, "zk1 zk2 zk3", {1: (8, 2), 2: (7, 99), 3: (8, 1)}, ("zk1", "zk3", "zk2")),
         (ONE_WAITS, "zk1 zk2 zk3", SAME, ("zk3", "zk2")),
         (ONE_WAITS, "zk2", SAME, ("zk2",)),
         (ONE_WAITS.having(2, disk=disk_of(2, LIVE, active=True)), "zk2", SAME, ("zk2",)),
@@ -152,7 +163,7 @@ def test_an_epoch_without_its_transactions_must_not_win() -> None:
 
 
 def test_a_rolling_restart_does_not_become_a_start() -> None:
-    request = StartRequest(Provenance("4f1c00", 0.0, "you", "1"), Options(), ("zk1", "zk2", "zk3"), SAME, every=True)
+    request = StartRequest(Provenance("4f1c00", 0.0, "you", "1"), Options(), ("zk1", "zk2", "zk3"), every=True)
     found = plan_start(ONE_WAITS.health(), LIVE, inventory(), request)
     assert isinstance(found, Refusal) and found.exit_code == 4
     assert found.next[0][0] == "zkprov restart --only zk2,zk3"

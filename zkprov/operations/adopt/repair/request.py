@@ -23,6 +23,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
+from zkprov.model.host.disk_facts import Extent
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.ansible_mask import comes_from_mask
 from zkprov.model.suggestion import STATUS
@@ -30,7 +31,6 @@ from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.repair.findings import Digest, Rights, may_have_stranded_writes, right_config
 from zkprov.operations.adopt.repair.plan import RepairRequest, plan_repair
 from zkprov.operations.rebuild.reading import read_beyond_survey
-from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 from zkprov.system.tasks import at_once
@@ -109,7 +109,7 @@ def newest_history(servers: Sequence[ServerFacts]) -> str:
         if facts.disk.value is None:
             raise NotHealthyError(f"its disk cannot be read: {facts.disk}", place=facts.name, remedy=STATUS)
         history = facts.disk.value.history
-        return Extent.of(history), not history.doubt
+        return history.extent, not history.doubt
 
     return max(servers, key=rank).name
 

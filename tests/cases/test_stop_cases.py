@@ -8,6 +8,7 @@ import pytest
 
 from tests.cases.cases import check
 from tests.cases.surveys import survey_of
+from zkprov.checks.blocker import BlockerKind
 from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 
 FILES = sorted((Path(__file__).parent / "stop").glob("*.txt"))
@@ -22,7 +23,11 @@ def answers(lines: tuple[str, ...]) -> str:
             continue
         reasons = quorum_allows_stop(health, [server.name]).reasons
         printed.append(f"{server.name}: {reasons[0] if reasons else 'yes'}")
-        printed += [f"  {reason.evidence[-1]}" for reason in reasons[:1] if reason.evidence and not reason.is_danger]
+        printed += [
+            f"  {reason.evidence[-1]}"
+            for reason in reasons[:1]
+            if reason.evidence and reason.kind is not BlockerKind.DANGER
+        ]
     return "\n".join(printed)
 
 

@@ -319,7 +319,7 @@ def test_a_disk_that_was_late_once_is_read_again(late) -> None:
         ),
         (
             (REMOVE, "before step 1: wipe zk2; wait 10s; wipe zk3; wait 10s"),
-            "without zk1, the newest voters could elect a leader on their own; newcomers: {2,3}",
+            "without zk1, the newest voters could elect a leader on their own: newcomers: {2,3}",
             ("status", "remove-node zk1"),
         ),
         (

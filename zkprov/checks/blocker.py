@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import NamedTuple
 
 from zkprov.checks.gate_names import Gate
@@ -10,8 +11,22 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestions
 
 
+class BlockerKind(Enum):
+    """The blockers that callers treat in their own way."""
+
+    OTHER = auto()
+    LAST_VOTER = auto()
+    """No voter would be left. No override changes that."""
+    DANGER = auto()
+    """The ensemble is unsafe already, whatever is stopped or removed."""
+    UNANSWERED = auto()
+    """A check gave no result."""
+    BUSY = auto()
+    """A run is changing the ensemble."""
+
+
 class Blocker(NamedTuple):
-    """Says why an act is forbidden. A run reports it with `as_gate`.
+    """Says why an act is forbidden. A plan reports it with `refusal_for`, and a run with `as_gate`.
 
     `evidence`: one line for each value, the most important one first
     `next`: what corrects it, unless the general advice for its rule does
@@ -23,6 +38,7 @@ class Blocker(NamedTuple):
     evidence: tuple[str, ...] = ()
     next: Suggestions = ()
     gate: Gate | None = None
+    kind: BlockerKind = BlockerKind.OTHER
 
     def __str__(self) -> str:
         return f"{self.what} ({self.rule})" if self.rule else self.what

@@ -4,10 +4,25 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import Leave, Leaver, Reason
+from zkprov.checks.blocker import BlockerKind
+from zkprov.checks.changes.stop_or_remove import Leave, Leaver
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Completion, Suggestion, parse_suggestion
+from zkprov.model.suggestion import Completion, Suggestion, suggestion_lines
 from zkprov.reports.words import commented, tolerated
+
+
+class Reason(msgspec.Struct, frozen=True):
+    """Why the servers may not be stopped or removed.
+
+    `rule`: such as R4
+    `evidence`: one line for each value
+    `next`: what corrects it, if its rule does not say that
+    """
+
+    rule: Rule
+    what: str
+    evidence: tuple[str, ...] = ()
+    next: tuple[str, ...] = ()
 
 
 class LeaveDocument(msgspec.Struct, frozen=True):
@@ -36,7 +51,7 @@ def leave_document(ensemble: str, act: str, leave: Leave) -> LeaveDocument:
         list_after=leave.list_after,
         spare_before=leave.spare_before,
         spare_after=leave.spare_after,
-        reasons=list(leave.reasons),
+        reasons=[Reason(one.rule, one.what, one.evidence, suggestion_lines(one.next)) for one in leave.reasons],
         notes=list(leave.notes),
     )
 
@@ -56,7 +71,7 @@ def leave_lines(ensemble: str, act: str, leave: Leave, complete: Completion = tu
     for number, reason in enumerate(leave.reasons):
         lines.append(f"and {reason}" if number else f"{ensemble}  NOT OK to {act} {names}: {reason}")
         lines += [f"  {line}" for line in reason.evidence]
-    own = [parse_suggestion(line) for line in leave.reasons[0].next]
+    own = leave.reasons[0].next
     first, *others = (commented(step.line()) for step in complete(own or [_suggestion(act, leave)]))
     return [*lines, *notes, f"next  {first}", *(f"      {line}" for line in others)]
 
@@ -68,7 +83,7 @@ def _suggestion(act: str, leave: Leave) -> Suggestion:  # noqa: PLR0911 - a tabl
     match reason.rule:
         case Rule.NEWCOMERS:
             return Suggestion("zkprov status", "shows how long each server remains a newcomer")
-        case Rule.ONE_QUORUM if not reason.is_danger:
+        case Rule.ONE_QUORUM if reason.kind is not BlockerKind.DANGER:
             return Suggestion("zkprov prove", "shows which servers could elect a second leader")
         case Rule.BROKERS:
             return Suggestion(f"zkprov plan remove-node {' '.join(names)}", "shows which brokers to restart")

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import BusyReason, Leave
+from zkprov.checks.blocker import Blocker, BlockerKind
+from zkprov.checks.changes.stop_or_remove import Leave
 from zkprov.checks.cluster.newcomers import members_ledgers, pause_reason
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
@@ -34,7 +35,7 @@ def with_runs(answer: Leave, topology: Topology, open_run: OpenRun | None, own_r
     return msgspec.structs.replace(answer, reasons=reasons, notes=tuple(notes))
 
 
-def _busy_reason(topology: Topology, open_run: OpenRun | None, own_run: str | None) -> BusyReason | None:
+def _busy_reason(topology: Topology, open_run: OpenRun | None, own_run: str | None) -> Blocker | None:
     # the first run has the lock before the ledger has its first entry, so `ledger_in` would miss it
     for ledger in members_ledgers(topology):
         is_own = bool(own_run) and ledger.locking_run == own_run
@@ -45,7 +46,7 @@ def _busy_reason(topology: Topology, open_run: OpenRun | None, own_run: str | No
     return None if open_run else _rebuild_of_other_machine(topology, own_run)
 
 
-def _rebuild_of_other_machine(topology: Topology, own_run: str | None) -> BusyReason | None:
+def _rebuild_of_other_machine(topology: Topology, own_run: str | None) -> Blocker | None:
     """A rebuild has no lock while it prepares the hosts of a serving ensemble. Only its fences show it."""
     for facts in topology.members:
         run = facts.disk.value.fence if facts.disk.value else ""
@@ -54,10 +55,10 @@ def _rebuild_of_other_machine(topology: Topology, own_run: str | None) -> BusyRe
     return None
 
 
-def _busy_with(run: str, evidence: str) -> BusyReason:
+def _busy_with(run: str, evidence: str) -> Blocker:
     subject = f"run {run}" if run else "another command"
     remedy = Suggestion("zkprov status", "ask again when it shows no active run")
-    return BusyReason(Rule.NONE, f"{subject} is changing the ensemble", (evidence,), (remedy.line(),))
+    return Blocker(Rule.NONE, f"{subject} is changing the ensemble", (evidence,), (remedy,), kind=BlockerKind.BUSY)
 
 
 def _notes(topology: Topology, open_run: OpenRun | None) -> Iterator[str]:

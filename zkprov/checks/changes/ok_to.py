@@ -6,15 +6,8 @@ from collections.abc import Callable, Collection, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import (
-    MOST_EVIDENCE,
-    Leave,
-    Leaver,
-    Reason,
-    UnansweredReason,
-    in_removal_order,
-    why_may_be_up,
-)
+from zkprov.checks.blocker import Blocker, BlockerKind
+from zkprov.checks.changes.stop_or_remove import MOST_EVIDENCE, Leave, Leaver, in_removal_order, why_may_be_up
 from zkprov.checks.cluster.unread_hosts import LEFT_NEWER_DATA, unread_later_members, ways_past_later_members
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
@@ -33,7 +26,6 @@ from zkprov.checks.readiness.risks import (
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome
 
 IGNORED_GATES = frozenset(
@@ -63,7 +55,10 @@ OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
 def complete_stop(
     answer: Leave, health: Health, accepted: Collection[str] = (), covers: Callable[[Risk], bool] = lambda _: True
 ) -> Leave:
-    """`answer`: of `quorum_allows_stop`. `accepted`: the words for `--accept`, which count only if `covers` says so for each risk."""
+    """Adds the gates and the risks to the answer of `quorum_allows_stop`.
+
+    `accepted`: the words for `--accept`, which count only if `covers` says so for each risk
+    """
     stopped = [leaver for leaver in answer.leavers if leaver.is_member and leaver.up]
     readiness = health.readiness or Readiness()
     risks = risks_of_stop(health.topology, readiness, {leaver.id for leaver in stopped if leaver.id is not None})
@@ -160,7 +155,7 @@ def _risks_of_unanswered(health: Health, removed: Set[int] = frozenset()) -> lis
 
 
 def complete_removal(answer: Leave, health: Health) -> Leave:
-    """`answer`: of `ok_to_remove`."""
+    """Adds the gates and the risks to the answer of `ok_to_remove` about the quorum."""
     members = health.topology.live
     if members is None:
         return answer
@@ -194,10 +189,10 @@ def _completed(
     unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN]
 
     reasons = [*answer.reasons, *(_reason_of_gate(gate) for gate in gates if gate.verdict is Verdict.FAIL)]
-    waived: list[Reason] = []
+    waived: list[Blocker] = []
     for risk in measured_first(risks):
-        kind = UnansweredReason if risk.is_unanswered else Reason
-        reason = kind(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], suggestion_lines(risk.next))
+        kind = BlockerKind.UNANSWERED if risk.is_unanswered else BlockerKind.OTHER
+        reason = Blocker(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], risk.next, kind=kind)
         (waived if risk.is_waived(accepted, overrides=()) else reasons).append(reason)
 
     notes = [*answer.notes, *(f"accepted: {reason.what}: {reason.evidence[0]}" for reason in waived)]
@@ -210,6 +205,6 @@ def _completed(
     return msgspec.structs.replace(answer, reasons=tuple(reasons), notes=tuple(notes))
 
 
-def _reason_of_gate(gate: GateResult) -> Reason:
+def _reason_of_gate(gate: GateResult) -> Blocker:
     evidence = tuple(map(str, gate.evidence[:MOST_EVIDENCE])) or (gate.summary,)
-    return Reason(Rule.ASK_EVERY_SERVER, f"check `{gate.gate.label}` failed", evidence, suggestion_lines(gate.next))
+    return Blocker(Rule.ASK_EVERY_SERVER, f"check `{gate.gate.label}` failed", evidence, gate.next)

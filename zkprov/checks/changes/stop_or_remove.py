@@ -9,11 +9,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence, Set
-from enum import Enum, StrEnum, auto
-from typing import ClassVar, NamedTuple
+from enum import StrEnum
+from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker, BlockerKind
 from zkprov.checks.changes.stop_during_change import objections_to_stop
 from zkprov.checks.changes.unknown_server import unknown_server
 from zkprov.checks.cluster.electorate import why_definition_unread
@@ -69,64 +70,6 @@ class Leaver(msgspec.Struct, frozen=True):
         return self.part != MemberPart.NO_MEMBER
 
 
-class ReasonKind(Enum):
-    """The reasons that callers treat in their own way."""
-
-    OTHER = auto()
-    LAST_VOTER = auto()
-    """No voter would be left. No override changes that."""
-    DANGER = auto()
-    """The ensemble is unsafe already, whatever is stopped or removed."""
-    UNANSWERED = auto()
-    """A check gave no result."""
-    BUSY = auto()
-    """A run is changing the ensemble."""
-
-
-class Reason(msgspec.Struct, frozen=True):
-    """Why the servers may not be stopped or removed.
-
-    `rule`: such as R4
-    `evidence`: one line for each value
-    `next`: what corrects it, if its rule does not say that
-    """
-
-    rule: Rule
-    what: str
-    evidence: tuple[str, ...] = ()
-    next: tuple[str, ...] = ()
-
-    # not a field, because documents have every field; each other kind is a subclass
-    kind: ClassVar[ReasonKind] = ReasonKind.OTHER
-
-    def __str__(self) -> str:
-        return f"{self.what} ({self.rule})" if self.rule else self.what
-
-    @property
-    def is_last_voter(self) -> bool:
-        return self.kind is ReasonKind.LAST_VOTER
-
-    @property
-    def is_danger(self) -> bool:
-        return self.kind is ReasonKind.DANGER
-
-
-class LastVoterReason(Reason, frozen=True):
-    kind = ReasonKind.LAST_VOTER
-
-
-class DangerReason(Reason, frozen=True):
-    kind = ReasonKind.DANGER
-
-
-class UnansweredReason(Reason, frozen=True):
-    kind = ReasonKind.UNANSWERED
-
-
-class BusyReason(Reason, frozen=True):
-    kind = ReasonKind.BUSY
-
-
 class Leave(msgspec.Struct, frozen=True):
     """The answer.
 
@@ -139,7 +82,7 @@ class Leave(msgspec.Struct, frozen=True):
     list_after: str
     spare_before: int
     spare_after: int
-    reasons: tuple[Reason, ...] = ()
+    reasons: tuple[Blocker, ...] = ()
     notes: tuple[str, ...] = ()
 
     @property
@@ -150,9 +93,9 @@ class Leave(msgspec.Struct, frozen=True):
     def exit_code(self) -> ExitCode:
         if self.ok:
             return ExitCode.DONE
-        if any(reason.kind is ReasonKind.BUSY for reason in self.reasons):
+        if any(reason.kind is BlockerKind.BUSY for reason in self.reasons):
             return ExitCode.BUSY
-        is_unknown = all(reason.kind is ReasonKind.UNANSWERED for reason in self.reasons)
+        is_unknown = all(reason.kind is BlockerKind.UNANSWERED for reason in self.reasons)
         return ExitCode.NOT_HEALTHY if is_unknown else ExitCode.UNSAFE
 
 
@@ -231,14 +174,14 @@ def quorum_allows_stop(health: Health, names: Sequence[str]) -> Leave:
     )
 
 
-def _reasons_during_change(health: Health, names: Sequence[str]) -> list[Reason]:
+def _reasons_during_change(health: Health, names: Sequence[str]) -> list[Blocker]:
     """Why a change by one server that is half done forbids the stop. Its extra server counts, member or not."""
     change = health.topology.change
     if change is None:
         return []
     stopped = change.ids_of(names)
     objections = objections_to_stop(change, stopped, in_sync_during_change(health), health.newcomers)
-    return [Reason(objection.rule, objection.what, objection.evidence) for objection in objections]
+    return [Blocker(objection.rule, objection.what, objection.evidence) for objection in objections]
 
 
 def _tolerated_during_change(health: Health, names: Sequence[str], by_leader: int) -> int:
@@ -259,24 +202,24 @@ def in_sync_during_change(health: Health) -> frozenset[int]:
     return in_sync if joiner.name in _names_behind(health) else in_sync | {joiner.id}
 
 
-def _reasons_against_new_containers(topology: Topology, leavers: Sequence[Leaver]) -> Iterator[Reason]:
+def _reasons_against_new_containers(topology: Topology, leavers: Sequence[Leaver]) -> Iterator[Blocker]:
     """A server may come back in a new container. It must be known what that starts with, and a restart must lose nothing."""
     for leaver in leavers:
         facts = topology.survey.by_name(leaver.name)
         if facts is not None and (why := why_definition_unread(facts)):
-            yield Reason(Rule.ASK_EVERY_SERVER, f"cannot determine what {leaver.name} would start with", (why,))
+            yield Blocker(Rule.ASK_EVERY_SERVER, f"cannot determine what {leaver.name} would start with", (why,))
         recreation = recreation_of(topology, leaver.name)
         if recreation is None or leaver.id is None or not leaver.is_member:
             continue
         if recreation.config is None:
             what = f"cannot determine what {leaver.name} would start with"
-            yield Reason(Rule.ASK_EVERY_SERVER, what, (why_unknown(recreation), recreation.if_unknown))
+            yield Blocker(Rule.ASK_EVERY_SERVER, what, (why_unknown(recreation), recreation.if_unknown))
         if recreation.why_not_created:
-            yield Reason(Rule.NONE, f"{leaver.name} would not come back now", (recreation.why_not_created,))
+            yield Blocker(Rule.NONE, f"{leaver.name} would not come back now", (recreation.why_not_created,))
         losses = list(losses_in_new_container(topology, leaver.id, recreation))
         if losses and recreation.is_on_restart:
             evidence = (*(loss.what for loss in losses), f"first {losses[0].remedy}")
-            yield Reason(Rule.EMPTY_JOINER, f"{leaver.name} would not come back as it is", evidence)
+            yield Blocker(Rule.EMPTY_JOINER, f"{leaver.name} would not come back as it is", evidence)
 
 
 def _notes_on_stop(topology: Topology, leavers: Sequence[Leaver], staying: Set[int]) -> list[str]:
@@ -312,7 +255,7 @@ def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
     reasons = current_blockers(health)
     gate = dynamic(topology, Purpose.LOOK)
     if gate.verdict is Verdict.FAIL:
-        reasons.append(Reason(Rule.DYNAMIC_CONFIG, gate.summary, _first_evidence(gate)))
+        reasons.append(Blocker(Rule.DYNAMIC_CONFIG, gate.summary, _first_evidence(gate)))
 
     in_sync = voters_in_sync(health)
     remaining = live
@@ -414,7 +357,7 @@ def in_removal_order(leavers: Iterable[Leaver]) -> list[Leaver]:
 
 def removal_margin(  # noqa: PLR0913 - the terms of the rule; planners and runs have them as separate values
     before: Members, after: Members, in_sync: Set[int], server_id: int, *, up: bool, name: str = ""
-) -> Reason | None:
+) -> Blocker | None:
     """R4 for the removal of a vote: None if it holds. `in_sync`: the voters in sync before.
 
     The rest in sync must be a quorum of the shorter configuration, and must still tolerate one
@@ -440,14 +383,14 @@ def removal_margin(  # noqa: PLR0913 - the terms of the rule; planners and runs 
         evidence.append(f"{name} is the last voter of group {seat.group}: first add another voter to that group")
 
     if not keeps_quorum:
-        return Reason(Rule.SPARE_VOTER, f"without {name}, too few voters would be in sync", tuple(evidence))
+        return Blocker(Rule.SPARE_VOTER, f"without {name}, too few voters would be in sync", tuple(evidence))
     failures = "fewer failures" if tolerated_after > 0 else "no failure"
-    return Reason(Rule.SPARE_VOTER, f"without {name}, the ensemble would tolerate {failures}", tuple(evidence))
+    return Blocker(Rule.SPARE_VOTER, f"without {name}, the ensemble would tolerate {failures}", tuple(evidence))
 
 
-def last_voter(name: str) -> Reason:
+def last_voter(name: str) -> Blocker:
     """Why a server cannot be removed if no voter would be left."""
-    return LastVoterReason(Rule.SPARE_VOTER, f"{name} is the last voter")
+    return Blocker(Rule.SPARE_VOTER, f"{name} is the last voter", kind=BlockerKind.LAST_VOTER)
 
 
 def why_vote_must_stay(  # noqa: PLR0913 - the terms of the rule; planners and runs have them as separate values
@@ -460,7 +403,7 @@ def why_vote_must_stay(  # noqa: PLR0913 - the terms of the rule; planners and r
     up: bool,
     overrides: Set[str] = frozenset(),
     name: str = "",
-) -> list[Reason]:
+) -> list[Blocker]:
     """R2 and R4 for the vote that `after` lacks.
 
     With an override of R4, the rest in sync must still be a quorum. `name`: how to name the server.
@@ -476,13 +419,13 @@ def why_vote_must_stay(  # noqa: PLR0913 - the terms of the rule; planners and r
         reasons.append(too_few)
     if new_majority := newcomers_rule(after, newcomers):
         what = f"without {name}, the newest voters could elect a leader on their own"
-        reasons.append(Reason(Rule.NEWCOMERS, what, (str(new_majority),)))
+        reasons.append(Blocker(Rule.NEWCOMERS, what, (str(new_majority),)))
     return reasons
 
 
 def _reasons_against_removal(
     health: Health, before: Members, server: Server, in_sync: Set[int], *, up: bool
-) -> list[Reason]:
+) -> list[Blocker]:
     """R2, R4 and R1 for the removal of one server from `before`."""
     name = health.topology.name_of(server.id)
     after = before.without(server.id)
@@ -497,36 +440,36 @@ def _reasons_against_removal(
         if not proof.safe:
             evidence = proof.witness.lines() if proof.witness else proof.fetch
             what = f"cannot prove that only one quorum is possible when {name} is removed ({stage} the step: {proof.verdict})"
-            return [*reasons, Reason(Rule.ONE_QUORUM, what, tuple(evidence))]
+            return [*reasons, Blocker(Rule.ONE_QUORUM, what, tuple(evidence))]
     return reasons
 
 
-def current_blockers(health: Health) -> list[Reason]:
+def current_blockers(health: Health) -> list[Blocker]:
     """Reasons to refuse any change: the ensemble is unsafe, or has no single known leader."""
     if danger := first_danger(health.gates):
-        return [DangerReason(Rule.ONE_QUORUM, f"{UNSAFE}{danger.summary}", _first_evidence(danger))]
+        return [Blocker(Rule.ONE_QUORUM, f"{UNSAFE}{danger.summary}", _first_evidence(danger), kind=BlockerKind.DANGER)]
     one_leader = health.gate(Gate.ONE_LEADER)
     if one_leader.verdict is Verdict.PASS:
         return []
     if refusing_members(health.topology):
         what = "zkprov's certificate or login fails at the members"
-        return [Reason(Rule.ASK_EVERY_SERVER, what, _first_evidence(one_leader))]
+        return [Blocker(Rule.ASK_EVERY_SERVER, what, _first_evidence(one_leader))]
     if health.leaders:
         what = f"cannot determine whether there is one leader: {one_leader.summary}"
-        return [Reason(Rule.ASK_EVERY_SERVER, what, _first_evidence(one_leader))]
-    return [Reason(Rule.ASK_EVERY_SERVER, "no leader was found", _first_evidence(one_leader))]
+        return [Blocker(Rule.ASK_EVERY_SERVER, what, _first_evidence(one_leader))]
+    return [Blocker(Rule.ASK_EVERY_SERVER, "no leader was found", _first_evidence(one_leader))]
 
 
 def _first_evidence(gate: GateResult) -> tuple[str, ...]:
     return tuple(map(str, gate.evidence[:MOST_EVIDENCE]))
 
 
-def configuration_unknown(health: Health) -> Reason:
+def configuration_unknown(health: Health) -> Blocker:
     evidence = tuple(f"{facts.name}: {facts.srvr}" for facts in health.topology.survey.servers[:MOST_EVIDENCE])
-    return Reason(Rule.ASK_EVERY_SERVER, "no configuration could be read from any server", evidence)
+    return Blocker(Rule.ASK_EVERY_SERVER, "no configuration could be read from any server", evidence)
 
 
-def _configs_without_quorum(topology: Topology, live: Members, staying: Set[int], stopped: Set[int]) -> list[Reason]:
+def _configs_without_quorum(topology: Topology, live: Members, staying: Set[int], stopped: Set[int]) -> list[Blocker]:
     """The configurations under which the rest could elect no leader.
 
     Checks the live one, and any newer one that one of the remaining servers has or is about to use.
@@ -543,7 +486,7 @@ def _configs_without_quorum(topology: Topology, live: Members, staying: Set[int]
         if not members.quorums.contains_quorum(rest):
             what = f"{source} would lose its quorum" if stopped & members.voters else f"{source} has no quorum"
             evidence = f"{members.config_text}: in sync after that: {format_ids(rest)}; {members.quorums.describe()}"
-            reasons.append(Reason(Rule.SPARE_VOTER, what, (evidence, "no leader could be elected")))
+            reasons.append(Blocker(Rule.SPARE_VOTER, what, (evidence, "no leader could be elected")))
     return reasons
 
 

@@ -4,29 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.ok_to import complete_stop
-from zkprov.checks.changes.stop_or_remove import Reason, quorum_allows_stop
+from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.readiness.risks import Risk
-from zkprov.checks.verdict import failed_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.surveys.readiness import measure_readiness
 from zkprov.hosts.host import Host
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS
 from zkprov.plan.step import Step
 
 
 def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
     """Raises `GateFailed` if the others are not a quorum of a configuration that they may use. `health` has passed the gates."""
     if reasons := _not_overridden(run, quorum_allows_stop(health, [step.host]).reasons):
-        reason = reasons[0]
-        summary = "; ".join((reason.what, *reason.evidence))
-        raise GateFailed(failed_gate(Gate.STOP, summary, rule=reason.rule, remedy=STATUS))
+        raise GateFailed(reasons[0].as_gate(Gate.STOP))
 
 
 def prepare_stop(run: ActiveRun, host: Host) -> str:
@@ -34,12 +31,10 @@ def prepare_stop(run: ActiveRun, host: Host) -> str:
     reason = _stop_blocker(run, host.name)
     if reason is None and host.service.run_hook_before_stop():
         reason = _stop_blocker(run, host.name)  # the hook may have taken long
-    if reason is None:
-        return ""
-    return ": ".join([str(reason), *reason.evidence[:1]])
+    return reason.line if reason else ""
 
 
-def _stop_blocker(run: ActiveRun, name: str) -> Reason | None:
+def _stop_blocker(run: ActiveRun, name: str) -> Blocker | None:
     """A member that may serve needs the yes of `ok-to-stop`. Any other may still vote, so the others must be a quorum."""
     health = check_health(run.ensemble.survey(clients=False))
     if not _may_serve(health.topology, name):
@@ -61,7 +56,7 @@ def _accepts_outage(run: ActiveRun) -> bool:
     return Rule.SPARE_VOTER in run.plan.options.overrides
 
 
-def _not_overridden(run: ActiveRun, reasons: Sequence[Reason]) -> Sequence[Reason]:
+def _not_overridden(run: ActiveRun, reasons: Sequence[Blocker]) -> Sequence[Blocker]:
     if _accepts_outage(run):
         return [reason for reason in reasons if reason.rule is not Rule.SPARE_VOTER]
     return reasons

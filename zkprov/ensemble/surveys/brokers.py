@@ -6,7 +6,8 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import Leave, Reason, in_removal_order
+from zkprov.checks.blocker import Blocker
+from zkprov.checks.changes.stop_or_remove import Leave, in_removal_order
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.dependents.kafka import brokers_know_members, client_endpoints, controllers_know_members
 from zkprov.checks.gate_names import Gate
@@ -100,7 +101,7 @@ def _configurations_after(live: Members | None, removal: Leave) -> list[Members]
 
 def _reasons_from_brokers(
     clusters: Sequence[KafkaCluster], configurations: Sequence[Members], hosts: Sequence[InventoryHost]
-) -> list[Reason]:
+) -> list[Blocker]:
     gate = brokers_know_members(clusters, configurations, hosts)
     if gate.verdict is Verdict.UNKNOWN:
         return [_reason("cannot determine which members each Kafka broker knows", gate)]
@@ -114,7 +115,7 @@ def _reasons_from_brokers(
 
 def _reasons_from_controllers(
     clusters: Sequence[KafkaCluster], configurations: Sequence[Members], hosts: Sequence[InventoryHost]
-) -> list[Reason]:
+) -> list[Blocker]:
     gate = controllers_know_members(clusters, configurations, hosts)
     if gate is None:
         return []
@@ -125,8 +126,8 @@ def _reasons_from_controllers(
     return []
 
 
-def _reason(summary: str, gate: GateResult) -> Reason:
-    return Reason(RULE, summary, tuple(map(str, gate.evidence)))
+def _reason(summary: str, gate: GateResult) -> Blocker:
+    return Blocker(RULE, summary, tuple(map(str, gate.evidence)))
 
 
 def with_broker_gate(ensemble: Ensemble, health: Health) -> Health:

@@ -14,13 +14,13 @@ from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.leader_handover import why_may_stall
 from zkprov.checks.changes.removed_servers import is_left_behind
 from zkprov.checks.changes.stop_or_remove import (
     Leaver as NamedServer,
 )
 from zkprov.checks.changes.stop_or_remove import (
-    Reason,
     in_removal_order,
     last_voter,
     member_named,
@@ -88,14 +88,14 @@ def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Refusal | N
     if refusal := draft.refuse_for_state() or _refuse_servers(draft, servers):
         return refusal
 
-    reasons: list[Reason] = []
+    reasons: list[Blocker] = []
     for named, append_steps in _stages(draft, servers):
         if leaver := _never_stopped(named, draft.health.topology, draft.inventory):
             _append_retirement(draft, leaver)
             continue
         server = draft.members.get(named.id) if named.id is not None else None
         if server is None:
-            return refusal_for(Reason(Rule.NONE, f"{named.name} is not a member of {draft.members}"), draft.command)
+            return refusal_for(Blocker(Rule.NONE, f"{named.name} is not a member of {draft.members}"), draft.command)
 
         reasons += _why_vote_must_stay(draft, named, server, draft.members.without(server.id))
         # a reason that remains after all newcomer periods is more important
@@ -276,7 +276,7 @@ def periods_for_removal(draft: Draft) -> dict[int, float]:
     return {server_id: left_s for server_id, left_s in periods.items() if server_id in draft.members.voters}
 
 
-def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after: Members) -> list[Reason]:
+def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after: Members) -> list[Blocker]:
     """R2 and R4, in the state after the steps so far."""
     if not server.votes:
         return []
@@ -295,9 +295,7 @@ def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after:
     removed = ", ".join(dict.fromkeys(step.host or f"server {step.server}" for step in leaving))
     if not removed:
         return reasons
-    return [
-        msgspec.structs.replace(reason, what=f"after the removal of {removed}: {reason.what}") for reason in reasons
-    ]
+    return [reason._replace(what=f"after the removal of {removed}: {reason.what}") for reason in reasons]
 
 
 def _host_of(draft: Draft, named: NamedServer) -> str:

@@ -194,9 +194,7 @@ def _check_rules(run: ActiveRun, health: Health, live: Members, after: Members, 
             name=leaver.host,
         )
         if reasons:
-            reason = reasons[0]
-            summary = "; ".join((reason.what, *reason.evidence))
-            raise GateFailed(failed_gate(Gate.LEAVING, summary, rule=reason.rule, remedy=STATUS))
+            raise GateFailed(reasons[0].as_gate(Gate.LEAVING))
     check_one_quorum(health.topology, live, after, after.get(server.id) or server)
 
 

@@ -35,7 +35,7 @@ from zkprov.operations.proved_steps import make_step
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.rules.refusals import AGAIN, refuse_by_gate
+from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_by_gate
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -83,7 +83,7 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     start = FirstQuorum(topology, live, wanted)
     if blocker := data_blocker(start, request.options.accepted):
         suggestions = blocker.next or (*ways_to_quorum(topology), SHOW_STATUS)
-        return Refusal(blocker.rule, f"{blocker.what}.", blocker.evidence, suggestions)
+        return refusal_for(blocker._replace(next=suggestions), request.command)
     order = start.order
     steps = _steps(health, live, order, start.running)
     plan = plan_of(health, live, inventory, request, kind=PlanKind.START, steps=steps)

@@ -15,15 +15,9 @@ from collections.abc import Set
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.leader_handover import leader_in
-from zkprov.checks.changes.stop_or_remove import (
-    Leaver,
-    MemberPart,
-    Reason,
-    configuration_unknown,
-    member_named,
-    why_may_be_up,
-)
+from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, configuration_unknown, member_named, why_may_be_up
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
@@ -344,7 +338,7 @@ def _refuse_taken_address(moved: Moved, live: Members) -> Refusal | None:
 # The leader and the quorum
 
 
-def why_not_now(health: Health, live: Members, moved: Moved, options: Options, in_sync: Set[int]) -> Reason | None:
+def why_not_now(health: Health, live: Members, moved: Moved, options: Options, in_sync: Set[int]) -> Blocker | None:
     """Why a member cannot move now: it leads, or the others are no quorum without it, unless R4 is overridden."""
     server = moved.server
     if moved.to.only_adds_client_port(server):
@@ -352,7 +346,7 @@ def why_not_now(health: Health, live: Members, moved: Moved, options: Options, i
     names = names_in(health.topology)
     name = listed([server.id], names)
     if leader_in(health) == server.id and changes_quorum_address(moved):
-        return Reason(
+        return Blocker(
             rule=Rule.ASK_EVERY_SERVER,
             what=f"{name} is the leader, and would lose its followers",
             evidence=("the others would need an election (measured: 0.3 to 0.6 s without a leader)",),
@@ -360,7 +354,7 @@ def why_not_now(health: Health, live: Members, moved: Moved, options: Options, i
 
     others = frozenset(in_sync) - {server.id}
     if server.votes and Rule.SPARE_VOTER not in options.overrides and not live.quorums.contains_quorum(others):
-        return Reason(
+        return Blocker(
             rule=Rule.SPARE_VOTER,
             what=f"if {name} cannot be reached at its new address, there is no quorum",
             evidence=(f"{quorum_size(live)}; in sync without {name}: {listed(others, names)}",),
@@ -384,7 +378,7 @@ def _refuse_for_now(draft: Draft, moved: Moved) -> Refusal | None:
         suggestions = (*bring_back(missing, draft.names, command), *replace_members(health), override)
     else:
         suggestions = _how_to_hand_over(moved, command)
-    return msgspec.structs.replace(refusal_for(reason, command), next=suggestions)
+    return refusal_for(reason._replace(next=suggestions), command)
 
 
 def _how_to_hand_over(moved: Moved, command: str) -> Suggestions:

@@ -111,8 +111,7 @@ def _check_may_move(run: ActiveRun, health: Health, live: Members, step: Step, m
     if reason is None:
         return
     remedy = STATUS if reason.rule == Rule.SPARE_VOTER else _suggest_hand_over(step, moved)
-    summary = "; ".join((reason.what, *reason.evidence))
-    raise GateFailed(failed_gate(Gate.PLACE, summary, rule=reason.rule, remedy=remedy))
+    raise GateFailed(reason.as_gate(Gate.PLACE).with_next(remedy))
 
 
 def _suggest_hand_over(step: Step, moved: Moved) -> Remedy:

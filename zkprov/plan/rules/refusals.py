@@ -6,7 +6,8 @@ from collections.abc import Mapping, Set
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import Reason, configuration_unknown, current_blockers
+from zkprov.checks.blocker import Blocker, BlockerKind
+from zkprov.checks.changes.stop_or_remove import configuration_unknown, current_blockers
 from zkprov.checks.cluster.newcomers import wait_for_newcomers
 from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_client_port
 from zkprov.checks.cluster.standalone import lone_standalone
@@ -116,7 +117,7 @@ def failed_safety_gate(health: Health) -> GateResult | None:
     return None
 
 
-def _refuse_blocked(blocker: Reason, health: Health, command: str) -> Refusal:
+def _refuse_blocked(blocker: Blocker, health: Health, command: str) -> Refusal:
     """Refuse to change an ensemble that is unsafe or has no leader. `blocker`: one of `current_blockers`."""
     refusal = refusal_for(blocker, command)
     if danger := failed_safety_gate(health):
@@ -296,20 +297,20 @@ def refuse_unread_disk(topology: Topology, name: str, command: str) -> Refusal:
     )
 
 
-def refusal_for(reason: Reason, command: str) -> Refusal:
-    """The refusal for a reason not to stop or remove servers."""
+def refusal_for(blocker: Blocker, command: str) -> Refusal:
+    """The blocker as the refusal of a plan. Without advice of its own, it gets that for its rule."""
     return Refusal(
-        rule=reason.rule,
-        headline=f"{reason.what}.",
-        evidence=reason.evidence,
-        next=_suggestions_for(reason, command),
-        exit_code=ExitCode.NOT_HEALTHY if reason.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE,
+        rule=blocker.rule,
+        headline=f"{blocker.what}.",
+        evidence=blocker.evidence,
+        next=blocker.next or _suggestions_for(blocker, command),
+        exit_code=ExitCode.NOT_HEALTHY if blocker.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE,
     )
 
 
-def _suggestions_for(reason: Reason, command: str) -> Suggestions:
-    match reason.rule:
-        case Rule.SPARE_VOTER if reason.is_last_voter:
+def _suggestions_for(blocker: Blocker, command: str) -> Suggestions:
+    match blocker.rule:
+        case Rule.SPARE_VOTER if blocker.kind is BlockerKind.LAST_VOTER:
             return (ADD_VOTER_FIRST,)
         case Rule.SPARE_VOTER:
             purpose = "in an emergency, while a quorum of the present members is up"

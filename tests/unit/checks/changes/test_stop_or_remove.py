@@ -10,10 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.support.surveys import ZXID, FakeSurvey, disk_of, ensemble, healthy, members, outage, serving
+from zkprov.checks.blocker import BlockerKind
 from zkprov.checks.changes.stop_or_remove import (
     Leave,
     Leaver,
-    Reason,
     in_removal_order,
     last_voter,
     member_named,
@@ -201,6 +201,7 @@ def test_the_answer_is_shown_as_text_and_as_a_document() -> None:
 
 def test_the_kind_of_a_reason_does_not_depend_on_its_text_and_is_not_in_documents() -> None:
     reason = last_voter("zk1")
-    assert reason.is_last_voter and not reason.is_danger
-    assert not Reason(reason.rule, reason.what).is_last_voter
-    assert msgspec.json.encode(reason) == b'{"rule":"R4","what":"zk1 is the last voter","evidence":[],"next":[]}'
+    assert reason.kind is BlockerKind.LAST_VOTER
+    answer = msgspec.structs.replace(remove(outage(), 1), reasons=(reason,))
+    (printed,) = leave_document("kafka-zk", "remove", answer).reasons
+    assert msgspec.json.encode(printed) == b'{"rule":"R4","what":"zk1 is the last voter","evidence":[],"next":[]}'

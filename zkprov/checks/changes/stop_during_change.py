@@ -17,8 +17,8 @@ The planner and the run use the same rules.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence, Set
-from typing import NamedTuple
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.change_by_one import ChangeByOne
 from zkprov.checks.cluster.newcomers import Newcomer, newcomers_rule, newcomers_to_await
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
@@ -26,18 +26,13 @@ from zkprov.model.rules import Rule
 from zkprov.model.text.durations import short_duration
 
 
-class Objection(NamedTuple):
-    """Why the servers must not be stopped now. The last line of `evidence` says what to do first."""
-
-    rule: Rule
-    what: str
-    evidence: tuple[str, ...]
-
-
 def objections_to_stop(
     change: ChangeByOne, stopped: Set[int], in_sync: Set[int], newcomers: Sequence[Newcomer]
-) -> list[Objection]:
-    """Why the servers in `stopped` must not stop together. `in_sync`: the servers in sync, with the extra one if it is."""
+) -> list[Blocker]:
+    """Why the servers in `stopped` must not stop together. The last line of each evidence says what to do first.
+
+    `in_sync`: the servers in sync, with the extra one if it is
+    """
     if change.is_only_extra_left:
         return []  # the rules for one configuration are enough
     if stopped and stopped <= change.locked_out:
@@ -65,20 +60,20 @@ def awaits_new_server(change: ChangeByOne, stopped: Set[int], in_sync: Set[int])
     return change.extra not in joined and change.extra not in change.locked_out
 
 
-def _new_server_missing(change: ChangeByOne, stopped: Set[int], in_sync: Set[int]) -> Iterator[Objection]:
+def _new_server_missing(change: ChangeByOne, stopped: Set[int], in_sync: Set[int]) -> Iterator[Blocker]:
     if awaits_new_server(change, stopped, in_sync):
         what = f"{change.name_of(change.extra)} would become a member, but is not in sync"
-        yield Objection(Rule.SPARE_VOTER, what, (f"{change}", _how_to_complete(change, {change.extra})))
+        yield Blocker(Rule.SPARE_VOTER, what, (f"{change}", _how_to_complete(change, {change.extra})))
 
 
-def _without_quorum(change: ChangeByOne, staying: Set[int], in_sync: Set[int]) -> Iterator[Objection]:
+def _without_quorum(change: ChangeByOne, staying: Set[int], in_sync: Set[int]) -> Iterator[Blocker]:
     for members in (change.smaller, change.larger):
         rest = members.voters & staying
         if not members.quorums.contains_quorum(rest):
             evidence = [f"{change}", f"in sync after that: {format_ids(rest)}; {members.quorums.describe()}"]
             if missing := members.voters - in_sync:
                 evidence.append(_how_to_complete(change, missing))
-            yield Objection(Rule.SPARE_VOTER, f"{members.config_text} would have no quorum", tuple(evidence))
+            yield Blocker(Rule.SPARE_VOTER, f"{members.config_text} would have no quorum", tuple(evidence))
 
 
 def _how_to_complete(change: ChangeByOne, missing: Set[int]) -> str:
@@ -94,7 +89,7 @@ def _how_to_complete(change: ChangeByOne, missing: Set[int]) -> str:
     return f"first wait until {change.names_of(missing)} is in sync"
 
 
-def _newcomers_as_quorum(change: ChangeByOne, newcomers: Sequence[Newcomer]) -> Iterator[Objection]:
+def _newcomers_as_quorum(change: ChangeByOne, newcomers: Sequence[Newcomer]) -> Iterator[Blocker]:
     """R2 for the configuration that the change leads to."""
     after = change.target or change.larger
     new_majority = newcomers_rule(after, {change.extra, *(newcomer.id for newcomer in newcomers)})
@@ -104,10 +99,10 @@ def _newcomers_as_quorum(change: ChangeByOne, newcomers: Sequence[Newcomer]) -> 
     if awaited := newcomers_to_await(after, newcomers, change.extra):
         last = awaited[-1]
         evidence.append(f"first wait {short_duration(last.left_s)}, until {change.name_of(last.id)} is no newcomer")
-    yield Objection(Rule.NEWCOMERS, "the newest voters could elect a leader on their own", tuple(evidence))
+    yield Blocker(Rule.NEWCOMERS, "the newest voters could elect a leader on their own", tuple(evidence))
 
 
-def _extra_server_needed(change: ChangeByOne, running: Set[int], staying: Set[int]) -> Iterator[Objection]:
+def _extra_server_needed(change: ChangeByOne, running: Set[int], staying: Set[int]) -> Iterator[Blocker]:
     """A server that is being removed cannot start again. Without it, the others may be too few to restart one of them."""
     never_returns = change.extra in running and change.starting.get(change.extra) == change.smaller
     if not never_returns or tolerated_failures(change.larger.quorums, staying) != 0:
@@ -119,10 +114,10 @@ def _extra_server_needed(change: ChangeByOne, running: Set[int], staying: Set[in
         f"{extra} would not start again, and {change.larger.quorums.describe()}",
         _how_to_replace_leader(change) if change.leader == change.extra else _restart_first(change, outdated),
     )
-    yield Objection(Rule.SPARE_VOTER, f"without {extra}, no other server could be restarted", evidence)
+    yield Blocker(Rule.SPARE_VOTER, f"without {extra}, no other server could be restarted", evidence)
 
 
-def _leader_too_early(change: ChangeByOne, stopped: Set[int]) -> Iterator[Objection]:
+def _leader_too_early(change: ChangeByOne, stopped: Set[int]) -> Iterator[Blocker]:
     leader = change.leader
     if leader is None or (leader == change.extra and not change.using(change.smaller)):
         return  # all others use the larger configuration, and elect as usual
@@ -131,19 +126,19 @@ def _leader_too_early(change: ChangeByOne, stopped: Set[int]) -> Iterator[Object
 
     if outdated := (change.using(change.other_than(goal)) & goal.voters) - stopped:
         evidence = (f"{change}", _restart_first(change, outdated))
-        yield Objection(Rule.SPARE_VOTER, f"{name} is the leader, and must be restarted last", evidence)
+        yield Blocker(Rule.SPARE_VOTER, f"{name} is the leader, and must be restarted last", evidence)
     elif change.starting.get(leader, goal) != goal:
         evidence = (f"{change}", f"first give {name} the members {goal}, which the others use")
-        yield Objection(Rule.SPARE_VOTER, f"{name} might not join the next leader", evidence)
+        yield Blocker(Rule.SPARE_VOTER, f"{name} might not join the next leader", evidence)
 
 
-def _leader_unknown_after_restart(change: ChangeByOne, running: Set[int]) -> Iterator[Objection]:
+def _leader_unknown_after_restart(change: ChangeByOne, running: Set[int]) -> Iterator[Blocker]:
     if change.leader != change.extra:
         return
     if left_out := {server_id for server_id in running if change.starting.get(server_id) == change.smaller}:
         what = f"{change.names_of(left_out)} could not follow leader {change.name_of(change.extra)} after a restart"
         evidence = (f"{change}", f"the leader is not in {change.smaller}", _how_to_replace_leader(change))
-        yield Objection(Rule.SPARE_VOTER, what, evidence)
+        yield Blocker(Rule.SPARE_VOTER, what, evidence)
 
 
 def _restart_first(change: ChangeByOne, outdated: Set[int]) -> str:

@@ -180,8 +180,7 @@ def _reasons_during_change(health: Health, names: Sequence[str]) -> list[Blocker
     if change is None:
         return []
     stopped = change.ids_of(names)
-    objections = objections_to_stop(change, stopped, in_sync_during_change(health), health.newcomers)
-    return [Blocker(objection.rule, objection.what, objection.evidence) for objection in objections]
+    return objections_to_stop(change, stopped, in_sync_during_change(health), health.newcomers)
 
 
 def _tolerated_during_change(health: Health, names: Sequence[str], by_leader: int) -> int:

@@ -7,7 +7,8 @@ from collections.abc import Iterator, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.stop_during_change import Objection, awaits_new_server, objections_to_stop
+from zkprov.checks.blocker import Blocker
+from zkprov.checks.changes.stop_during_change import awaits_new_server, objections_to_stop
 from zkprov.checks.changes.stop_or_remove import Leaver, in_sync_during_change
 from zkprov.checks.cluster.change_by_one import ChangeByOne
 from zkprov.checks.cluster.newcomers import newcomers_to_await
@@ -18,7 +19,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.manifest.sequence import steps_between
-from zkprov.checks.verdict import Evidence, GateResult, failed_gate
+from zkprov.checks.verdict import GateResult
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.inventory.hosts import Inventory
@@ -66,10 +67,9 @@ def blocker_during_change(health: Health, server_id: int, plan: Plan) -> GateRes
         return None
     for objection in objections_to_stop(change, {server_id}, in_sync_during_change(health), health.newcomers):
         if objection.rule is Rule.SPARE_VOTER:
-            evidence = [Evidence("", line) for line in objection.evidence]
             remedy = (ABORT, _override(change, "zkprov restart")) if _needs_election(change) else (SHOW_SERVERS,)
-            summary = f"without {change.name_of(server_id)}: {objection.what}"
-            return failed_gate(Gate.STOP, summary, rule=objection.rule, evidence=evidence, remedy=remedy)
+            what = f"without {change.name_of(server_id)}: {objection.what}"
+            return objection._replace(what=what, next=remedy).as_gate(Gate.STOP)
     return None
 
 
@@ -189,7 +189,7 @@ def _refuse_removed(change: ChangeByOne, member: Leaver) -> Refusal:
     )
 
 
-def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objection: Objection, command: str) -> Refusal:
+def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objection: Blocker, command: str) -> Refusal:
     name = change.name_of(change.extra)
     rollback = f"restore the members {change.smaller}, and stop {name}"
     if any(facts.is_recreated for facts in topology.members):
@@ -202,7 +202,7 @@ def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objectio
     return Refusal(Rule.SPARE_VOTER, f"the new server {name} is not in sync.", objection.evidence, suggestions)
 
 
-def _refusal(change: ChangeByOne, member: Leaver, objection: Objection, command: str) -> Refusal:
+def _refusal(change: ChangeByOne, member: Leaver, objection: Blocker, command: str) -> Refusal:
     evidence = (objection.what, *objection.evidence)
     again = (SHOW_SERVERS, Suggestion(command, AFTER_THAT))
     if objection.rule is Rule.NEWCOMERS:

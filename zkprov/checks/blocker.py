@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import Enum, auto
 from typing import NamedTuple
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, GateResult, failed_gate
+from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestions
 
@@ -31,6 +33,9 @@ class Blocker(NamedTuple):
     `evidence`: one line for each value, the most important one first
     `next`: what corrects it, unless the general advice for its rule does
     `gate`: the gate under which a run reports it, if that does not depend on the act
+    `accepted_by`: the word for `--accept` that waives it, if that is not the usual one of its rule
+    `causes`: each a host and the kind of its obstacle, as in `Plan.waived`
+    `exit_code`: of a refused plan, if that is not the usual one of its rule
     """
 
     rule: Rule
@@ -39,6 +44,9 @@ class Blocker(NamedTuple):
     next: Suggestions = ()
     gate: Gate | None = None
     kind: BlockerKind = BlockerKind.OTHER
+    accepted_by: str = ""
+    causes: frozenset[tuple[str, str]] = frozenset()
+    exit_code: ExitCode | None = None
 
     def __str__(self) -> str:
         return f"{self.what} ({self.rule})" if self.rule else self.what
@@ -48,8 +56,16 @@ class Blocker(NamedTuple):
         """The blocker in one line, with its first evidence."""
         return ": ".join([str(self), *self.evidence[:1]])
 
+    @property
+    def is_unanswered(self) -> bool:
+        return self.kind is BlockerKind.UNANSWERED
+
+    def caused_by(self, causes: Iterable[tuple[str, str]]) -> Blocker:
+        return self._replace(causes=self.causes.union(causes))
+
     def as_gate(self, of_act: Gate) -> GateResult:
         """The blocker as the result of its own gate, or else of the gate `of_act`."""
         summary = ": ".join([self.what, *self.evidence[:1]])
         evidence = [Evidence("", line) for line in self.evidence[1:]]
-        return failed_gate(self.gate or of_act, summary, rule=self.rule, evidence=evidence, remedy=self.next or STATUS)
+        result = unknown_gate if self.is_unanswered else failed_gate
+        return result(self.gate or of_act, summary, rule=self.rule, evidence=evidence, remedy=self.next or STATUS)

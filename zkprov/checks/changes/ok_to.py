@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.blocker import Blocker, BlockerKind
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import MOST_EVIDENCE, Leave, Leaver, in_removal_order, why_may_be_up
 from zkprov.checks.cluster.unread_hosts import LEFT_NEWER_DATA, unread_later_members, ways_past_later_members
 from zkprov.checks.gate_names import Gate
@@ -15,7 +15,7 @@ from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.readiness.risks import (
     Readiness,
-    Risk,
+    is_waived,
     measured_first,
     risks_of_leaving,
     risks_of_silence,
@@ -53,7 +53,7 @@ OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
 
 
 def complete_stop(
-    answer: Leave, health: Health, accepted: Collection[str] = (), covers: Callable[[Risk], bool] = lambda _: True
+    answer: Leave, health: Health, accepted: Collection[str] = (), covers: Callable[[Blocker], bool] = lambda _: True
 ) -> Leave:
     """Adds the gates and the risks to the answer of `quorum_allows_stop`.
 
@@ -91,22 +91,22 @@ def _has_wrong_id(health: Health) -> bool:
     return any(facts.disk.value and facts.disk.value.my_id != topology.member_id(facts) for facts in serving)
 
 
-def _risk_of_loss(name: str, loss: StartVerdict) -> Risk:
+def _risk_of_loss(name: str, loss: StartVerdict) -> Blocker:
     what = f"{name} would start without a setting that the data needs"
     evidence = tuple(obstacle.text for obstacle in loss.obstacles)
     remedy = (*loss.next, ACCEPT_LOSS)
-    return Risk(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        Gate.NEXT_START,
         what,
         evidence,
         remedy,
+        Gate.NEXT_START,
         accepted_by=DATA_LOSS,
         causes=loss.causes_on(name),
     )
 
 
-def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
+def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Blocker]:
     """If zkprov finds and may read the files of other members, a server for which it does not may have lost them."""
     members = health.topology.members
     if not any(facts.disk.value for facts in members):
@@ -114,19 +114,19 @@ def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
     unread = [facts for facts in members if facts.disk.outcome not in (FactOutcome.OK, FactOutcome.NOT_ASKED)]
     failed = [facts for facts in unread if not facts.disk.is_unanswered]
     return [
-        Risk(
+        Blocker(
             Rule.ASK_EVERY_SERVER,
-            Gate.NEXT_START,
             f"cannot determine what {facts.name} would start with",
             (str(facts.disk),),
             (),
+            Gate.NEXT_START,
         )
         for facts in failed
         if facts.name in names
     ]
 
 
-def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
+def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Blocker]:
     """A member that gives zkprov no answer may still serve. One of the `leavers` must be shown to be down."""
     return risks_of_silence(health.topology) or [
         unanswered_risk(Gate.MEMBERS_ANSWER, f"cannot determine whether {leaver.name} is down", (why,))
@@ -135,7 +135,7 @@ def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
     ]
 
 
-def _risks_of_newer_data(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
+def _risks_of_newer_data(health: Health, leavers: Sequence[Leaver]) -> list[Blocker]:
     """Old disks do not count their later members, so these seem to be dispensable."""
     later = unread_later_members(health.topology)
     names = [leaver.name for leaver in leavers if leaver.name in later]
@@ -146,7 +146,7 @@ def _risks_of_newer_data(health: Health, leavers: Sequence[Leaver]) -> list[Risk
     return [risk._replace(next=ways_past_later_members(names))]
 
 
-def _risks_of_unanswered(health: Health, removed: Set[int] = frozenset()) -> list[Risk]:
+def _risks_of_unanswered(health: Health, removed: Set[int] = frozenset()) -> list[Blocker]:
     """The questions of the survey that got no answer, except those to members that are to be `removed`."""
     unneeded = set(map(health.topology.name_of, removed))
     gates = [gate for gate in health.gates if gate.gate not in OF_READINESS]
@@ -182,7 +182,7 @@ def _gates_of_change(health: Health, excused: Set[int] = frozenset()) -> list[Ga
 
 
 def _completed(
-    answer: Leave, health: Health, gates: Sequence[GateResult], risks: Sequence[Risk], accepted: Collection[str]
+    answer: Leave, health: Health, gates: Sequence[GateResult], risks: Sequence[Blocker], accepted: Collection[str]
 ) -> Leave:
     """As in `zkprov check`, what is out of reach is named and forbids nothing, so that `--connect` gives an answer too."""
     has_access = all(facts.disk.value is not None for facts in health.topology.members if facts.serving)
@@ -191,9 +191,8 @@ def _completed(
     reasons = [*answer.reasons, *(_reason_of_gate(gate) for gate in gates if gate.verdict is Verdict.FAIL)]
     waived: list[Blocker] = []
     for risk in measured_first(risks):
-        kind = BlockerKind.UNANSWERED if risk.is_unanswered else BlockerKind.OTHER
-        reason = Blocker(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], risk.next, kind=kind)
-        (waived if risk.is_waived(accepted, overrides=()) else reasons).append(reason)
+        reason = risk._replace(evidence=risk.evidence[:MOST_EVIDENCE])
+        (waived if is_waived(risk, accepted, overrides=()) else reasons).append(reason)
 
     notes = [*answer.notes, *(f"accepted: {reason.what}: {reason.evidence[0]}" for reason in waived)]
     if not reasons:

@@ -95,7 +95,7 @@ class Leave(msgspec.Struct, frozen=True):
             return ExitCode.DONE
         if any(reason.kind is BlockerKind.BUSY for reason in self.reasons):
             return ExitCode.BUSY
-        is_unknown = all(reason.kind is BlockerKind.UNANSWERED for reason in self.reasons)
+        is_unknown = all(reason.is_unanswered for reason in self.reasons)
         return ExitCode.NOT_HEALTHY if is_unknown else ExitCode.UNSAFE
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.readiness.risks import Readiness, Risk, risks_of_stop, unmeasured
+from zkprov.checks.readiness.risks import Readiness, risks_of_stop, unmeasured
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.suggestion import Suggestions
 
@@ -44,5 +45,5 @@ def _evidence(lines: Iterable[str]) -> list[Evidence]:
     return [Evidence("", line) for line in dict.fromkeys(lines)]
 
 
-def _remedies(risks: Iterable[Risk]) -> Suggestions:
+def _remedies(risks: Iterable[Blocker]) -> Suggestions:
     return tuple(dict.fromkeys(remedy for risk in risks for remedy in risk.next))

@@ -2,6 +2,10 @@
 
 `check`, `ok-to-stop`, `ok-to-remove`, each plan and each step ask these functions. `tests/real/latent_faults.py` lists
 the conditions that they cover.
+
+A risk is a `Blocker` for a latent fault that an act would bring out. Its gate is the one of `zkprov check` that shows the
+fault. Its rule is R4 or R15 if the ensemble might not carry on. It is R8 if the server itself would not serve, or if a
+check gave no result.
 """
 
 from __future__ import annotations
@@ -9,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from typing import NamedTuple
 
+from zkprov.checks.blocker import Blocker, BlockerKind
 from zkprov.checks.cluster.init_limit import present_init_limit, shorter_than
 from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.topology import Topology
@@ -80,40 +85,19 @@ class Readiness(NamedTuple):
     renewed: frozenset[str] = frozenset()
 
 
-class Risk(NamedTuple):
-    """A latent fault that an act would bring out.
-
-    `rule`: R4 or R15 if the ensemble might not carry on; R8 if the server itself would not serve
-    `gate`: the gate of `zkprov check` that shows the fault
-    `is_unanswered`: whether no fault was seen, but the check for it gave no result. Its rule is R8
-    `accepted_by`: the word for `--accept` that waives a risk about a start
-    `causes`: each a host and the kind of its obstacle, as in `Plan.waived`
-    """
-
-    rule: Rule
-    gate: Gate
-    what: str
-    evidence: tuple[str, ...]
-    next: Suggestions
-    is_unanswered: bool = False
-    accepted_by: str = NEXT_START
-    causes: frozenset[tuple[str, str]] = frozenset()
-
-    def caused_by(self, causes: Iterable[tuple[str, str]]) -> Risk:
-        return self._replace(causes=self.causes.union(causes))
-
-    def is_waived(self, accepted: Iterable[str], overrides: Iterable[str]) -> bool:
-        if self.rule is Rule.SPARE_VOTER and Rule.SPARE_VOTER in overrides:
-            return True
-        is_about_start = self.rule is Rule.ASK_EVERY_SERVER or self.gate is Gate.NEXT_START
-        return is_about_start and self.accepted_by in accepted
+def is_waived(risk: Blocker, accepted: Iterable[str], overrides: Iterable[str]) -> bool:
+    """Whether the words of `--accept` and `--override` cover the risk."""
+    if risk.rule is Rule.SPARE_VOTER and Rule.SPARE_VOTER in overrides:
+        return True
+    is_about_start = risk.rule is Rule.ASK_EVERY_SERVER or risk.gate is Gate.NEXT_START
+    return is_about_start and (risk.accepted_by or NEXT_START) in accepted
 
 
-def unanswered_risk(gate: Gate, what: str, evidence: Iterable[str]) -> Risk:
-    return Risk(Rule.ASK_EVERY_SERVER, gate, what, tuple(evidence), (WHY_NO_ANSWER,), is_unanswered=True)
+def unanswered_risk(gate: Gate, what: str, evidence: Iterable[str]) -> Blocker:
+    return Blocker(Rule.ASK_EVERY_SERVER, what, tuple(evidence), (WHY_NO_ANSWER,), gate, kind=BlockerKind.UNANSWERED)
 
 
-def risks_of_silence(topology: Topology) -> list[Risk]:
+def risks_of_silence(topology: Topology) -> list[Blocker]:
     """A server that still serves must not count as down, because the checks before a stop leave out such a member."""
     return [
         unanswered_risk(Gate.MEMBERS_ANSWER, f"cannot determine whether {reason.server} is down", (reason.what,))
@@ -121,14 +105,14 @@ def risks_of_silence(topology: Topology) -> list[Risk]:
     ]
 
 
-def measured_first(risks: Iterable[Risk]) -> list[Risk]:
+def measured_first(risks: Iterable[Blocker]) -> list[Blocker]:
     """In the order in which to show them, so that a missing answer never hides a fault."""
     return sorted(risks, key=lambda risk: risk.is_unanswered)
 
 
 def risks_of_stop(
     topology: Topology, readiness: Readiness, ids: Set[int], members: Members | None = None
-) -> list[Risk]:
+) -> list[Blocker]:
     """Why these members must not be stopped together: the ensemble might not carry on, or one would not come back.
 
     `members`: the configuration at that time, if it is not the live one
@@ -155,7 +139,7 @@ def _with_one_repair_among(topology: Topology, readiness: Readiness, ids: Set[in
     return readiness._replace(starts={**readiness.starts, **with_one_data_repair(starts)})
 
 
-def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], after: Members) -> list[Risk]:
+def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], after: Members) -> list[Blocker]:
     """Why the ensemble might not carry on without the votes of these members. `after`: its configuration then."""
     names = topology.names_of(ids)
     # a voter that is no member yet will have joined by then
@@ -170,7 +154,7 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
     if has_quorum(staying) and not has_quorum(staying - slow.keys()):
         what = f"without {names}, each write would wait for {topology.names_of(slow)}"
         evidence = tuple(f"{topology.name_of(server_id)} {why}" for server_id, why in sorted(slow.items()))
-        risks.append(Risk(Rule.SPARE_VOTER, Gate.PACE, what, evidence, (CHECK_DISK,)))
+        risks.append(Blocker(Rule.SPARE_VOTER, what, evidence, (CHECK_DISK,), Gate.PACE))
     elif has_quorum(staying) and not has_quorum(staying - slow.keys() - unanswered.keys()):
         what = f"cannot determine whether the others keep pace without {names}"
         evidence = tuple(f"{topology.name_of(server_id)}: {why}" for server_id, why in sorted(unanswered.items()))
@@ -192,7 +176,9 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
     return _merged(risks)
 
 
-def risks_of_joining(topology: Topology, readiness: Readiness, server_id: int, name: str, final: Members) -> list[Risk]:
+def risks_of_joining(
+    topology: Topology, readiness: Readiness, server_id: int, name: str, final: Members
+) -> list[Blocker]:
     """Why a server must not be added, get a vote or get a new address. `final`: the configuration at the end of the change."""
 
     def is_needed(link: Link) -> bool:
@@ -206,7 +192,7 @@ def risks_of_joining(topology: Topology, readiness: Readiness, server_id: int, n
 
 def _risks_of_leading(
     topology: Topology, readiness: Readiness, server_id: int, followers: Set[int], without: str
-) -> Iterator[Risk]:
+) -> Iterator[Blocker]:
     """Why the voter could not win an election, or could not lead these `followers`. `without`: names the leader that leaves."""
     what = f"without {without}, the others might find no leader"
 
@@ -222,10 +208,10 @@ def _risks_of_leading(
             Gate.NEXT_START, f"cannot determine whether the others can lead after {without}", evidence
         ).caused_by(start.causes_on(name))
     elif start.obstacles:
-        yield Risk(Rule.SPARE_VOTER, Gate.NEXT_START, what, evidence, start.next, causes=start.causes_on(name))
+        yield Blocker(Rule.SPARE_VOTER, what, evidence, start.next, Gate.NEXT_START, causes=start.causes_on(name))
     if name not in readiness.renewed and (why := _why_no_commit_as_leader(topology, server_id)):
-        yield Risk(
-            Rule.SPARE_VOTER, Gate.LINKS, f"without {without}, writes might stop", (why,), UPGRADE_OR_NAME_ITSELF
+        yield Blocker(
+            Rule.SPARE_VOTER, f"without {without}, writes might stop", (why,), UPGRADE_OR_NAME_ITSELF, Gate.LINKS
         )
 
 
@@ -239,7 +225,7 @@ def _why_no_commit_as_leader(topology: Topology, server_id: int) -> str:
     return f"{facts.name} could not commit as leader: it runs {release}, and its own line lacks its address ({concern.ids})"
 
 
-def _risks_of_slow_election(topology: Topology, snapshot_s: float, voting: Members) -> Iterator[Risk]:
+def _risks_of_slow_election(topology: Topology, snapshot_s: float, voting: Members) -> Iterator[Blocker]:
     """R15: a follower gives up after its own initLimit."""
     limits = {topology.member_id(facts): present_init_limit(facts) for facts in topology.members}
     short = shorter_than(snapshot_s, limits)
@@ -249,10 +235,12 @@ def _risks_of_slow_election(topology: Topology, snapshot_s: float, voting: Membe
             f"{topology.name_of(server_id)} has {limit}, but {needed}" for server_id, limit in short.items()
         )
         what = "a new leader could not write its snapshot within initLimit"
-        yield Risk(Rule.LEADER_READY_IN_TIME, Gate.PACE, what, evidence, (RAISE_INIT_LIMIT,))
+        yield Blocker(Rule.LEADER_READY_IN_TIME, what, evidence, (RAISE_INIT_LIMIT,), Gate.PACE)
 
 
-def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *, is_leader_kept: bool) -> list[Risk]:
+def _risks_of_return(
+    topology: Topology, readiness: Readiness, server_id: int, *, is_leader_kept: bool
+) -> list[Blocker]:
     name = topology.name_of(server_id)
     leader = _leader_of(topology)
 
@@ -269,44 +257,28 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
     )
     start = readiness.starts.get(name, StartVerdict()).fatal
     evidence = tuple(obstacle.text for obstacle in start.obstacles)
+    causes = start.causes_on(name)
     if start.is_only_unanswered:
-        risks.insert(
-            0,
-            unanswered_risk(Gate.NEXT_START, f"cannot determine whether {name} would start again", evidence).caused_by(
-                start.causes_on(name)
-            ),
-        )
+        what = f"cannot determine whether {name} would start again"
+        risks.insert(0, unanswered_risk(Gate.NEXT_START, what, evidence).caused_by(causes))
     elif start.obstacles:
-        risks.insert(
-            0,
-            Risk(
-                Rule.ASK_EVERY_SERVER,
-                Gate.NEXT_START,
-                f"{name} would not start again",
-                evidence,
-                start.next,
-                causes=start.causes_on(name),
-            ),
-        )
+        what = f"{name} would not start again"
+        risks.insert(0, Blocker(Rule.ASK_EVERY_SERVER, what, evidence, start.next, Gate.NEXT_START, causes=causes))
     disk = topology.survey.disk(name)
     if disk and (locked := store_obstacles(disk, gets_zoo_cfg=name in readiness.new_zoo_cfgs)):
         what = f"{name} could not load its certificates"
-        risks.insert(
-            0,
-            Risk(Rule.ASK_EVERY_SERVER, Gate.LINKS, what, locked, CORRECT_STORE).caused_by(
-                [(name, Gate.CERTIFICATES.value)]
-            ),
-        )
+        risk = Blocker(Rule.ASK_EVERY_SERVER, what, locked, CORRECT_STORE, Gate.LINKS)
+        risks.insert(0, risk.caused_by([(name, Gate.CERTIFICATES.value)]))
     return risks
 
 
 def _link_risks(
     rule: Rule, what: str, topology: Topology, readiness: Readiness, is_needed: Callable[[Link], bool]
-) -> list[Risk]:
+) -> list[Blocker]:
     risks = []
     for link in filter(is_needed, readiness.links):
         if link.verdict is Verdict.FAIL:
-            risk = Risk(rule, Gate.LINKS, what, (link.why,), _remedy_for(link, topology, readiness))
+            risk = Blocker(rule, what, (link.why,), _remedy_for(link, topology, readiness), Gate.LINKS)
         elif link.is_unanswered:
             risk = unanswered_risk(Gate.LINKS, "cannot determine whether the servers reach each other", (link.why,))
         else:
@@ -346,9 +318,9 @@ def _suggest_listening_on_all(topology: Topology, readiness: Readiness) -> Sugge
     return *edit, Suggestion(f"zkprov restart {names}", "with quorumListenOnAllIPs, before any other server")
 
 
-def _merged(risks: Iterable[Risk]) -> list[Risk]:
+def _merged(risks: Iterable[Blocker]) -> list[Blocker]:
     """One risk for each cause and consequence, with all its evidence."""
-    merged: dict[tuple[Gate, str], Risk] = {}
+    merged: dict[tuple[Gate | None, str], Blocker] = {}
     for risk in risks:
         earlier = merged.setdefault((risk.gate, risk.what), risk)
         evidence = tuple(dict.fromkeys((*earlier.evidence, *risk.evidence)))

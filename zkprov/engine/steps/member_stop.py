@@ -11,7 +11,6 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.readiness.risks import Risk
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.surveys.readiness import measure_readiness
@@ -45,7 +44,7 @@ def _stop_blocker(run: ActiveRun, name: str) -> Blocker | None:
     # the measurements take longer than a survey may be old at a stop
     health = check_health(run.ensemble.survey(clients=False), earlier=health.topology.survey, readiness=readiness)
 
-    def was_shown(risk: Risk) -> bool:
+    def was_shown(risk: Blocker) -> bool:
         return bool(risk.causes) and run.plan.has_shown(risk.causes)
 
     reasons = complete_stop(quorum_allows_stop(health, [name]), health, run.plan.options.accepted, was_shown).reasons

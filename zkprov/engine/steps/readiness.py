@@ -7,10 +7,11 @@ from collections.abc import Sequence
 from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.readiness.risks import Readiness, unmeasured
-from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
+from zkprov.checks.verdict import GateResult
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links
@@ -60,12 +61,8 @@ class ReadinessGate:
         if readiness is None:
             return None
 
-        for risk in not_waived(risks_of_step(topology, readiness, run.whole_plan, self._step), run.plan):
-            first, *others = risk.evidence
-            summary = f"{risk.what}: {first}"
-            evidence = [Evidence("", line) for line in others]
-            result = unknown_gate if risk.is_unanswered else failed_gate
-            return result(risk.gate, summary, rule=risk.rule, evidence=evidence, remedy=risk.next)
+        if risks := not_waived(risks_of_step(topology, readiness, run.whole_plan, self._step), run.plan):
+            return risks[0].as_gate(Gate.STOP)
         for gate, lines in unmeasured(topology, readiness).items():
             if lines:
                 run.gates.unchecked[gate] = f"{gate.label}: {'; '.join(map(str, lines))}"

@@ -16,13 +16,13 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.changes.leader_handover import leader_in, why_may_stall
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health
-from zkprov.checks.readiness.risks import Risk
 from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
@@ -57,7 +57,7 @@ class _Obstacles(NamedTuple):
 
     start: PlannedStart
     verdict: StartVerdict
-    risks: list[Risk]
+    risks: list[Blocker]
 
     @property
     def lines(self) -> list[str]:

@@ -6,13 +6,14 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.readiness.risks import (
     NEVER_CHECKED,
     Readiness,
-    Risk,
+    is_waived,
     measured_first,
     risks_of_joining,
     risks_of_leaving,
@@ -27,7 +28,7 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.own_line import starts_with_real_address
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.rules.refusals import AGAIN
+from zkprov.plan.rules.refusals import AGAIN, refusal_for
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import ADDING, TAKING_VOTE, StepKind
 
@@ -56,7 +57,7 @@ def _hosts_with_new_zoo_cfg(plan: Plan) -> frozenset[str]:
     return frozenset(step.host for step in plan.steps if "zoo.cfg" in step.files)
 
 
-def risks_of_step(topology: Topology, readiness: Readiness, plan: Plan, step: Step) -> list[Risk]:
+def risks_of_step(topology: Topology, readiness: Readiness, plan: Plan, step: Step) -> list[Blocker]:
     """Also those that the operator has waived."""
     # the host of a member that leaves need not answer, unless that member could become the next leader
     may_lead = step.after.voters if takes_voter_away(step) else frozenset()
@@ -73,17 +74,17 @@ def risks_of_step(topology: Topology, readiness: Readiness, plan: Plan, step: St
     return []
 
 
-def not_waived(risks: Iterable[Risk], plan: Plan) -> list[Risk]:
-    def is_waived(risk: Risk) -> bool:
+def not_waived(risks: Iterable[Blocker], plan: Plan) -> list[Blocker]:
+    def is_covered(risk: Blocker) -> bool:
         joiners = {joiner.host for joiner in plan.joiners}
         is_shown = plan.has_shown((host, kind) for host, kind in risk.causes if host not in joiners)
-        return risk.is_waived(plan.options.accepted if is_shown else (), plan.options.overrides)
+        return is_waived(risk, plan.options.accepted if is_shown else (), plan.options.overrides)
 
-    return measured_first(risk for risk in risks if not is_waived(risk))
+    return measured_first(risk for risk in risks if not is_covered(risk))
 
 
-def risks_of_plan(plan: Plan, topology: Topology, readiness: Readiness) -> list[Risk]:
-    risks: list[Risk] = []
+def risks_of_plan(plan: Plan, topology: Topology, readiness: Readiness) -> list[Blocker]:
+    risks: list[Blocker] = []
     for step in plan.steps:
         risks += risks_of_step(topology, _still_valid_at(step, plan, topology, readiness), plan, step)
     return risks
@@ -125,15 +126,11 @@ def _starts_differently(topology: Topology, restart: Step) -> bool:
     return bool(restart.release or restart.files or (recreation and recreation.is_outdated))
 
 
-def _refuse(risk: Risk, command: str) -> Refusal:
+def _refuse(risk: Blocker, command: str) -> Refusal:
     endangers_quorum = risk.rule is Rule.SPARE_VOTER
     waiver = "--override R4 --reason …" if endangers_quorum else f"--accept {NEXT_START}"
     is_suggested = any(suggestion.command == command for suggestion in risk.next)
     again = () if is_suggested else (Suggestion(command, AGAIN),)
-    return Refusal(
-        rule=risk.rule,
-        headline=f"{risk.what}.",
-        evidence=risk.evidence,
-        next=(*risk.next, *again, manual_step(f"if you know that it would work, add {waiver}")),
-        exit_code=ExitCode.UNSAFE if endangers_quorum else ExitCode.NOT_HEALTHY,
-    )
+    suggestions = (*risk.next, *again, manual_step(f"if you know that it would work, add {waiver}"))
+    exit_code = ExitCode.UNSAFE if endangers_quorum else ExitCode.NOT_HEALTHY
+    return refusal_for(risk._replace(next=suggestions, exit_code=exit_code), command)

@@ -299,12 +299,13 @@ def refuse_unread_disk(topology: Topology, name: str, command: str) -> Refusal:
 
 def refusal_for(blocker: Blocker, command: str) -> Refusal:
     """The blocker as the refusal of a plan. Without advice of its own, it gets that for its rule."""
+    usual_code = ExitCode.NOT_HEALTHY if blocker.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE
     return Refusal(
         rule=blocker.rule,
         headline=f"{blocker.what}.",
         evidence=blocker.evidence,
         next=blocker.next or _suggestions_for(blocker, command),
-        exit_code=ExitCode.NOT_HEALTHY if blocker.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE,
+        exit_code=blocker.exit_code or usual_code,
     )
 
 

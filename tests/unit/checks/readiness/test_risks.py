@@ -10,7 +10,7 @@ from zkprov.checks.changes.stop_or_remove import ok_to_remove, quorum_allows_sto
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
-from zkprov.checks.readiness.risks import Readiness, risks_of_joining, risks_of_stop
+from zkprov.checks.readiness.risks import Readiness, is_waived, risks_of_joining, risks_of_stop
 from zkprov.checks.verdict import Verdict
 from zkprov.model.host.links import PortKind
 from zkprov.model.host.start_facts import Obstacle, StartPart
@@ -148,8 +148,8 @@ def test_a_measured_fault_comes_before_a_check_without_a_result():
 def test_accepting_a_failed_start_does_not_risk_the_quorum():
     (of_quorum,) = risks_of_stop(healthy(3).topology, closed(1, 2, "quorum"), {3})
     (of_return,) = risks_of_stop(healthy(3).topology, closed(1, 3, "quorum"), {1})
-    assert not of_quorum.is_waived(["next-start"], []) and of_quorum.is_waived([], ["R4"])
-    assert of_return.is_waived(["next-start"], []) and not of_return.is_waived([], ["R4"])
+    assert not is_waived(of_quorum, ["next-start"], []) and is_waived(of_quorum, [], ["R4"])
+    assert is_waived(of_return, ["next-start"], []) and not is_waived(of_return, [], ["R4"])
 
 
 def test_without_access_to_the_hosts_the_answer_names_what_is_unchecked():

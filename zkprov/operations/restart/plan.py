@@ -45,7 +45,7 @@ from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import make_step
 from zkprov.operations.restart.images import ImageCheck
 from zkprov.operations.restart.new_member import append_creation
-from zkprov.operations.restart.reboot_rules import reboot_notes, refuse_reboot
+from zkprov.operations.restart.reboot_rules import reboot_blocker, reboot_notes
 from zkprov.operations.restart.recreation import (
     container_differences,
     container_notes,
@@ -83,7 +83,7 @@ from zkprov.plan.plan import (
 from zkprov.plan.provenance import Request
 from zkprov.plan.restarts import switches_sasl
 from zkprov.plan.rules.new_service import NewContainer
-from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_by_gate
+from zkprov.plan.rules.refusals import AGAIN, bring_back, refusal_for, refuse_by_gate
 from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step import SWITCHING, Step
 from zkprov.plan.step_kinds import StepKind
@@ -481,13 +481,14 @@ def _refuse_reboots(asked: Sequence[Leaver], request: RestartRequest) -> Refusal
     if not request.options.reboot:
         return None
     without_reboot = msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, reboot=False))
-    return refuse_reboot(
+    blocker = reboot_blocker(
         [member.name for member in asked],
         request.boots,
         command=request.command,
         without_reboot=without_reboot.command,
         overridden=Rule.SPARE_VOTER in request.options.overrides,
     )
+    return refusal_for(blocker, request.command) if blocker else None
 
 
 def _refuse_loss_of_quorum(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:

@@ -12,6 +12,7 @@ from functools import partial
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -30,8 +31,7 @@ from zkprov.model.host.boot import Boot
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, step_then
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots, refuse_lost_files, refuse_reboot
-from zkprov.plan.plan import Refusal
+from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots, lost_files_blocker, reboot_blocker
 from zkprov.plan.step import Step
 from zkprov.system.tasks import at_once
 from zkprov.system.waiting import Deadline
@@ -88,16 +88,15 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     overridden = Rule.SPARE_VOTER in run.plan.options.overrides
     if isinstance(boot, Boot) and boot.was_rebooted(run.plan.id, step.server):
         boots[step.host] = msgspec.structs.replace(boot, volatile=())  # only its start remains
-    _obey(refuse_reboot([step.host], boots, overridden=overridden))
+    _obey(reboot_blocker([step.host], boots, overridden=overridden))
     assert isinstance(boot, Boot)  # noqa: S101 — otherwise it was refused
     return boot
 
 
-def _obey(refusal: Refusal | None) -> None:
-    if refusal is not None:
-        what = "; ".join((refusal.headline.rstrip("."), *refusal.evidence))
-        remedy = STATUS if refusal.rule else Suggestion("zkprov check", "says how to move these files")
-        raise GateFailed(failed_gate(Gate.REBOOT, what, rule=refusal.rule, remedy=remedy))
+def _obey(blocker: Blocker | None) -> None:
+    if blocker is not None:
+        remedy = STATUS if blocker.rule else Suggestion("zkprov check", "says how to move these files")
+        raise GateFailed(blocker.as_gate(Gate.REBOOT).with_next(remedy))
 
 
 def await_host(run: ActiveRun, step: Step) -> None:
@@ -128,7 +127,7 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
     # a hook may take long, and may reboot the host itself
     seen = _await_boot(run, host, step)
     if seen.boot == former_boot:
-        _obey(refuse_lost_files({step.host: host.machine.volatile_places()}))  # a patch may bring a new cleaner
+        _obey(lost_files_blocker({step.host: host.machine.volatile_places()}))  # a patch may bring a new cleaner
     if seen.boot == former_boot and others_are_quorum:
         await_others(run, step)
         run.record_intent(step)

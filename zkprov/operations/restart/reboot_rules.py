@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.volatile_places import PlacesByHost, suggest_moving, volatile_evidence
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot, one_machine
@@ -11,7 +12,6 @@ from zkprov.model.host.volatile import Emptied
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.durations import short_duration
-from zkprov.plan.plan import Refusal
 
 PATCH_HOOK = "before-reboot"
 """The operator's hook that patches a host while its server is stopped."""
@@ -20,75 +20,74 @@ Boots = Mapping[str, Boot | str]
 """The host of each member → its boot, or why it was not read."""
 
 
-def refuse_reboot(
+def reboot_blocker(
     hosts: Sequence[str], boots: Boots, *, overridden: bool, command: str = "", without_reboot: str = ""
-) -> Refusal | None:
-    """Refuse reboots that would stop other servers too, or delete files of a server.
+) -> Blocker | None:
+    """Forbids reboots that would stop other servers too, or delete files of a server.
 
     `overridden`: whether servers of other ensembles may be stopped. Two members of this ensemble are never stopped together.
     `command`, `without_reboot`: the refused command with and without `--reboot`, for the suggestions
     """
-    if refusal := _refuse_unread(hosts, boots, command):
-        return refusal
+    if blocker := _unread_host(hosts, boots, command):
+        return blocker
     known = {name: boot for name, boot in boots.items() if isinstance(boot, Boot)}
-    if refusal := _refuse_shared_machine(hosts, known, without_reboot):
-        return refusal
-    if refusal := refuse_lost_files({name: known[name].volatile for name in hosts}):
-        return refusal
-    return None if overridden else _refuse_other_ensembles(hosts, known, command)
+    if blocker := _shared_machine(hosts, known, without_reboot):
+        return blocker
+    if blocker := lost_files_blocker({name: known[name].volatile for name in hosts}):
+        return blocker
+    return None if overridden else _other_ensembles(hosts, known, command)
 
 
-def refuse_lost_files(volatile: PlacesByHost) -> Refusal | None:
-    """A cleaner that goes by age does no more harm after a reboot than without one."""
+def lost_files_blocker(volatile: PlacesByHost) -> Blocker | None:
+    """Forbids a reboot that deletes files. A cleaner that goes by age does no more harm after a reboot than without one."""
     lost = {name: [place for place in places if place.when is not Emptied.BY_AGE] for name, places in volatile.items()}
     names = [name for name, places in lost.items() if places]
     if not names:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        f"a reboot would delete files of ZooKeeper on {', '.join(names)}.",
+        f"a reboot would delete files of ZooKeeper on {', '.join(names)}",
         evidence=tuple(map(str, volatile_evidence(lost))),
         next=suggest_moving(lost),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_unread(hosts: Sequence[str], boots: Boots, command: str) -> Refusal | None:
-    """A host that was not read may be the same machine as another one."""
+def _unread_host(hosts: Sequence[str], boots: Boots, command: str) -> Blocker | None:
+    """Forbids a reboot beside a host that was not read, because it may be the same machine as another one."""
     unread = {name: why for name, why in boots.items() if isinstance(why, str)}
     unread |= {name: "not read" for name in hosts if name not in boots}
     if not unread:
         return None
     first = next(iter(unread))
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"cannot determine whether {first} shares a machine with another member.",
+        f"cannot determine whether {first} shares a machine with another member",
         evidence=tuple(f"{name}: {why}" for name, why in unread.items()),
         next=(Suggestion(command, "again, when the hosts of all members answer"),),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_shared_machine(hosts: Sequence[str], boots: Mapping[str, Boot], without_reboot: str) -> Refusal | None:
+def _shared_machine(hosts: Sequence[str], boots: Mapping[str, Boot], without_reboot: str) -> Blocker | None:
     for name in hosts:
         if neighbours := one_machine(boots, name):
             together = (name, *neighbours)
-            return Refusal(
+            return Blocker(
                 Rule.SPARE_VOTER,
-                f"rebooting {name} would stop {len(together)} members at once.",
+                f"rebooting {name} would stop {len(together)} members at once",
                 evidence=(f"{', '.join(together)} run on one machine (boot id {boots[name].boot})",),
                 next=(Suggestion(without_reboot, "restarts them one at a time, without a reboot"),),
             )
     return None
 
 
-def _refuse_other_ensembles(hosts: Sequence[str], boots: Mapping[str, Boot], command: str) -> Refusal | None:
+def _other_ensembles(hosts: Sequence[str], boots: Mapping[str, Boot], command: str) -> Blocker | None:
     shared = [name for name in hosts if boots[name].others]
     if not shared:
         return None
-    return Refusal(
+    return Blocker(
         Rule.SPARE_VOTER,
-        f"rebooting {shared[0]} would also stop servers of other ensembles.",
+        f"rebooting {shared[0]} would also stop servers of other ensembles",
         evidence=tuple(f"{name}: {', '.join(boots[name].others)}" for name in shared),
         next=(
             manual_step("stop these first, if `zkprov ok-to-stop` allows it in their ensembles; then:"),

@@ -217,7 +217,7 @@ def _reasons_against_new_containers(topology: Topology, leavers: Sequence[Leaver
             yield Blocker(Rule.NONE, f"{leaver.name} would not come back now", (recreation.why_not_created,))
         losses = list(losses_in_new_container(topology, leaver.id, recreation))
         if losses and recreation.is_on_restart:
-            evidence = (*(loss.what for loss in losses), f"first {losses[0].remedy}")
+            evidence = (*(loss.what for loss in losses), f"first {losses[0].next[0]}")
             yield Blocker(Rule.EMPTY_JOINER, f"{leaver.name} would not come back as it is", evidence)
 
 

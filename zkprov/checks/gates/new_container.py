@@ -6,8 +6,8 @@ Whether new containers could elect a second leader is a question for the gate `o
 from __future__ import annotations
 
 from collections.abc import Iterator, Set
-from typing import NamedTuple
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
@@ -15,16 +15,10 @@ from zkprov.checks.gates.members_to_check import members_to_check, why_disk_unkn
 from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Purpose, gate_result, merged
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Recreation
-from zkprov.model.suggestion import manual_step
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
 
 KEEP_GROUPS = "keep the present members, groups and weights: with groups, zkprov restart cannot change them"
-
-
-class ContainerLoss(NamedTuple):
-    """What a server loses in a new container, and what prevents that."""
-
-    what: str
-    remedy: str
 
 
 def recreation_of(topology: Topology, name: str) -> Recreation | None:
@@ -43,7 +37,7 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
     unknown = []
     unread = []
     warnings = []
-    remedies = []
+    remedies: list[Suggestion] = []
     recreations = []
     for server, facts in members_to_check(topology, excused):
         recreation = recreation_of(topology, facts.name) if facts else None
@@ -57,7 +51,7 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
         for loss in losses_in_new_container(topology, server.id, recreation):
             if purpose is Purpose.LOOK or recreation.is_on_restart:
                 failed.append(Evidence(facts.name, loss.what))
-                remedies.append(loss.remedy)
+                remedies += loss.next
             else:
                 warnings.append(Evidence(facts.name, loss.what))
 
@@ -71,7 +65,7 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
         required=bool(unknown) or not unread,
         passed="a restart keeps the containers" if warnings else passed,
         sources=tuple(dict.fromkeys(recreation.source for recreation in recreations)),
-        if_failed=tuple(map(manual_step, list(dict.fromkeys(remedies))[:1])),
+        if_failed=remedies[:1],
         if_unknown=tuple(map(manual_step, dict.fromkeys(recreation.if_unknown for recreation in advised))),
     )
     return result.with_warnings(merged(warnings))
@@ -81,22 +75,22 @@ def why_unknown(recreation: Recreation) -> str:
     return f"cannot determine the members of a new container: {recreation.why_unknown or 'they were not read'}"
 
 
-def losses_in_new_container(topology: Topology, server_id: int, recreation: Recreation) -> Iterator[ContainerLoss]:
+def losses_in_new_container(topology: Topology, server_id: int, recreation: Recreation) -> Iterator[Blocker]:
     """What the member `server_id` would lose, the worst first."""
     source = recreation.source
     if not recreation.keeps_data:
-        yield ContainerLoss(
+        yield _loss(
             "a new container would start without its data",
             f"keep the data folders on a volume, and at their places, in {source}",
         )
     if recreation.my_id not in (None, server_id):
         what = f"a new container would have id {recreation.my_id} instead of {server_id}"
-        yield ContainerLoss(what, f"correct the id or the order of the servers in {source}")
+        yield _loss(what, f"correct the id or the order of the servers in {source}")
     if topology.live is not None and topology.change is None:
         yield from _lost_members(recreation, topology.live)
 
 
-def _lost_members(recreation: Recreation, live: Members) -> Iterator[ContainerLoss]:
+def _lost_members(recreation: Recreation, live: Members) -> Iterator[Blocker]:
     config = recreation.config
     # a dynamic configuration is that of its disk, which the gate `same config` checks
     if config is None or (recreation.keeps_config and config.members.version) or same_members(config.members, live):
@@ -104,24 +98,28 @@ def _lost_members(recreation: Recreation, live: Members) -> Iterator[ContainerLo
 
     write_members = f"write the members {live} into {recreation.source}"
     if not config.members.servers:
-        yield ContainerLoss(f"a new container would run standalone ({config.source})", write_members)
+        yield _loss(f"a new container would run standalone ({config.source})", write_members)
     elif not live.version and _changes_groups(live, config.members):
         what = (
             f"a new container would have {config.members.seats or 'no groups'} ({config.source}); "
             f"the ensemble has {live.seats or 'no groups'}"
         )
-        yield ContainerLoss(what, KEEP_GROUPS)
+        yield _loss(what, KEEP_GROUPS)
     elif config.members.ids == live.ids:
-        yield ContainerLoss(
+        yield _loss(
             f"a new container would have other addresses or roles ({config.source})",
             f"{write_members}, with their present addresses and roles",
         )
     elif live.version:
         what = f"a new container would forget any reconfig: it has {config.members} ({config.source}), not {live}"
-        yield ContainerLoss(what, write_members)
+        yield _loss(what, write_members)
     else:
         what = f"a new container would start with {config.members} ({config.source}); the ensemble has {live}"
-        yield ContainerLoss(what, f"{write_members}; then add or remove one server at a time")
+        yield _loss(what, f"{write_members}; then add or remove one server at a time")
+
+
+def _loss(what: str, remedy: str) -> Blocker:
+    return Blocker(Rule.EMPTY_JOINER, what, next=(manual_step(remedy),))
 
 
 def _changes_groups(live: Members, new: Members) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeVar
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.learners import why_learner_is_refused
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.security.certificates import KINDS
@@ -28,6 +29,7 @@ from zkprov.model.config import jaas
 from zkprov.model.disclosure import public_value
 from zkprov.model.host.logins import AcceptedLogins, LoginFiles, Mechanism
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.rules import Rule
 from zkprov.model.security.login_names import is_login_setting, jaas_path, login_properties, setting_of
 from zkprov.model.security.sasl import CONTEXTS, SUPER_USER, quorum_sasl
 from zkprov.model.security.tls_mode import SUPER_DN
@@ -131,7 +133,7 @@ def planned_logins(  # noqa: PLR0913 - what the joiner has, and what the members
         problems += _lacking_flags(host, lacking)
     problems += _unreadable_files(host, needed)
     if why := why_learner_is_refused(needed.learner, live):
-        problems.append(_Problem(why, BORROW_PRINCIPAL))
+        problems.append(_problem(why, BORROW_PRINCIPAL))
     if gets_new_disk:
         problems += _files_moved_aside(host, needed)
 
@@ -142,46 +144,45 @@ def planned_logins(  # noqa: PLR0913 - what the joiner has, and what the members
         passed=f"{host.name} has the flags and files for the members' logins",
         sources=("the members' command lines and zoo.cfg", "the JAAS file on the new host"),
         required=False,
-        if_failed=tuple(dict.fromkeys(problem.remedy for problem in problems)),
+        if_failed=tuple(dict.fromkeys(remedy for problem in problems for remedy in problem.next)),
     )
 
 
-class _Problem(NamedTuple):
-    what: str
-    remedy: Suggestion
+def _problem(what: str, remedy: Suggestion) -> Blocker:
+    return Blocker(Rule.NONE, what, next=(remedy,))
 
 
-def _lacking_settings(host: InventoryHost, lacking: Lacking) -> Iterator[_Problem]:
+def _lacking_settings(host: InventoryHost, lacking: Lacking) -> Iterator[Blocker]:
     for key, value in lacking.settings.items():
         what = f"lacks {key} in zoo.cfg, which every member has (such as {public_value(key, value)})"
-        yield _Problem(what, manual_step(f"set {key} in zkprov_settings of {host.name}"))
+        yield _problem(what, manual_step(f"set {key} in zkprov_settings of {host.name}"))
 
 
-def _lacking_flags(host: InventoryHost, lacking: Lacking) -> Iterator[_Problem]:
+def _lacking_flags(host: InventoryHost, lacking: Lacking) -> Iterator[Blocker]:
     for name, value in lacking.properties.items():
         what = f"lacks the flag -D{name}, which every member has (such as {public_value(name, value)})"
         if key := setting_of(name):
-            yield _Problem(what, manual_step(f"set {key} in zkprov_settings of {host.name}"))
+            yield _problem(what, manual_step(f"set {key} in zkprov_settings of {host.name}"))
         else:
-            yield _Problem(what, manual_step(f"add -D{name} to zkprov_jvm_flags of {host.name}"))
+            yield _problem(what, manual_step(f"add -D{name} to zkprov_jvm_flags of {host.name}"))
 
 
-def _unreadable_files(host: InventoryHost, needed: LoginFiles) -> Iterator[_Problem]:
+def _unreadable_files(host: InventoryHost, needed: LoginFiles) -> Iterator[Blocker]:
     install = f"install these files on {host.name}, readable for the server's user; zkprov copies no keys"
     if not needed.has_user:
         install = f"create the user {host.user}, then {install}"
     if jaas_path(host.flags) == f"{host.config_dir}/{jaas.NAME}" and len(needed.files) == 1:
         install += f". If zkprov wrote the members' {jaas.NAME}, set zkprov_quorum_sasl or zkprov_client_sasl instead"
     for what in needed.unreadable:
-        yield _Problem(what, manual_step(install))
+        yield _problem(what, manual_step(install))
 
 
-def _files_moved_aside(host: InventoryHost, needed: LoginFiles) -> Iterator[_Problem]:
+def _files_moved_aside(host: InventoryHost, needed: LoginFiles) -> Iterator[Blocker]:
     remedy = manual_step("keep these files in another folder, and name them in zkprov_jvm_flags and the JAAS file")
     for path in needed.files:
         for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir)):
             if path.startswith(f"{folder}/"):
-                yield _Problem(f"needs {path}, but {folder} is moved aside with its former data", remedy)
+                yield _problem(f"needs {path}, but {folder} is moved aside with its former data", remedy)
 
 
 class Served(NamedTuple):

@@ -88,6 +88,5 @@ def _missing_rights(ensemble: Ensemble, survey: Survey, plans: Sequence[Plan]) -
         yield error
     else:
         for plan in plans:
-            why, remedy = missing_right(ensemble, survey, plan)
-            if why:
-                yield NotAllowed(why, place=plan.ensemble, remedy=remedy)
+            if missing := missing_right(ensemble, survey, plan):
+                yield NotAllowed(missing.what, place=plan.ensemble, remedy=missing.next)

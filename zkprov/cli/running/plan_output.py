@@ -52,10 +52,9 @@ def warn_if_no_reconfig_permission(ensemble: Ensemble, survey: Survey, plan: Pla
 
     if plan.split is not None:
         return
-    why, remedy = missing_right(ensemble, survey, plan)
-    if why:
-        advice = [("next", suggestion.line()) for suggestion in completed(remedy)]
-        labelled(console(), [("missing", f"this plan cannot be run from here: {why}"), *advice])
+    if missing := missing_right(ensemble, survey, plan):
+        advice = [("next", suggestion.line()) for suggestion in completed(missing.next)]
+        labelled(console(), [("missing", f"this plan cannot be run from here: {missing.what}"), *advice])
 
 
 def print_how_to_heal(plan: Plan) -> None:

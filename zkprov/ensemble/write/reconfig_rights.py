@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
+from zkprov.checks.blocker import Blocker
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.write.reconfig import ReconfigBlocker, Reconfigurer, Rejection
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.inventory.super_user import ALGORITHM, credential_of
 from zkprov.model.errors import NotAllowed, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
+from zkprov.model.rules import Rule
 from zkprov.model.suggestion import (
     STATUS,
     Remedy,
     Suggestion,
-    Suggestions,
     as_suggestions,
     manual_step,
 )
@@ -49,29 +48,22 @@ CORRECT_SUBJECT = (
 """The servers compare it, letter by letter, with the certificate's subject as Java prints it."""
 
 
-class MissingRight(NamedTuple):
-    """Why a plan cannot be run from here, and what to do. Both are empty if it can, or if that is unknown."""
-
-    why: str = ""
-    next: Suggestions = ()
-
-
-def missing_right(ensemble: Ensemble, survey: Survey, plan: Plan) -> MissingRight:
-    """Test whether zkprov may send the reconfigs of `plan`. Nothing is changed."""
+def missing_right(ensemble: Ensemble, survey: Survey, plan: Plan) -> Blocker | None:
+    """Tests whether zkprov may send the reconfigs of `plan`, and changes nothing. None if it may, or if that is unknown."""
     if not plan.servers or not plan.reconfigures:
-        return MissingRight()
+        return None
 
     try:
         with acting_session(ensemble, survey) as client:
             blocker = Reconfigurer(client, clock=ensemble.clock).find_blocker(plan.servers[0])
     except NotAllowed as error:
-        return MissingRight(error.problem, error.next)
+        return Blocker(Rule.NONE, error.problem, next=error.next)
     except ZkprovError:
-        return MissingRight()
+        return None
 
     if blocker is None or blocker.rejection not in LASTING_REJECTIONS:
-        return MissingRight()
-    return MissingRight(blocker.why, as_suggestions(remedy_for_blocker(blocker, ensemble)))
+        return None
+    return Blocker(Rule.NONE, blocker.why, next=as_suggestions(remedy_for_blocker(blocker, ensemble)))
 
 
 def remedy_for_blocker(blocker: ReconfigBlocker, ensemble: Ensemble) -> Remedy:

@@ -57,6 +57,11 @@ class Blocker(NamedTuple):
         return ": ".join([str(self), *self.evidence[:1]])
 
     @property
+    def full_line(self) -> str:
+        """The blocker in one line, with all its evidence, for the message of an error."""
+        return "; ".join((self.what, *self.evidence))
+
+    @property
     def is_unanswered(self) -> bool:
         return self.kind is BlockerKind.UNANSWERED
 

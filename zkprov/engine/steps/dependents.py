@@ -146,17 +146,16 @@ def _ask_brokers(run: ActiveRun, step: Step) -> None:
     meter = ProgressMeter(run.events, run.clock, limit_s=limit.seconds)
     while True:
         try:
-            refusal = why_stranded(run.ensemble, run.whole_plan, step)
+            blocker = why_stranded(run.ensemble, run.whole_plan, step)
         except BadInput as error:
             raise _interrupted_by(error) from None
-        if refusal is None:
+        if blocker is None:
             return
 
         # brokers that are being restarted are soon complete again
-        waiting_helps = refusal.exit_code == ExitCode.NOT_HEALTHY
+        waiting_helps = blocker.exit_code == ExitCode.NOT_HEALTHY
         if not waiting_helps or limit.is_over:
-            problem = "; ".join((refusal.headline.rstrip("."), *refusal.evidence))
-            raise InterruptedRun(problem, remedy=(*without_commands(refusal.next), RESUME))
+            raise InterruptedRun(blocker.full_line, remedy=(*without_commands(blocker.next), RESUME))
         meter.report("waiting for the Kafka brokers")
         run.pause(POLL_S)
 

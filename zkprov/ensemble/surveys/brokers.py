@@ -20,7 +20,7 @@ from zkprov.model.inventory.dependents import VARIABLE, Dependent
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.rules.brokers import HOOK, RULE, takes_members, unknown_connect_strings, why_refused, with_brokers
+from zkprov.plan.rules.brokers import HOOK, RULE, brokers_blocker, takes_members, unknown_connect_strings, with_brokers
 from zkprov.plan.step import Step
 
 MIGRATION = "/migration"
@@ -50,7 +50,7 @@ def unchecked_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> lis
     return [*unknown_connect_strings(clusters), *_unasked(ensemble, topology, clusters)]
 
 
-def why_stranded(ensemble: Ensemble, plan: Plan, step: Step) -> Refusal | None:
+def why_stranded(ensemble: Ensemble, plan: Plan, step: Step) -> Blocker | None:
     """Why the run must not go on with this step, whose hook has run. Kafka may have changed since the plan was made.
 
     Raises `BadInput` like `check_brokers`.
@@ -60,7 +60,7 @@ def why_stranded(ensemble: Ensemble, plan: Plan, step: Step) -> Refusal | None:
     rest = msgspec.structs.replace(plan, base=step.before)
     clusters = ask_clusters(ensemble, _configurations(plan))
     has_hook = ensemble.hosts.has_hook(HOOK)
-    return why_refused(rest, clusters, ensemble.inventory.hosts, has_hook=has_hook, reached=step.number)
+    return brokers_blocker(rest, clusters, ensemble.inventory.hosts, has_hook=has_hook, reached=step.number)
 
 
 def _configurations(plan: Plan) -> tuple[Members, ...]:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.dependents.kafka import (
     ENOUGH,
@@ -36,6 +37,7 @@ from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.rules.refusals import (
     AFTER_THAT,
     AGAIN,
+    refusal_for,
 )
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -91,26 +93,26 @@ def with_brokers(
             known = (known_members(connect, members, inventory.hosts, cluster.addresses) for members in configurations)
             counts[name] = tuple(map(len, known))
 
-    refusal = why_refused(plan, clusters, inventory.hosts, has_hook=False)
-    if refusal and why_refused(plan, clusters, inventory.hosts, has_hook=True):
-        return refusal
-    if refusal and not has_hook:
-        return msgspec.structs.replace(refusal, next=(*refusal.next[:-1], USE_HOOK, _suggest_override(plan)))
-    if refusal:
+    if blocker := brokers_blocker(plan, clusters, inventory.hosts, has_hook=False):
+        if brokers_blocker(plan, clusters, inventory.hosts, has_hook=True):
+            return refusal_for(blocker, _command(plan))
+        if not has_hook:
+            suggestions = (*blocker.next[:-1], USE_HOOK, _suggest_override(plan))
+            return refusal_for(blocker._replace(next=suggestions), _command(plan))
         plan = plan.with_notes(f"{RULE}: Kafka is asked again after the hook {HOOK}")
     unchecked = (*plan.unchecked, *unknown_connect_strings(clusters))
     return msgspec.structs.replace(plan, brokers=counts, unchecked=unchecked)
 
 
-def why_refused(
+def brokers_blocker(
     plan: Plan, clusters: Sequence[KafkaCluster], hosts: Sequence[InventoryHost], *, has_hook: bool, reached: int = 0
-) -> Refusal | None:
+) -> Blocker | None:
     """Why Kafka, as it is now, does not allow the plan. `reached`: the step whose `before-` hook has just run."""
     steps = _steps_to_judge(plan, has_hook=has_hook, reached=reached)
     if takes_members(plan) and RULE not in plan.options.overrides:
         for cluster in clusters:
-            if refusal := _refuse_unclear(plan, cluster) or _refuse_stranding(plan, steps, cluster, hosts):
-                return refusal
+            if blocker := _unclear_cluster(plan, cluster) or _stranded_brokers(plan, steps, cluster, hosts):
+                return blocker
     return None
 
 
@@ -123,32 +125,32 @@ def unknown_connect_strings(clusters: Sequence[KafkaCluster]) -> Iterator[str]:
             yield f"which members the KRaft controllers know: {cluster.name}: {why}"
 
 
-def _refuse_unclear(plan: Plan, cluster: KafkaCluster) -> Refusal | None:
-    """Refuse the plan if a broker or controller does not say which members it knows, or if Kafka is not healthy."""
+def _unclear_cluster(plan: Plan, cluster: KafkaCluster) -> Blocker | None:
+    """Forbids the plan if a broker or controller does not say which members it knows, or if Kafka is not healthy."""
     again = Suggestion(_command(plan), AGAIN)
     override = _suggest_override(plan)
     if evidence := unknown_brokers(cluster):
         correct = manual_step("correct the brokers; remove one that is gone for good from zkprov_dependents")
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline="cannot determine which members each Kafka broker knows.",
+            what="cannot determine which members each Kafka broker knows",
             evidence=evidence,
             next=(correct, again, override),
             exit_code=ExitCode.NOT_HEALTHY,
         )
     if evidence := unknown_controllers(cluster):
         compare = manual_step("before Kafka 3.7, compare their zookeeper.connect manually, and override the rule")
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline="cannot determine which members each KRaft controller knows.",
+            what="cannot determine which members each KRaft controller knows",
             evidence=evidence,
             next=(manual_step(NAME_CONTROLLERS), again, compare, override),
             exit_code=ExitCode.NOT_HEALTHY,
         )
     if evidence := disagreements(cluster):
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline="the Kafka cluster is not healthy.",
+            what="the Kafka cluster is not healthy",
             evidence=evidence,
             next=(manual_step("wait until Kafka is complete, or repair it"), again, override),
             exit_code=ExitCode.NOT_HEALTHY,
@@ -156,10 +158,10 @@ def _refuse_unclear(plan: Plan, cluster: KafkaCluster) -> Refusal | None:
     return None
 
 
-def _refuse_stranding(
+def _stranded_brokers(
     plan: Plan, steps: Sequence[Step], cluster: KafkaCluster, hosts: Sequence[InventoryHost]
-) -> Refusal | None:
-    """Refuse the plan if a broker or controller would know too few members after one of these steps."""
+) -> Blocker | None:
+    """Forbids the plan if a broker or controller would know too few members after one of these steps."""
     afterwards = [step.after for step in steps]
     strings = cluster.connect_strings
     stranded = [name for name in strings if _knows_too_few(strings[name], afterwards, cluster, hosts)]
@@ -181,12 +183,12 @@ def _refuse_stranding(
     knowledge = {name: _describe_known(plan, cluster, name, hosts) for name in stranded}
     evidence = [", ".join(names) + f" {text}" for text, names in grouped(knowledge, knowledge)]
     connect = _advised_string(plan, steps, cluster, strings[stranded[0]], hosts)
-    return Refusal(
+    return Blocker(
         rule=RULE,
-        headline=(
-            "Kafka brokers would know fewer than two members."
+        what=(
+            "Kafka brokers would know fewer than two members"
             if brokers
-            else "KRaft controllers would know fewer than two members."
+            else "KRaft controllers would know fewer than two members"
         ),
         evidence=tuple(evidence),
         next=(

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import msgspec
-
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.ensemble.ensemble import Ensemble
@@ -18,11 +16,12 @@ from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import is_plain_name, shell_command
 from zkprov.operations.add_node.service_draft import ServiceDraft
 from zkprov.operations.member_arguments import live_members
-from zkprov.operations.restart.new_member import refuse_creation, refuse_definitions
+from zkprov.operations.restart.new_member import creation_blocker, unready_definitions
 from zkprov.operations.restart.request import request_restart
 from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
 from zkprov.plan.rules.kept_config import refuse_unfit_container
 from zkprov.plan.rules.new_service import Model, NewContainer, next_line
+from zkprov.plan.rules.refusals import refusal_for
 
 
 def request_in_containers(
@@ -85,7 +84,7 @@ def _refuse_container(  # noqa: PLR0913, PLR0917 - as `_refuse_missing_service`,
         server = _wanted_line(topology, host.address, model, role)
         if topology.change is None and host.id is not None and topology.live_server(host.id) is None:
             server = Server(host.id, host.server_addresses, role, server.client)
-        return refuse_creation(topology, new, server, command)
+        return refusal_for(creation_blocker(topology, new, server, command), command)
     if ensemble.inventory.host(host.name) is None:
         addresses = [server.address.host for server in topology.live_servers]
         return refuse_unfit_container(new, addresses, command)
@@ -105,5 +104,5 @@ def _refuse_missing_service(  # noqa: PLR0913, PLR0917 - the ensemble, and the p
     missing = tuple(draft.lines())
     if _has_members_in_definition(topology, model):
         missing += tuple(draft.objections(topology))
-    refusal = refuse_definitions(name, model.recreation.source, missing, command)
-    return msgspec.structs.replace(refusal, exit_code=ExitCode.WRONG_USAGE)
+    blocker = unready_definitions(name, model.recreation.source, missing, command)
+    return refusal_for(blocker._replace(exit_code=ExitCode.WRONG_USAGE), command)

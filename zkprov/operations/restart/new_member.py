@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.own_disk import why_unread
 from zkprov.model.cluster.server import Server
@@ -17,7 +18,7 @@ from zkprov.operations.draft import Draft
 from zkprov.operations.restart.images import release_of_image
 from zkprov.plan.plan import Joiner, Refusal
 from zkprov.plan.rules.new_service import NewContainer, lines_of_members, misfits_of_static
-from zkprov.plan.rules.refusals import AFTER_THAT
+from zkprov.plan.rules.refusals import AFTER_THAT, refusal_for
 from zkprov.plan.step_kinds import StepKind
 
 
@@ -42,16 +43,16 @@ def append_creation(draft: Draft, new: NewContainer) -> Refusal | None:
     server = topology.change.extra_server if topology.change else None
     if server is None:
         return None
-    if refusal := refuse_creation(topology, new, server, draft.command):
-        return refusal
+    if blocker := creation_blocker(topology, new, server, draft.command):
+        return refusal_for(blocker, draft.command)
     name = new.host.name
     draft.joiners.append(Joiner(name, server))
     draft.append(draft.next_step(StepKind.CREATE, server.id, name, draft.members), undo=f"stop {name}")
     return None
 
 
-def refuse_creation(topology: Topology, new: NewContainer, server: Server, command: str) -> Refusal | None:
-    """The planner and the run ask this. An empty server may vote at once, so it needs exactly the members of the others."""
+def creation_blocker(topology: Topology, new: NewContainer, server: Server, command: str) -> Blocker | None:
+    """Why the new server must not start. An empty server may vote at once, so it needs exactly the members of the others."""
     name = new.host.name
     release = release_of_image(new.recreation.image)
     missing = (
@@ -63,19 +64,19 @@ def refuse_creation(topology: Topology, new: NewContainer, server: Server, comma
     disk = facts.disk.value if facts else None
     if disk is not None and not is_blank(disk):
         evidence = (f"{new.host.data_dir} contains data", *missing)
-        return Refusal(Rule.EMPTY_JOINER, f"{name} is not empty.", evidence, (*_how_to_empty(new), again))
+        return Blocker(Rule.EMPTY_JOINER, f"{name} is not empty", evidence, (*_how_to_empty(new), again))
     if missing:
-        return refuse_definitions(name, new.recreation.source, missing, command)
+        return unready_definitions(name, new.recreation.source, missing, command)
     if why := why_unread(facts):
-        headline = f"cannot determine whether {name} is empty."
-        return Refusal(Rule.EMPTY_JOINER, headline, (why,), (again,), exit_code=ExitCode.NOT_HEALTHY)
+        what = f"cannot determine whether {name} is empty"
+        return Blocker(Rule.EMPTY_JOINER, what, (why,), (again,), exit_code=ExitCode.NOT_HEALTHY)
     return None
 
 
-def refuse_definitions(name: str, source: str, missing: tuple[str, ...], command: str) -> Refusal:
+def unready_definitions(name: str, source: str, missing: tuple[str, ...], command: str) -> Blocker:
     edit = manual_step(f"edit {source}; start no container yourself")
-    headline = f"the definitions of the containers are not ready for {name}."
-    return Refusal(Rule.LIVE_CONFIG, headline, missing, (edit, Suggestion(command, AFTER_THAT)))
+    what = f"the definitions of the containers are not ready for {name}"
+    return Blocker(Rule.LIVE_CONFIG, what, missing, (edit, Suggestion(command, AFTER_THAT)))
 
 
 def _how_to_empty(new: NewContainer) -> Iterator[Suggestion]:

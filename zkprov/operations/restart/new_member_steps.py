@@ -8,7 +8,7 @@ from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import Evidence, GateResult, failed_gate
+from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Acting, Undoing
 from zkprov.engine.run.active_run import ActiveRun
@@ -21,7 +21,7 @@ from zkprov.engine.steps.server_start import await_serving, explaining_start
 from zkprov.ensemble.preflight import next_container
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.suggestion import ABORT, STATUS, inventory_edit
-from zkprov.operations.restart.new_member import refuse_creation
+from zkprov.operations.restart.new_member import creation_blocker
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.step import Step
 
@@ -58,10 +58,8 @@ def _await_permission(run: ActiveRun, step: Step) -> None:
         if recreation is None:
             raise GateFailed(failed_gate(Gate.JOINER, f"{step.host} has no container", remedy=ABORT))
         new = NewContainer(run.ensemble.inventory_host(step.host), recreation)
-        if refusal := refuse_creation(health.topology, new, run.plan.server(step.server), "zkprov restart"):
-            evidence = [Evidence("", line) for line in refusal.evidence]
-            gate = failed_gate(Gate.JOINER, refusal.headline, rule=refusal.rule, evidence=evidence, remedy=refusal.next)
-            raise GateFailed(gate)
+        if blocker := creation_blocker(health.topology, new, run.plan.server(step.server), "zkprov restart"):
+            raise GateFailed(blocker.as_gate(Gate.JOINER))
         if record_intent_and_confirm_survey(run, step, deadline, health):
             return
 

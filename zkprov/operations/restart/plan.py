@@ -60,7 +60,7 @@ from zkprov.operations.restart.static_change import (
     gets_other_members,
     is_being_removed,
     refuse_during_change,
-    refuse_unexpected_members,
+    unexpected_members,
     with_change,
 )
 from zkprov.operations.restart.traits import change_options
@@ -229,7 +229,7 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
     refusal = (
         _refuse_not_in_inventory(draft, asked, request)
         or refuse_unstartable(topology, roll.members, request.command)
-        or refuse_unexpected_members(draft.health)
+        or refusal_for(unexpected_members(draft.health), request.command)
         or (_refuse_start(roll) if is_start else draft.refuse_for_state(unneeded_gates))
         or (request.new and append_creation(draft, request.new))
         or ImageCheck(topology, set(request.options.accepted), request.command).refusal(recreations)
@@ -488,7 +488,7 @@ def _refuse_reboots(asked: Sequence[Leaver], request: RestartRequest) -> Refusal
         without_reboot=without_reboot.command,
         overridden=Rule.SPARE_VOTER in request.options.overrides,
     )
-    return refusal_for(blocker, request.command) if blocker else None
+    return refusal_for(blocker, request.command)
 
 
 def _refuse_loss_of_quorum(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:

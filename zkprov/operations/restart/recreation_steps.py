@@ -24,7 +24,7 @@ from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, manu
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.images import may_run_together
 from zkprov.operations.restart.recreation import definition_digest, is_outdated
-from zkprov.operations.restart.static_change import refuse_unexpected_members
+from zkprov.operations.restart.static_change import unexpected_members
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import releases_before
 from zkprov.plan.step import Step
@@ -45,8 +45,8 @@ def check_definitions(plan: Plan, health: Health) -> None:
     topology = health.topology
     if health.condition is Condition.UNSAFE:
         return
-    if refusal := refuse_unexpected_members(health):
-        raise StaleError("; ".join((refusal.headline.rstrip("."), *refusal.evidence)), remedy=(ABORT, *refusal.next))
+    if blocker := unexpected_members(health):
+        raise StaleError(blocker.full_line, remedy=(ABORT, *blocker.next))
     for step in plan.steps:
         recreation = recreation_of(topology, step.host)
         if step.kind is not StepKind.RESTART or recreation is None or recreation.config is None:

@@ -87,17 +87,13 @@ def _override(change: ChangeByOne, command: str) -> Suggestion:
     return Suggestion(f"{command} --override R4 --reason …", purpose)
 
 
-def refuse_unexpected_members(health: Health) -> Refusal | None:
-    """Refuse if a pod has shown that its definition gives other members than it should. A danger is left to the gates."""
+def unexpected_members(health: Health) -> Blocker | None:
+    """Finds a pod that has shown that its definition gives other members than it should. A danger is left to the gates."""
     for facts in health.topology.members:
         recreation = recreation_of(health.topology, facts.name)
         if recreation is not None and recreation.is_contradicted and health.condition is not Condition.UNSAFE:
-            return Refusal(
-                Rule.ONE_QUORUM,
-                f"{recreation.source} does not give its pods the expected members.",
-                evidence=(recreation.why_unknown,),
-                next=(manual_step(recreation.if_unknown),),
-            )
+            what = f"{recreation.source} does not give its pods the expected members"
+            return Blocker(Rule.ONE_QUORUM, what, (recreation.why_unknown,), (manual_step(recreation.if_unknown),))
     return None
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Set
+from typing import overload
 
 import msgspec
 
@@ -297,8 +298,14 @@ def refuse_unread_disk(topology: Topology, name: str, command: str) -> Refusal:
     )
 
 
-def refusal_for(blocker: Blocker, command: str) -> Refusal:
-    """The blocker as the refusal of a plan. Without advice of its own, it gets that for its rule."""
+@overload
+def refusal_for(blocker: Blocker, command: str) -> Refusal: ...
+@overload
+def refusal_for(blocker: Blocker | None, command: str) -> Refusal | None: ...
+def refusal_for(blocker: Blocker | None, command: str) -> Refusal | None:
+    """The blocker, if there is one, as the refusal of a plan. Without advice of its own, it gets that for its rule."""
+    if blocker is None:
+        return None
     usual_code = ExitCode.NOT_HEALTHY if blocker.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE
     return Refusal(
         rule=blocker.rule,

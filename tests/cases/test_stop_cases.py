@@ -9,7 +9,7 @@ import pytest
 from tests.cases.cases import check
 from tests.cases.surveys import survey_of
 from zkprov.checks.blocker import BlockerKind
-from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
+from zkprov.checks.stop.rule import quorum_allows_stop
 
 FILES = sorted((Path(__file__).parent / "stop").glob("*.txt"))
 

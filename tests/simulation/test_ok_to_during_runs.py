@@ -15,7 +15,7 @@ from tests.simulation.process import Process
 from tests.simulation.scene import Scene
 from tests.support.surveys import healthy
 from zkprov.checks.changes.during_run import with_runs
-from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
+from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.model.survey.facts import FactOutcome
 
 QUESTIONS = ("ok-to-stop 2", "ok-to-remove 2")

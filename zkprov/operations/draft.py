@@ -10,12 +10,12 @@ from collections.abc import Iterable, Set
 
 import msgspec
 
-from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.newcomers import ledger_in, newcomers_in
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.security.weakening import ProtectionChange, protections_of_members, weakening_warnings
+from zkprov.checks.vote.leader_handover import leader_in
 from zkprov.model.cluster.closed_ports import closed_ports
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory

@@ -1,1 +1,1 @@
-"""Decides whether a change may be made: which servers may stop, and who may lead next."""
+"""Checks that several kinds of change share. The rules for single acts are in `start/`, `stop/` and `vote/`."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
@@ -12,6 +11,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.readiness.risks import Readiness, unmeasured
 from zkprov.checks.verdict import GateResult
+from zkprov.checks.vote.leader_handover import leader_in
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links

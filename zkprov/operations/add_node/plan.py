@@ -32,6 +32,13 @@ from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import Verdict, first_stop
+from zkprov.checks.vote.giving import (
+    Promotion,
+    PromotionPolicy,
+    newcomers_form_quorum,
+    period_too_short,
+    short_period_without_digests,
+)
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
@@ -49,13 +56,6 @@ from zkprov.plan.provenance import Request
 from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.rules.admission import joiner_of, refuse_id_seen_elsewhere
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
-from zkprov.plan.rules.promotion import (
-    Promotion,
-    PromotionPolicy,
-    newcomers_form_quorum,
-    period_too_short,
-    short_period_without_digests,
-)
 from zkprov.plan.rules.quorum_groups import SeatCandidate, group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
 from zkprov.plan.rules.refusals import failed_safety_gate, start_members
 from zkprov.plan.rules.ways_out import replace_members
@@ -203,7 +203,7 @@ def refuse_newcomer_period(draft: Draft, role: Role) -> Refusal | None:
     if not draft.live.servers:
         return None
     health = draft.health
-    policy = PromotionPolicy.of(draft.options, draft.inventory)
+    policy = PromotionPolicy.of(draft.options.season_s, draft.options.overrides, draft.inventory)
     default_period = Suggestion(draft.command, "without --season")
 
     too_short = period_too_short(health, policy)

@@ -16,6 +16,16 @@ from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate, first_stop, unknown_gate
+from zkprov.checks.vote.giving import (
+    DigestsNotEqual,
+    PeriodTooShort,
+    Promotion,
+    PromotionBlocker,
+    PromotionPolicy,
+    TooFewInSync,
+    promotion_blocker,
+    short_period_without_digests,
+)
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting, PreflightPassed, Undoing
 from zkprov.engine.run.active_run import ActiveRun
@@ -55,16 +65,6 @@ from zkprov.operations.add_node.undo import undo_joiner
 from zkprov.operations.start_checks import pass_start, try_new_server
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.admission import refuse_unless_empty
-from zkprov.plan.rules.promotion import (
-    DigestsNotEqual,
-    PeriodTooShort,
-    Promotion,
-    PromotionBlocker,
-    PromotionPolicy,
-    TooFewInSync,
-    promotion_blocker,
-    short_period_without_digests,
-)
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 from zkprov.system.waiting import Deadline
@@ -342,7 +342,7 @@ def _check_promotion(run: ActiveRun, health: Health, after: Members, server: Ser
 
 
 def _promotion_policy(run: ActiveRun, health: Health) -> PromotionPolicy:
-    policy = PromotionPolicy.of(run.plan.options, run.ensemble.inventory)
+    policy = PromotionPolicy.of(run.plan.options.season_s, run.plan.options.overrides, run.ensemble.inventory)
     ledger = ledger_of(health.topology.survey)
     if ledger is None or not ledger.founding:
         return policy

@@ -8,12 +8,12 @@ from enum import StrEnum
 
 import msgspec
 
-from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.changes.set_twice import set_twice_warnings, why_heap_is_ignored
 from zkprov.checks.cluster.server_reports import leads, reported_release, reports_mode
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Evidence, merged
+from zkprov.checks.vote.leader_handover import leader_in
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.java_properties import entry
 from zkprov.model.config.setting_mistakes import setting_warnings

@@ -15,15 +15,8 @@ from typing import ClassVar
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import (
-    Leaver as NamedServer,
-)
-from zkprov.checks.changes.stop_or_remove import (
-    configuration_unknown,
-    member_named,
-    voters_in_sync,
-    why_may_be_up,
-)
+from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
+from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_may_be_up
 from zkprov.checks.cluster.newcomers import NewMajority, newcomers_in, newcomers_rule, newcomers_to_await
 from zkprov.checks.cluster.refill import UNNEEDED_FOR_REFILL, is_static
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall

@@ -6,11 +6,11 @@ import contextlib
 import threading
 from concurrent.futures import Future
 
-from zkprov.checks.changes.leader_handover import why_no_transfer
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import failed_gate
+from zkprov.checks.vote.leader_handover import why_no_transfer
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed

@@ -12,13 +12,6 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 import msgspec
 
 from zkprov.checks.changes.data_size import data_size
-from zkprov.checks.changes.leader_handover import (
-    NEEDED,
-    transfer_proofs,
-    why_election_is_better,
-    why_may_stall,
-    why_no_transfer,
-)
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_named
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import expected_elsewhere
@@ -33,6 +26,13 @@ from zkprov.checks.start.first_quorum import Occasion
 from zkprov.checks.start.member_states import not_serving
 from zkprov.checks.start.rule import Start, not_started, start_blocker
 from zkprov.checks.verdict import first_stop
+from zkprov.checks.vote.leader_handover import (
+    NEEDED,
+    transfer_proofs,
+    why_election_is_better,
+    why_may_stall,
+    why_no_transfer,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot

@@ -10,7 +10,6 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.changes.effects import can_prove_restart, why_not_restarted, why_not_written
-from zkprov.checks.changes.leader_handover import leader_in, why_may_stall, why_no_transfer
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
@@ -22,6 +21,7 @@ from zkprov.checks.health import Health, check_health
 from zkprov.checks.needs import Needs
 from zkprov.checks.start.rule import Start, hidden_loss, start_blocker
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
+from zkprov.checks.vote.leader_handover import leader_in, why_may_stall, why_no_transfer
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed

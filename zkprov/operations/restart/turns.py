@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.health import Health
+from zkprov.checks.vote.leader_handover import leader_in
 from zkprov.engine.journal.event_kinds import StepsReordered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.operations.restart import reboot as reboot_steps

@@ -16,7 +16,6 @@ from collections.abc import Set
 import msgspec
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, configuration_unknown, member_named, why_may_be_up
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.topology import Topology
@@ -24,6 +23,7 @@ from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
+from zkprov.checks.vote.leader_handover import leader_in
 from zkprov.model.cluster.closed_ports import closed_ports
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Server, ServerAddress, printed

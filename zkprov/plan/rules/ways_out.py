@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import current_blockers, member_named, ok_to_remove, quorum_allows_stop
+from zkprov.checks.changes.stop_or_remove import current_blockers, member_named
 from zkprov.checks.cluster.broken_members import is_out_of_reach, opens_no_session
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.refill import is_static, suggest_setting_up
@@ -17,6 +17,8 @@ from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.copies.refill import suggest_refill
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Condition, Health
+from zkprov.checks.stop.rule import quorum_allows_stop
+from zkprov.checks.vote.taking import ok_to_remove
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
 from zkprov.model.text.durations import short_duration

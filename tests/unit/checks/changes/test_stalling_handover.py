@@ -7,7 +7,7 @@ import pytest
 
 from tests.cases.surveys import survey_of
 from tests.cases.test_plan_cases import removed
-from zkprov.checks.changes.leader_handover import why_may_stall
+from zkprov.checks.vote.leader_handover import why_may_stall
 from zkprov.model.host.disk_facts import History
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.summary.weakest_moment import weakest_moment

@@ -11,15 +11,9 @@ from hypothesis import strategies as st
 
 from tests.support.surveys import ZXID, FakeSurvey, disk_of, ensemble, healthy, members, outage, serving
 from zkprov.checks.blocker import BlockerKind
-from zkprov.checks.changes.stop_or_remove import (
-    Leave,
-    Leaver,
-    in_removal_order,
-    last_voter,
-    member_named,
-    ok_to_remove,
-    quorum_allows_stop,
-)
+from zkprov.checks.changes.stop_or_remove import Leave, Leaver, in_removal_order, member_named
+from zkprov.checks.stop.rule import quorum_allows_stop
+from zkprov.checks.vote.taking import last_voter, ok_to_remove
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.reports.ok_to import leave_document, leave_lines
 

@@ -6,9 +6,9 @@ import msgspec
 import pytest
 
 from tests.support.surveys import OTHERS, OURS, FakeSurvey, found, healthy, server
-from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.health import Condition, Health, check_health
+from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import AVOID_BALANCER, Fact, FactOutcome, HistoryIdentity, ServerFacts
 from zkprov.observe.aliases import Backend, merge_aliases, separate_shared

@@ -9,8 +9,8 @@ from tests.support.surveys import FakeSurvey, disk_of, healthy, members
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
 from zkprov.checks.changes.ok_to import complete_stop
-from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.health import Condition, check_health
+from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.cli.inspect.prove import prove_survey
 from zkprov.model.config.starting import StartProblem

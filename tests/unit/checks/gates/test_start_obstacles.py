@@ -11,9 +11,9 @@ from tests.support.surveys import FakeSurvey, healthy, server
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
 from zkprov.checks.changes.ok_to import complete_stop
-from zkprov.checks.changes.stop_or_remove import quorum_allows_stop
 from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
+from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.host.start_facts import (
     DataFacts,

@@ -6,12 +6,13 @@ import pytest
 
 from tests.support.surveys import healthy, members
 from zkprov.checks.changes.ok_to import complete_removal, complete_stop
-from zkprov.checks.changes.stop_or_remove import ok_to_remove, quorum_allows_stop
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.readiness.risks import Readiness, is_waived, risks_of_joining, risks_of_stop
+from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.checks.verdict import Verdict
+from zkprov.checks.vote.taking import ok_to_remove
 from zkprov.model.host.links import PortKind
 from zkprov.model.host.start_facts import Obstacle, StartPart
 from zkprov.model.survey.facts import Fact, FactOutcome

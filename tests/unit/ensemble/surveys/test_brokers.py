@@ -13,9 +13,9 @@ from tests.support.peers import Stubs, stubs  # noqa: F401
 from tests.support.surveys import healthy, inventory
 from tests.unit.observe.test_kafka import MIGRATING, broker, controller
 from tests.unit.plan.rules.test_brokers import removing
-from zkprov.checks.changes.stop_or_remove import ok_to_remove
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Verdict
+from zkprov.checks.vote.taking import ok_to_remove
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.steps.dependents import _ask_brokers
 from zkprov.ensemble.ensemble import Ensemble

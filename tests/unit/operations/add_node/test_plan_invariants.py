@@ -23,6 +23,7 @@ from tests.support.surveys import (
     serving,
 )
 from zkprov.checks.verdict import Purpose
+from zkprov.checks.vote.giving import Promotion
 from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
 from zkprov.model.survey.facts import Conf, FactOutcome, Mode, Srvr
@@ -32,7 +33,6 @@ from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.options import check_options, least_season_s
 from zkprov.plan.plan import Joiner, Options, Plan, Refusal
 from zkprov.plan.rules.admission import free_id
-from zkprov.plan.rules.promotion import Promotion
 from zkprov.plan.rules.quorum_groups import refuse_early_vote
 from zkprov.plan.step_kinds import StepKind
 

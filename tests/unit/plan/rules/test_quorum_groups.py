@@ -12,12 +12,13 @@ from hypothesis import strategies as st
 from tests.support.brute_force import List, is_quorum
 from tests.support.recording_client import RecordingClient
 from tests.support.surveys import ensemble, host, inventory, members
-from zkprov.checks.changes.leader_handover import why_no_transfer
-from zkprov.checks.changes.stop_or_remove import removal_margin, voters_in_sync
+from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.gates.joiner import joins_too_early
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.verdict import Purpose
+from zkprov.checks.vote.leader_handover import why_no_transfer
+from zkprov.checks.vote.taking import removal_margin
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress

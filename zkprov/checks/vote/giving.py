@@ -1,4 +1,4 @@
-"""The rules for giving a server a vote (R2, R4).
+"""Decides whether a server may get a vote (R2, R4).
 
 A planner applies them to the states that it expects. The run applies them again to its last survey before the `reconfig`.
 Each words its own message for a violation. R1 holds for every change, and has its own proof (`checks/gates/one_quorum.py`).
@@ -6,7 +6,7 @@ Each words its own message for a violation. R1 holds for every change, and has i
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Collection, Set
 from math import ceil
 
 import msgspec
@@ -19,7 +19,6 @@ from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.plan.plan import Options
 
 
 class Promotion(msgspec.Struct, frozen=True, kw_only=True):
@@ -44,11 +43,11 @@ class PromotionPolicy(msgspec.Struct, frozen=True, kw_only=True):
     """False if R4 is overridden."""
 
     @classmethod
-    def of(cls, options: Options, inventory: Inventory) -> PromotionPolicy:
+    def of(cls, season_s: float, overrides: Collection[str], inventory: Inventory) -> PromotionPolicy:
         return cls(
-            season_s=options.season_s,
+            season_s=season_s,
             is_lab=bool(inventory.lab),
-            needs_spare_voter=Rule.SPARE_VOTER not in options.overrides,
+            needs_spare_voter=Rule.SPARE_VOTER not in overrides,
         )
 
 
@@ -85,12 +84,12 @@ def promotion_blocker(health: Health, promotion: Promotion, policy: PromotionPol
 
 
 def newcomers_form_quorum(promotion: Promotion) -> NewMajority | None:
-    """The newcomers and the new voter must not be a quorum. Cut off from the others, they would become a second ensemble."""
+    """Finds a quorum of the newcomers and the new voter. Cut off from the others, they would become a second ensemble."""
     return newcomers_rule(promotion.after, {*promotion.newcomers, promotion.server_id})
 
 
 def period_too_short(health: Health, policy: PromotionPolicy) -> PeriodTooShort | None:
-    """The newcomer period must be as long as a member may need to join its leader."""
+    """Finds a newcomer period that is shorter than a member may need to join its leader."""
     why = why_season_too_short(health.topology, policy.season_s)
     if policy.is_lab or not why:
         return None
@@ -98,7 +97,7 @@ def period_too_short(health: Health, policy: PromotionPolicy) -> PeriodTooShort 
 
 
 def short_period_without_digests(health: Health, policy: PromotionPolicy) -> DigestsNotEqual | None:
-    """A newcomer period below the default needs evidence that all members have the same data."""
+    """Finds a newcomer period below the default without evidence that all members have the same data."""
     digests = health.gate(Gate.DIGESTS)
     if policy.is_lab or policy.season_s >= SEASON_S or digests.verdict is Verdict.PASS:
         return None

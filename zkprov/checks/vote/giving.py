@@ -79,7 +79,7 @@ def promotion_blocker(health: Health, promotion: Promotion, policy: PromotionPol
         newcomers_form_quorum(promotion)  # R2
         or period_too_short(health, policy)  # R2
         or short_period_without_digests(health, policy)  # R2
-        or _too_few_unless_overridden(promotion, policy)  # R4
+        or too_few_in_sync(promotion, needs_spare_voter=policy.needs_spare_voter)  # R4
     )
 
 
@@ -104,11 +104,13 @@ def short_period_without_digests(health: Health, policy: PromotionPolicy) -> Dig
     return DigestsNotEqual(digests)
 
 
-def too_few_in_sync(promotion: Promotion) -> TooFewInSync | None:
-    """The voters in sync must be a quorum of the new configuration without the new voter."""
+def too_few_in_sync(promotion: Promotion, *, needs_spare_voter: bool) -> TooFewInSync | None:
+    """Finds that the voters in sync are no quorum of the new configuration without the new voter.
+
+    With an override of R4, they must still be a quorum with it.
+    """
+    completes_quorum = promotion.after.quorums.contains_quorum({*promotion.in_sync, promotion.server_id})
+    if completes_quorum and not needs_spare_voter:
+        return None
     why = joins_too_early(promotion.before, promotion.after, promotion.in_sync, promotion.server_id)
     return TooFewInSync(why) if why else None
-
-
-def _too_few_unless_overridden(promotion: Promotion, policy: PromotionPolicy) -> TooFewInSync | None:
-    return too_few_in_sync(promotion) if policy.needs_spare_voter else None

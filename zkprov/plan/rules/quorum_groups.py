@@ -157,16 +157,13 @@ def _suggest_lower_weight(seat: Seat) -> Suggestion:
 def refuse_early_vote(
     promotion: Promotion, options: Options, names: Mapping[int, str], command: str, evidence: Iterable[str] = ()
 ) -> Refusal | None:
-    """Refuse a vote that comes too early (`too_few_in_sync`). An override holds as long as the new voter completes the quorum.
+    """Refuse a vote that comes too early (`too_few_in_sync`).
 
     `names`: id → name of each server, also of the new voter
     `command`: what to type when the missing voters are back
     `evidence`: more lines for the refusal
     """
-    if not too_few_in_sync(promotion):
-        return None
-    completes_quorum = promotion.after.quorums.contains_quorum({*promotion.in_sync, promotion.server_id})
-    if Rule.SPARE_VOTER in options.overrides and completes_quorum:
+    if not too_few_in_sync(promotion, needs_spare_voter=Rule.SPARE_VOTER not in options.overrides):
         return None
 
     name = names.get(promotion.server_id) or f"server {promotion.server_id}"

@@ -29,14 +29,12 @@ CORRECT_FILES = (
 )
 
 
-def files_blocker(
-    topology: Topology, name: str, server: Server, planned: Members, *, trusts_unread: bool = False
-) -> Blocker | None:
+def files_blocker(topology: Topology, name: str, server: Server, planned: Members) -> Blocker | None:
     """Why the member `server` must not start with the id and the members that the host `name` has."""
     disk = topology.survey.disk(name)
     if why := why_not_its_disk(disk, server):
         return Blocker(Rule.EMPTY_JOINER, why)
-    if blocker := second_quorum_by_start(topology, name, trusts_unread=trusts_unread):
+    if blocker := second_quorum_by_start(topology, name):
         return blocker
     if would_lead_alone(disk, server.id, planned):
         restore = manual_step(f"restore the zoo.cfg of {name}, and stop the program that changed it")
@@ -64,11 +62,10 @@ def missing_setting(name: str, settings: DataSettings) -> Blocker | None:
     return None
 
 
-def second_quorum_by_start(topology: Topology, name: str, *, trusts_unread: bool = False) -> Blocker | None:
+def second_quorum_by_start(topology: Topology, name: str) -> Blocker | None:
     """Why the start could complete a second quorum (R1).
 
     If the server's own files have the right members, a later start of another server is no reason against this one.
-    `trusts_unread`: whether the operator has accepted that hosts give no answer
     """
     live = topology.live
     assert live is not None  # noqa: S101 - a member serves, or the run has named its configuration
@@ -81,8 +78,7 @@ def second_quorum_by_start(topology: Topology, name: str, *, trusts_unread: bool
 
     proof = prove(servers)
     if proof.safe:
-        reverted = None if trusts_unread else _reverted_with_others(servers, name)
-        return _static_file_with_other_voters(topology, live, name) or reverted
+        return _static_file_with_other_voters(topology, live, name) or _reverted_with_others(servers, name)
     what = "its start could complete a second quorum"
     if proof.reason:
         what = f"cannot prove that its start completes no second quorum: {proof.reason}"

@@ -13,13 +13,11 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_start
-from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.incidents.lost_history import hosts_that_may_hide_loss
 from zkprov.checks.start.commands import OLDER_DATA
 from zkprov.checks.start.first_quorum import FirstQuorum, Occasion, data_blocker, order_blocker
 from zkprov.checks.start.member_states import MemberState, doubt_about_data, ids_with, lacks_quorum, member_states
 from zkprov.checks.start.own_files import empty_vote_blocker, files_blocker
-from zkprov.checks.start.silent_quorum import SILENT_HOSTS
 from zkprov.checks.verdict import GateResult
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -67,10 +65,7 @@ def start_blocker(survey: Survey, start: Start) -> Blocker | None:
 
 def members_blocker(survey: Survey, start: Start) -> Blocker | None:
     """The part of `start_blocker` that concerns the members in the server's files."""
-    topology = _topology_for(survey, start)
-    # without a quorum, only these words let the operator start a member beside silent hosts
-    trusts_unread = lacks_quorum(topology) and (SILENT_HOSTS in start.accepted or NEXT_START in start.accepted)
-    return files_blocker(topology, start.name, start.server, start.planned, trusts_unread=trusts_unread)
+    return files_blocker(_topology_for(survey, start), start.name, start.server, start.planned)
 
 
 def not_started(name: str, blocker: Blocker) -> GateResult:

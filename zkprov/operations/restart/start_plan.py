@@ -208,8 +208,9 @@ def _notes(start: FirstQuorum) -> Iterator[str]:
     for name in map(start.topology.name_of, sorted(start.wanted)):
         if (disk := start.topology.survey.disk(name)) and disk.fence:
             yield f"{name} starts with the release and the files that run {disk.fence} has left there"
+    if not start.is_quorum(answering := start.running | start.wanted):
+        yield f"{names_of(answering)}: that is no quorum yet; {start.live.quorums.describe()}"
     if not start.is_quorum(start.together):
-        yield f"{names_of(start.together)}: that is no quorum yet; {start.live.quorums.describe()}"
         return
     if start.risky:
         yield f"accepted: the data on {names_of(start.risky)} may be incomplete, and can win the election"

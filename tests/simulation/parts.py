@@ -15,9 +15,9 @@ from tests.simulation.language.script import Operator
 from tests.simulation.process import Process
 from tests.simulation.scene import Scene
 from tests.simulation.world.build import inventory_of
-from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.executor import Executor
 from zkprov.engine.journal.events import Event, Value
+from zkprov.engine.preconditions.write_access import WriteAccess
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger

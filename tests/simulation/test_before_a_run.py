@@ -13,7 +13,7 @@ from tests.simulation.scene import Scene
 from tests.support.plans import plan
 from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, members, outage
 from tests.unit.plan.rules.test_already_done import added, adding, known
-from zkprov.engine.admission.staleness import already_applied, check_same_sources, check_unchanged
+from zkprov.engine.preconditions.staleness import already_applied, check_same_sources, check_unchanged
 from zkprov.ensemble import surveyor
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.ensemble.ledger.store import RunDocument

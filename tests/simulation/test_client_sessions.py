@@ -117,7 +117,7 @@ def test_a_removal_that_asks_no_client_breaks_a_promise(lines, stranded, monkeyp
 
 
 def test_a_stop_for_a_client_that_could_move_breaks_a_promise(monkeypatch):
-    monkeypatch.setattr("zkprov.engine.steps.client_moves.returns_needed", lambda *_: 0)
+    monkeypatch.setattr("zkprov.engine.step_helpers.client_moves.returns_needed", lambda *_: 0)
     with pytest.raises(Violation, match=Promise.NO_FALSE_ALARM):
         Scene("healthy 4", "client app knows zk1, zk2", "remove zk1")
 

@@ -15,7 +15,7 @@ import pytest
 from tests.simulation.edges.servers import SimulatedServers
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.scene import Scene
-from zkprov.engine.steps.dependents import DependentChecks
+from zkprov.engine.step_helpers.dependents import DependentChecks
 from zkprov.ensemble.canary.pauses import Canary
 from zkprov.model.cluster.quorum import tolerated_text
 from zkprov.model.survey.facts import Fact, FactOutcome, Survey

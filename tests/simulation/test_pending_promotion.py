@@ -12,8 +12,8 @@ from tests.simulation.scene import Scene
 from tests.simulation.world.build import ENSEMBLE
 from tests.support.plans import plan
 from tests.support.surveys import VERSION, FakeSurvey, disk_of, ensemble, members
-from tests.unit.engine.steps.test_uncommitted_reconfig import AFTER, BEFORE, STUCK, waiting
-from zkprov.engine.steps.uncommitted_reconfig import unblock_if_reconfig_is_stuck
+from tests.unit.engine.step_helpers.test_uncommitted_reconfig import AFTER, BEFORE, STUCK, waiting
+from zkprov.engine.step_helpers.uncommitted_reconfig import unblock_if_reconfig_is_stuck
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.survey.facts import Survey

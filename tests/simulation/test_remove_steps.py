@@ -15,7 +15,7 @@ from tests.simulation.step_views import events, records_and_acts, results_of_ste
 from tests.simulation.world import faults
 from tests.simulation.world.oracle import live_config
 from zkprov.engine.journal.store import NotRecorded
-from zkprov.engine.steps import reconfiguration
+from zkprov.engine.step_helpers import reconfiguration
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.survey.facts import Fact, FactOutcome

@@ -16,7 +16,7 @@ from tests.simulation.step_views import events, records_and_acts, state_in_journ
 from tests.simulation.well_formed import check_well_formed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import NotRecorded
-from zkprov.engine.steps.dependents import DependentChecks
+from zkprov.engine.step_helpers.dependents import DependentChecks
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, StaleError
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step

@@ -16,7 +16,7 @@ from zkprov.checks.changes.data_size import DataSize
 from zkprov.engine.run.client_watch import ClientWatch
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import TimeLimit
-from zkprov.engine.steps import server_start
+from zkprov.engine.step_helpers import server_start
 from zkprov.ensemble.write import reconfig
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.host.disk_facts import ProcessFacts, Sockets

@@ -14,7 +14,7 @@ from tests.simulation.world import build
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
 from zkprov.engine.handler import UndoCause
-from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.model.cluster.members import Seat
 from zkprov.model.cluster.server import ClientAddress, Role
 from zkprov.model.errors import InterruptedRun, StaleError

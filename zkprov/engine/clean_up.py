@@ -9,10 +9,10 @@ from typing import NamedTuple, Protocol
 
 from zkprov.checks.cluster.topology import ServerStanding, topology_of
 from zkprov.checks.health import check_health
-from zkprov.engine.admission.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
-from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.result import Result, RunOutcome
+from zkprov.engine.preconditions.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
+from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.active_run import RunContext
 from zkprov.engine.run.suggestions import suggestions_then

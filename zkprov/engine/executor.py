@@ -30,11 +30,11 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.abort import Abort, with_missing_members
-from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
 from zkprov.engine.journal.event_kinds import HookDone, LedgerMissed, PlayTaskEnded, RunAborting, RunStopped
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import NotRecorded
+from zkprov.engine.preconditions.write_access import WriteAccess
 from zkprov.engine.run.active_run import ActiveRun, Phase, RunContext, StepReport
 from zkprov.engine.run.canary import emit_write_pauses, with_canary_stats, writing
 from zkprov.engine.run.ending import End, Ending, RunStop, carry_out, report_failure, state_in_step
@@ -47,7 +47,7 @@ from zkprov.engine.run.suggestions import (
     suggestions_then,
     without_refused_resume,
 )
-from zkprov.engine.steps.dependents import DependentChecks
+from zkprov.engine.step_helpers.dependents import DependentChecks
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode

@@ -8,11 +8,11 @@ from __future__ import annotations
 import contextlib
 from functools import partial
 
-from zkprov.engine.admission.open_run import names_another_run, open_run_error
-from zkprov.engine.admission.staleness import END_RUN, check_same_sources
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
+from zkprov.engine.preconditions.open_run import names_another_run, open_run_error
+from zkprov.engine.preconditions.staleness import END_RUN, check_same_sources
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.ending import Ending, RunStop, carry_out
 from zkprov.engine.run.signals import early_signal_error

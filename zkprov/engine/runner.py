@@ -18,17 +18,6 @@ import msgspec
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unread_hosts import check_later_members_read
 from zkprov.checks.health import Condition, check_health
-from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
-from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error
-from zkprov.engine.admission.staleness import (
-    END_RUN,
-    already_applied,
-    check_rendering,
-    check_same_place,
-    check_same_sources,
-    check_unchanged,
-)
-from zkprov.engine.admission.write_access import WriteAccess, check_not_paused, locked, open_write_access
 from zkprov.engine.executor import Executor
 from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, traits_in
 from zkprov.engine.journal.event_kinds import RunResumed
@@ -36,6 +25,17 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.last_members import last_members
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Journal, Run
+from zkprov.engine.preconditions.left_fences import check_no_other_fence, fenced_members
+from zkprov.engine.preconditions.open_run import find_quorumless_run, names_another_run, not_aborted_error
+from zkprov.engine.preconditions.staleness import (
+    END_RUN,
+    already_applied,
+    check_rendering,
+    check_same_place,
+    check_same_sources,
+    check_unchanged,
+)
+from zkprov.engine.preconditions.write_access import WriteAccess, check_not_paused, locked, open_write_access
 from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
 from zkprov.engine.resume.reconcile import reconcile_with_ledger
 from zkprov.engine.resume.repair import repair_leftovers

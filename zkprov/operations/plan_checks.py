@@ -20,7 +20,7 @@ from zkprov.checks.gates.digests import NOT_COMPARED
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.security.weakening import Protection, new_server_warnings
-from zkprov.engine.steps.readiness import measure_for_steps
+from zkprov.engine.step_helpers.readiness import measure_for_steps
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.brokers import check_brokers
 from zkprov.ensemble.surveys.dependents import systems_to_watch

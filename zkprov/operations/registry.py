@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zkprov.engine.handler import Handler, StepHandler, nothing_to_undo, traits_in
-from zkprov.engine.steps.waits import season, settle
+from zkprov.engine.step_helpers.waits import season, settle
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.add_node import steps as add_node
 from zkprov.operations.add_node.plan import ADD

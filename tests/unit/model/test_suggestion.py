@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.engine.admission.left_fences import remedy_of_unknown_run
+from zkprov.engine.preconditions.left_fences import remedy_of_unknown_run
 from zkprov.model.inventory.statefulset_commands import needs_inventory, possible_with_statefulset
 from zkprov.model.suggestion import (
     ABORT,

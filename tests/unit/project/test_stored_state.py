@@ -11,8 +11,8 @@ import pytest
 from click.testing import CliRunner
 
 from zkprov.cli import zkprov
-from zkprov.engine.admission.staleness import same_own_files
 from zkprov.engine.journal.plan_file import load_plan
+from zkprov.engine.preconditions.staleness import same_own_files
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.hosts.own_files import own_files_digest
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode

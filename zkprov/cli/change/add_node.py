@@ -10,9 +10,9 @@ from zkprov.cli.common.output import exit_with
 from zkprov.cli.options import completion
 from zkprov.cli.options.general import was_typed, with_options
 from zkprov.cli.options.steps import season_option
-from zkprov.cli.running.change_command import ChangeDefinition
-from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
-from zkprov.cli.running.unfinished_run import check_no_unfinished_run
+from zkprov.cli.runs.change_command import ChangeDefinition
+from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.runs.unfinished_run import check_no_unfinished_run
 from zkprov.model.exit_codes import ExitCode
 
 _options = with_options(

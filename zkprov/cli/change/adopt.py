@@ -8,8 +8,8 @@ import click
 
 from zkprov.cli.options.general import duration_option, with_options
 from zkprov.cli.options.steps import no_backup_option, no_handover_option
-from zkprov.cli.running.change_command import ChangeDefinition
-from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.runs.change_command import ChangeDefinition
+from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
 
 _options = with_options(
     click.option(

@@ -13,9 +13,9 @@ from zkprov.cli.options.general import operator_option, output_option, yes_optio
 from zkprov.cli.options.run import RunOptions, ci_options, events_option
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, source_options, target_options
-from zkprov.cli.running.change_command import confirm_and_run
-from zkprov.cli.running.plan_output import add_to_ci_reports, exit_refused
-from zkprov.cli.running.unfinished_run import check_journal, check_no_unfinished_run
+from zkprov.cli.runs.change_command import confirm_and_run
+from zkprov.cli.runs.plan_output import add_to_ci_reports, exit_refused
+from zkprov.cli.runs.unfinished_run import check_journal, check_no_unfinished_run
 
 
 class ApplyArguments(NamedTuple):

@@ -14,10 +14,10 @@ from zkprov.cli.common.output import exit_with
 from zkprov.cli.options.run import RunOptions
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import target_options
-from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
-from zkprov.cli.running.plan_output import exit_refused
-from zkprov.cli.running.run_command import run_with_journal
-from zkprov.cli.running.unfinished_run import check_journal, open_run_of
+from zkprov.cli.runs.founding_command import FoundingArguments, confirm_and_found, founding_options
+from zkprov.cli.runs.plan_output import exit_refused
+from zkprov.cli.runs.run_command import run_with_journal
+from zkprov.cli.runs.unfinished_run import check_journal, open_run_of
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 

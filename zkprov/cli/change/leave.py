@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from zkprov.cli.options.general import with_options
-from zkprov.cli.running.change_command import ChangeDefinition
-from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.runs.change_command import ChangeDefinition
+from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
 
 
 class LeaveArguments(NamedTuple):

@@ -9,8 +9,8 @@ import click
 from zkprov.cli.options import completion
 from zkprov.cli.options.general import with_options
 from zkprov.cli.options.steps import drain_option, no_backup_option, season_option
-from zkprov.cli.running.change_command import ChangeDefinition
-from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.runs.change_command import ChangeDefinition
+from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
 
 _options = with_options(
     click.argument("old", metavar="OLD", shell_complete=completion.hosts),

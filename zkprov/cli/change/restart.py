@@ -11,8 +11,8 @@ from zkprov.cli.options.general import duration_option, split_at_commas, was_typ
 from zkprov.cli.options.slips import refuse_host_as_value
 from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.options.steps import no_handover_option, season_option
-from zkprov.cli.running.change_command import ChangeDefinition
-from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.runs.change_command import ChangeDefinition
+from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
 
 _options = with_options(
     click.argument("servers", nargs=-1, metavar="[SERVER]…", shell_complete=completion.hosts),

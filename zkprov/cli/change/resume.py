@@ -15,8 +15,8 @@ from zkprov.cli.options.run import RunOptions, ci_options, events_option
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import accept_option
 from zkprov.cli.options.target import TargetOptions, source_options, target_options
-from zkprov.cli.running.run_command import run_with_journal
-from zkprov.cli.running.unfinished_run import check_journal
+from zkprov.cli.runs.run_command import run_with_journal
+from zkprov.cli.runs.unfinished_run import check_journal
 from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ import click
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.options.general import plan_output_option
-from zkprov.cli.running.plan_output import print_plan
+from zkprov.cli.runs.plan_output import print_plan
 
 
 class ShowArguments(NamedTuple):

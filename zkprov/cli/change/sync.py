@@ -8,9 +8,9 @@ import click
 
 from zkprov.cli.options.general import duration_option, with_options
 from zkprov.cli.options.steps import drain_option, no_backup_option, no_handover_option, season_option
-from zkprov.cli.running.change_command import ChangeDefinition
-from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
-from zkprov.cli.running.unfinished_run import open_run_of
+from zkprov.cli.runs.change_command import ChangeDefinition
+from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.runs.unfinished_run import open_run_of
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 

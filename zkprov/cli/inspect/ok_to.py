@@ -98,7 +98,7 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
 
 def _print_and_exit(ensemble: Ensemble, health: Health, verb: str, answer: Leave, output: str) -> NoReturn:
     from zkprov.checks.changes.during_run import with_runs
-    from zkprov.cli.running.unfinished_run import open_run_of
+    from zkprov.cli.runs.unfinished_run import open_run_of
     from zkprov.reports.ok_to import leave_document, leave_lines
     from zkprov.reports.text import lines
     from zkprov.system.environment import RUN

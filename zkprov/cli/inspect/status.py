@@ -25,7 +25,7 @@ from zkprov.cli.options.fleet import FleetSelection, fleet_options, selected_fle
 from zkprov.cli.options.general import output_option, was_typed
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, target_options
-from zkprov.cli.running.monitoring_options import (
+from zkprov.cli.runs.monitoring_options import (
     errors_as_plugin_result,
     listen_option,
     metrics_options,
@@ -329,7 +329,7 @@ def _selection(watcher: Watcher) -> str:
 
 
 def _document(health: Health, trees: Compared | None = None) -> StatusDocument:
-    from zkprov.cli.running.runs_here import runs_here
+    from zkprov.cli.runs.runs_here import runs_here
     from zkprov.reports.status.document import status_document
 
     here = runs_here(health)

@@ -17,9 +17,9 @@ from zkprov.cli.options.run import RunOptions
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, playbooks_option, target_options
 from zkprov.cli.repair.backup_restore import restore
-from zkprov.cli.running.child_command_lines import RememberingCommand
-from zkprov.cli.running.fleet_change import FleetChange, FleetChangeOptions, fleet_change_options
-from zkprov.cli.running.plan_output import exit_refused
+from zkprov.cli.runs.child_command_lines import RememberingCommand
+from zkprov.cli.runs.fleet_change import FleetChange, FleetChangeOptions, fleet_change_options
+from zkprov.cli.runs.plan_output import exit_refused
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from zkprov.cli.common.journal import open_journal
-from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found
+from zkprov.cli.runs.founding_command import FoundingArguments, confirm_and_found
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:

@@ -18,9 +18,9 @@ from zkprov.cli.options.general import split_at_commas, with_options
 from zkprov.cli.options.run import plan_options, run_options
 from zkprov.cli.options.steps import season_option, step_options
 from zkprov.cli.options.target import target_options
-from zkprov.cli.running.change_command import ChangeArguments, PlanArguments, plan_and_run, plan_only
-from zkprov.cli.running.plan_output import exit_nothing_to_do, exit_refused
-from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.runs.change_command import ChangeArguments, PlanArguments, plan_and_run, plan_only
+from zkprov.cli.runs.plan_output import exit_nothing_to_do, exit_refused
+from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.terminal.area import AREA

@@ -24,9 +24,9 @@ from zkprov.cli.repair.rebuild import (
     show_steps,
     try_each_first_server,
 )
-from zkprov.cli.running.founding_command import FoundingArguments, confirm_and_found, founding_options
-from zkprov.cli.running.plan_output import exit_refused
-from zkprov.cli.running.unfinished_run import check_journal
+from zkprov.cli.runs.founding_command import FoundingArguments, confirm_and_found, founding_options
+from zkprov.cli.runs.plan_output import exit_refused
+from zkprov.cli.runs.unfinished_run import check_journal
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.shell import shell_command

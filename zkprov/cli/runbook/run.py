@@ -21,7 +21,7 @@ from zkprov.cli.common.journal import journal_path, open_journal
 from zkprov.cli.common.signal_handler import SignalHandler
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.runbook.verbs import verbs
-from zkprov.cli.running.notified_commands import from_any_folder
+from zkprov.cli.runs.notified_commands import from_any_folder
 from zkprov.ensemble.operator import operator_name
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory

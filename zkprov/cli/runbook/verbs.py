@@ -11,7 +11,7 @@ from zkprov.cli import SHORT_NAMES, zkprov
 from zkprov.cli.options.general import operator_option
 from zkprov.cli.options.run import plan_options, run_options
 from zkprov.cli.options.target import target_options
-from zkprov.cli.running.fleet_change import fleet_change_options
+from zkprov.cli.runs.fleet_change import fleet_change_options
 from zkprov.runbooks.verbs import OWN, Option, Verb, VerbKind
 
 READ_ONLY_VERBS = {

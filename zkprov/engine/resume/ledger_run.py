@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.engine.admission.open_run import names_another_run
 from zkprov.engine.handler import handler_of
+from zkprov.engine.preconditions.open_run import names_another_run
 from zkprov.engine.resume.run_origin import journal_version_of, same_change, why_unconfirmed
 from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError

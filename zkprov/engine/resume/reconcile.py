@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol
 
-from zkprov.engine.admission.open_run import begins_without_quorum
 from zkprov.engine.handler import Handler
+from zkprov.engine.preconditions.open_run import begins_without_quorum
 from zkprov.engine.resume.ledger_run import Acceptance
 from zkprov.engine.resume.run_origin import journal_version_of
 from zkprov.engine.run.active_run import RunContext

@@ -9,14 +9,14 @@ from typing import Protocol
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
-from zkprov.engine.admission.open_run import names_another_run
 from zkprov.engine.journal.store import Run
+from zkprov.engine.preconditions.open_run import names_another_run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
 from zkprov.engine.resume.stopped_server import await_leader, can_start, start_stopped
 from zkprov.engine.run.active_run import PlanRun, RunContext
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import NewLimits
-from zkprov.engine.steps.uncommitted_reconfig import start_joiner, unblock_if_reconfig_is_stuck
+from zkprov.engine.step_helpers.uncommitted_reconfig import start_joiner, unblock_if_reconfig_is_stuck
 from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError

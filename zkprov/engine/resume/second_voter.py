@@ -8,8 +8,8 @@ from __future__ import annotations
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.second_voter import awaited_vote, is_second_vote
 from zkprov.checks.start.rule import Start
-from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.journal.event_kinds import Fixing
+from zkprov.engine.preconditions.staleness import check_same_sources
 from zkprov.engine.resume.stopped_server import member_serves
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.member_start import start_member

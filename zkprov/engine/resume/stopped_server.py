@@ -19,9 +19,9 @@ from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.logged_causes import logged_causes
 from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.former_files import blocker_of_former_files
-from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
-from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
+from zkprov.engine.step_helpers.former_files import blocker_of_former_files
+from zkprov.engine.step_helpers.former_release import next_start_differs, report_other_release, restore_former_start
+from zkprov.engine.step_helpers.outdated_epoch import repair_interrupted_sync
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.suggestion import RESUME, STATUS, Suggestions

@@ -33,19 +33,19 @@ from zkprov.engine.run.early_install import EarlyInstall
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.foreign_server import check_not_foreign
-from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
-from zkprov.engine.steps.member_records import confirm_on_disks, promoted_recently, record_newcomer
-from zkprov.engine.steps.readiness import ReadinessGate
-from zkprov.engine.steps.reconfiguration import (
+from zkprov.engine.step_helpers.foreign_server import check_not_foreign
+from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.step_helpers.member_records import confirm_on_disks, promoted_recently, record_newcomer
+from zkprov.engine.step_helpers.readiness import ReadinessGate
+from zkprov.engine.step_helpers.reconfiguration import (
     agreement_text,
     check_one_quorum,
     live_of,
     members_changed,
     send_reconfig,
 )
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_follower, explaining_start
-from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S, await_follower, explaining_start
+from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.ensemble.preflight import run_preflight
 from zkprov.ensemble.server_files import render_joiner
 from zkprov.ensemble.surveys.next_digest import cause_next_digest

@@ -8,8 +8,8 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.foreign_server import foreign_server_in_undo
-from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.engine.step_helpers.foreign_server import foreign_server_in_undo
+from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members

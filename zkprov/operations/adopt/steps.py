@@ -22,9 +22,9 @@ from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.reconfiguration import agreement_text, live_of
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.member_records import confirm_on_disks
+from zkprov.engine.step_helpers.reconfiguration import agreement_text, live_of
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.hosts.host import Host

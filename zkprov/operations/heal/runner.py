@@ -13,16 +13,16 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.incident import HEAL
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
-from zkprov.engine.admission.write_access import paused_error
 from zkprov.engine.handler import Handler, StepHandler, UndoCause, reject_quorumless_step
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Run
+from zkprov.engine.preconditions.write_access import paused_error
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, has_command, suggestions_for
-from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.reconfiguration import live_of
+from zkprov.engine.step_helpers.member_records import confirm_on_disks
+from zkprov.engine.step_helpers.reconfiguration import live_of
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.cluster.server import HostPort

@@ -31,12 +31,12 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.effects import prove_on
-from zkprov.engine.steps.foreign_server import check_not_foreign
-from zkprov.engine.steps.former_release import report_other_release
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.reconfiguration import check_one_quorum
-from zkprov.engine.steps.server_start import StartWatch
+from zkprov.engine.step_helpers.effects import prove_on
+from zkprov.engine.step_helpers.foreign_server import check_not_foreign
+from zkprov.engine.step_helpers.former_release import report_other_release
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.reconfiguration import check_one_quorum
+from zkprov.engine.step_helpers.server_start import StartWatch
 from zkprov.ensemble.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host

@@ -7,7 +7,7 @@ from functools import partial
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
-from zkprov.engine.admission.open_run import open_run_error
+from zkprov.engine.preconditions.open_run import open_run_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.surveys.host_answers import ask_host

@@ -16,10 +16,10 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
-from zkprov.engine.admission.staleness import check_unchanged
-from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
+from zkprov.engine.preconditions.staleness import check_unchanged
+from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.active_run import StepReport

@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.copies.copy import was_read
-from zkprov.engine.admission.left_fences import attempt_to_release, remedy_of_unknown_run
-from zkprov.engine.admission.open_run import open_run_error
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.preconditions.left_fences import attempt_to_release, remedy_of_unknown_run
+from zkprov.engine.preconditions.open_run import open_run_error
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import drop_received

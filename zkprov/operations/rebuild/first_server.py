@@ -13,7 +13,7 @@ from zkprov.engine.run.step_admission import OutOfTime
 from zkprov.engine.run.suggestions import has_command, suggestions_for
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch
+from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S, StartWatch
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.server_files import render_first_server
 from zkprov.hosts.host import Host

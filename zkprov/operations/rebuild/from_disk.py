@@ -9,7 +9,7 @@ import msgspec
 from zkprov import __version__
 from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.copies.all_copies import saved_after
-from zkprov.engine.steps.effects import prove_on
+from zkprov.engine.step_helpers.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.ensemble.surveys.checked_data import with_listed_backups
 from zkprov.hosts import backups

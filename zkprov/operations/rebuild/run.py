@@ -20,11 +20,11 @@ from zkprov.checks.copies.copy import has_empty_disk, may_serve_unseen, was_read
 from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Health
-from zkprov.engine.admission.left_fences import is_rebuild
-from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
+from zkprov.engine.preconditions.left_fences import is_rebuild
+from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.effects import prove_on
+from zkprov.engine.step_helpers.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.ensemble.surveys.election_ports import try_silent_servers
 from zkprov.hosts import backups

@@ -21,9 +21,15 @@ from zkprov.checks.verdict import failed_gate, listed
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.client_moves import WAYS_ON, move_clients
-from zkprov.engine.steps.intent import record_intent_and_confirm_survey
-from zkprov.engine.steps.reconfiguration import check_one_quorum, live_of, members_changed, send_reconfig, send_removal
+from zkprov.engine.step_helpers.client_moves import WAYS_ON, move_clients
+from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey
+from zkprov.engine.step_helpers.reconfiguration import (
+    check_one_quorum,
+    live_of,
+    members_changed,
+    send_reconfig,
+    send_removal,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import InterruptedRun

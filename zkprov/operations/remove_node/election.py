@@ -29,12 +29,12 @@ from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import start_member
-from zkprov.engine.steps.downtime import Downtime
-from zkprov.engine.steps.effects import prove_on
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.readiness import ReadinessGate, measure_for_steps
-from zkprov.engine.steps.reconfiguration import live_of
-from zkprov.engine.steps.server_start import await_serving, explaining_start
+from zkprov.engine.step_helpers.downtime import Downtime
+from zkprov.engine.step_helpers.effects import prove_on
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.readiness import ReadinessGate, measure_for_steps
+from zkprov.engine.step_helpers.reconfiguration import live_of
+from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S

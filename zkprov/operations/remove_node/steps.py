@@ -24,12 +24,12 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.client_moves import move_clients
-from zkprov.engine.steps.effects import prove_on
-from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
-from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.readiness import ReadinessGate
-from zkprov.engine.steps.reconfiguration import (
+from zkprov.engine.step_helpers.client_moves import move_clients
+from zkprov.engine.step_helpers.effects import prove_on
+from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.step_helpers.member_records import confirm_on_disks
+from zkprov.engine.step_helpers.readiness import ReadinessGate
+from zkprov.engine.step_helpers.reconfiguration import (
     PLAN_AGAIN,
     agreement_text,
     check_one_quorum,
@@ -38,7 +38,7 @@ from zkprov.engine.steps.reconfiguration import (
     send_reconfig,
     send_removal,
 )
-from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.paths import place_aside

@@ -7,7 +7,7 @@ import msgspec
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
+from zkprov.engine.step_helpers.undo import give_vote_back, planned_server_in_config
 from zkprov.operations.remove_node.election import as_restart
 from zkprov.operations.restart.undo import restart_as_before
 from zkprov.plan.plan import Plan

@@ -24,11 +24,11 @@ from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
-from zkprov.engine.steps.foreign_server import check_not_foreign
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
-from zkprov.engine.steps.reconfiguration import agreement_text, check_one_quorum, live_of
-from zkprov.engine.steps.server_start import await_serving
+from zkprov.engine.step_helpers.foreign_server import check_not_foreign
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.member_records import confirm_on_disks, record_newcomer
+from zkprov.engine.step_helpers.reconfiguration import agreement_text, check_one_quorum, live_of
+from zkprov.engine.step_helpers.server_start import await_serving
 from zkprov.ensemble.server_files import render_member
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S

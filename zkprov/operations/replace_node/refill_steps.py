@@ -20,9 +20,9 @@ from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.reconfiguration import live_of
-from zkprov.engine.steps.server_start import await_serving, explaining_start
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.reconfiguration import live_of
+from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError

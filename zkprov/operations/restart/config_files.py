@@ -13,7 +13,7 @@ from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import StartBlocked
-from zkprov.engine.steps.effects import prove, prove_on
+from zkprov.engine.step_helpers.effects import prove, prove_on
 from zkprov.ensemble.surveys.host_files import read_capacities, read_installed
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import Act

@@ -14,10 +14,10 @@ from zkprov.checks.vote.leader_handover import why_no_transfer
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.steps.member_stop import check_may_stop
-from zkprov.engine.steps.outdated_epoch import drop_outdated_epoch
-from zkprov.engine.steps.reconfiguration import live_of
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S
+from zkprov.engine.step_helpers.member_stop import check_may_stop
+from zkprov.engine.step_helpers.outdated_epoch import drop_outdated_epoch
+from zkprov.engine.step_helpers.reconfiguration import live_of
+from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.acts.server import ObserverWatch
 from zkprov.hosts.host import Host

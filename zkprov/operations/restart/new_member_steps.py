@@ -15,9 +15,9 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
-from zkprov.engine.steps.member_stop import prepare_stop
-from zkprov.engine.steps.server_start import await_serving, explaining_start
+from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.step_helpers.member_stop import prepare_stop
+from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
 from zkprov.ensemble.preflight import next_container
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.suggestion import ABORT, STATUS, inventory_edit

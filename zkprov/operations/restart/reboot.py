@@ -22,7 +22,7 @@ from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRe
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import StartBlocked, start_member
-from zkprov.engine.steps.server_start import explaining_start
+from zkprov.engine.step_helpers.server_start import explaining_start
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.machine import this_machine

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zkprov.checks.health import Health
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.steps.former_release import next_start_differs
+from zkprov.engine.step_helpers.former_release import next_start_differs
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.restarts import former_release_of

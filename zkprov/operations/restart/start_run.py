@@ -19,11 +19,11 @@ from zkprov.checks.start.first_quorum import Occasion
 from zkprov.checks.start.member_states import MemberState, ids_with, member_states
 from zkprov.checks.start.rule import Start
 from zkprov.checks.verdict import GateResult
-from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, is_rebuild
-from zkprov.engine.admission.open_run import idle_run_on
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
+from zkprov.engine.preconditions.left_fences import continuation_without_plan, holder_after_release, is_rebuild
+from zkprov.engine.preconditions.open_run import idle_run_on
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
@@ -31,7 +31,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import start_member
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.server_start import StartWatch
+from zkprov.engine.step_helpers.server_start import StartWatch
 from zkprov.ensemble.surveys.checked_data import with_checked_data, with_signs_of_life
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder

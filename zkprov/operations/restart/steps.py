@@ -27,17 +27,17 @@ from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import StartBlocked, check_may_start, start_member
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.client_moves import move_clients
-from zkprov.engine.steps.downtime import Downtime
-from zkprov.engine.steps.effects import prove_on
-from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
-from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
-from zkprov.engine.steps.member_stop import check_may_stop
-from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
-from zkprov.engine.steps.readiness import ReadinessGate
-from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
-from zkprov.engine.steps.server_start import ExitWatch, await_serving, explaining_start
-from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.engine.step_helpers.client_moves import move_clients
+from zkprov.engine.step_helpers.downtime import Downtime
+from zkprov.engine.step_helpers.effects import prove_on
+from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.step_helpers.member_records import confirm_on_disks, record_newcomer
+from zkprov.engine.step_helpers.member_stop import check_may_stop
+from zkprov.engine.step_helpers.outdated_epoch import repair_interrupted_sync
+from zkprov.engine.step_helpers.readiness import ReadinessGate
+from zkprov.engine.step_helpers.reconfiguration import await_reconfig, check_one_quorum, live_of
+from zkprov.engine.step_helpers.server_start import ExitWatch, await_serving, explaining_start
+from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.ensemble.ledger.requests import PATIENCE_S
 from zkprov.hosts.acts.files import CheckVoters
 from zkprov.hosts.acts.server import SwitchRelease, TakeLayout

@@ -10,7 +10,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.checks.vote.leader_handover import leader_in
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import member_name
-from zkprov.engine.steps.reconfiguration import agreement_text, live_of
+from zkprov.engine.step_helpers.reconfiguration import agreement_text, live_of
 from zkprov.model.release.release import Release
 from zkprov.plan.restarts import releases_before
 from zkprov.plan.step import Step

@@ -15,13 +15,13 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.downtime import Downtime
-from zkprov.engine.steps.former_files import blocker_of_former_files
-from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
-from zkprov.engine.steps.member_stop import prepare_stop
-from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
-from zkprov.engine.steps.server_start import await_serving, explaining_start
-from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
+from zkprov.engine.step_helpers.downtime import Downtime
+from zkprov.engine.step_helpers.former_files import blocker_of_former_files
+from zkprov.engine.step_helpers.former_release import next_start_differs, report_other_release, restore_former_start
+from zkprov.engine.step_helpers.member_stop import prepare_stop
+from zkprov.engine.step_helpers.outdated_epoch import repair_interrupted_sync
+from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
+from zkprov.engine.step_helpers.undo import give_vote_back, planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError

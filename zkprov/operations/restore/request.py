@@ -8,8 +8,8 @@ from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.copies.copy import was_read
 from zkprov.checks.health import Health, check_health
-from zkprov.engine.admission.open_run import open_run_error
-from zkprov.engine.admission.write_access import paused_error
+from zkprov.engine.preconditions.open_run import open_run_error
+from zkprov.engine.preconditions.write_access import paused_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable
 from zkprov.ensemble.surveys.host_files import read_capacities

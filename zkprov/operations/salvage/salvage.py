@@ -16,8 +16,8 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov import __version__
-from zkprov.engine.admission.write_access import check_not_paused
 from zkprov.engine.journal.progress import UNREAD, Meters
+from zkprov.engine.preconditions.write_access import check_not_paused
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.surveys.watch import Watcher

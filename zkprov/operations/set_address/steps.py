@@ -21,11 +21,11 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.member_start import start_at_once
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
-from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.readiness import ReadinessGate
-from zkprov.engine.steps.reconfiguration import agreement_text, live_of, members_changed, send_reconfig
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_serving
+from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.step_helpers.member_records import confirm_on_disks
+from zkprov.engine.step_helpers.readiness import ReadinessGate
+from zkprov.engine.step_helpers.reconfiguration import agreement_text, live_of, members_changed, send_reconfig
+from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S, await_serving
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.ensemble.surveys.reachability import listening_places
 from zkprov.hosts.host import Host

@@ -9,7 +9,7 @@ from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S
+from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.ensemble.surveys.reachability import listening_places
 from zkprov.model.cluster.members import Members

@@ -6,8 +6,8 @@ from zkprov.engine.composed_handler import ComposedHandler
 from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED, server_name
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestions

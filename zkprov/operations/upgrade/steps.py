@@ -16,7 +16,7 @@ from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.engine.run.texts import server_names
-from zkprov.engine.steps.intent import take_fence
+from zkprov.engine.step_helpers.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_answers import ask_host
 from zkprov.hosts.host import Host

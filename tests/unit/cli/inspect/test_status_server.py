@@ -23,7 +23,7 @@ from tests.real.driver import wait_for
 from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.cli import zkprov
 from zkprov.cli.inspect.status_server import StatusSite
-from zkprov.cli.running.monitoring_options import _listen_address
+from zkprov.cli.runs.monitoring_options import _listen_address
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
 from zkprov.reports.status.document import status_document

@@ -17,7 +17,7 @@ from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Verdict
 from zkprov.checks.vote.taking import ok_to_remove
 from zkprov.engine.run.active_run import PlanRun
-from zkprov.engine.steps.dependents import _ask_brokers
+from zkprov.engine.step_helpers.dependents import _ask_brokers
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.brokers import ask_clusters, check_brokers, check_removal, with_broker_gate
 from zkprov.inventory.dependents import dependents_of

@@ -21,7 +21,7 @@ from tests.simulation.world.world import World
 from tests.support.surveys import FakeSurvey, healthy, outage
 from tests.unit.operations.salvage.test_dead_letter_file import READ_ONLY, letter, made
 from zkprov.checks.health import Condition
-from zkprov.engine.admission.write_access import check_not_paused
+from zkprov.engine.preconditions.write_access import check_not_paused
 from zkprov.ensemble import acls
 from zkprov.ensemble.write.znode_writes import CreateOfAnyKind
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Unsafe

@@ -15,7 +15,7 @@ from tests.alerts import RULES
 from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.incidents.incident import Shape
 from zkprov.cli import zkprov
-from zkprov.cli.running.monitoring_options import Outlets
+from zkprov.cli.runs.monitoring_options import Outlets
 from zkprov.model.errors import BadInput
 from zkprov.reports.status.document import StatusDocument, status_document
 from zkprov.reports.status.monitoring import metrics, nagios

@@ -9,8 +9,8 @@ from click.testing import CliRunner
 from tests.support.receivers import MESSAGE, wait_for
 from tests.support.surveys import outage
 from zkprov.cli import zkprov
-from zkprov.cli.running.monitoring_options import Outlets, notifying
-from zkprov.cli.running.notified_commands import from_any_folder
+from zkprov.cli.runs.monitoring_options import Outlets, notifying
+from zkprov.cli.runs.notified_commands import from_any_folder
 from zkprov.model.suggestion import RESUME, Suggestion, manual_step
 from zkprov.reports.status.document import status_document
 from zkprov.system.notify import lane
@@ -43,7 +43,7 @@ def test_each_receiver_of_a_runbook_is_tested(hook, tmp_path):
 
 @pytest.mark.programs
 def test_a_watch_sends_in_order_also_just_before_its_exit(tmp_path, monkeypatch):
-    monkeypatch.setattr("zkprov.cli.running.monitoring_options.AT_EXIT_S", 60.0)
+    monkeypatch.setattr("zkprov.cli.runs.monitoring_options.AT_EXIT_S", 60.0)
     with pytest.raises(KeyboardInterrupt), notifying(Receiver(("tee", "-a", str(tmp_path / "told")))) as tell:
         tell(MESSAGE)
         tell(MESSAGE)
@@ -64,7 +64,7 @@ def test_a_watch_repeats_a_failed_notification(hook, monkeypatch, capsys):
 
 @pytest.mark.programs
 def test_a_watch_does_not_wait_for_its_receiver_and_names_what_is_lost(monkeypatch, capsys):
-    monkeypatch.setattr("zkprov.cli.running.monitoring_options.AT_EXIT_S", 0.1)
+    monkeypatch.setattr("zkprov.cli.runs.monitoring_options.AT_EXIT_S", 0.1)
     with notifying(Receiver(("sleep", "600"))) as tell:
         tell(MESSAGE)
     assert "warning: a notification was lost\n  a title\n" in capsys.readouterr().err

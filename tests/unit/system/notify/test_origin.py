@@ -11,7 +11,7 @@ import yaml
 from tests.support.fake_kubernetes import forget_clusters, kubeconfig
 from tests.support.surveys import healthy, outage
 from tests.unit.system.notify.test_services import PAGERDUTY, proxy, send
-from zkprov.cli.running.monitoring_options import origin_of
+from zkprov.cli.runs.monitoring_options import origin_of
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.reports.status.changes import SHAKY_S, Changes
 from zkprov.reports.status.document import status_document

@@ -21,9 +21,9 @@ from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch
+from zkprov.engine.step_helpers.former_release import next_start_differs, restore_former_start
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S, StartWatch
 from zkprov.hosts import backups
 from zkprov.hosts.acts.files import ForgetDynamicConfig, RestoreMyid, WriteMyid
 from zkprov.hosts.parts.service import STOP_S

@@ -12,9 +12,9 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.health import Condition, check_health
-from zkprov.engine.admission.write_access import paused_error
 from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
+from zkprov.engine.preconditions.write_access import paused_error
 from zkprov.engine.run.ending import End, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, suggestions_for

@@ -24,12 +24,12 @@ from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.downtime import Downtime
-from zkprov.engine.steps.effects import prove_on
-from zkprov.engine.steps.former_release import report_other_release
-from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.reconfiguration import agreement_text
-from zkprov.engine.steps.server_start import ASSUMED_START_AGE_S, StartWatch
+from zkprov.engine.step_helpers.downtime import Downtime
+from zkprov.engine.step_helpers.effects import prove_on
+from zkprov.engine.step_helpers.former_release import report_other_release
+from zkprov.engine.step_helpers.intent import take_fence
+from zkprov.engine.step_helpers.reconfiguration import agreement_text
+from zkprov.engine.step_helpers.server_start import ASSUMED_START_AGE_S, StartWatch
 from zkprov.ensemble.surveys.checked_data import checked_server
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S

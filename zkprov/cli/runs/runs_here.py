@@ -47,8 +47,8 @@ def runs_here(health: Health) -> RunsHere:
 
 
 def _read(journal: Journal, survey: Survey) -> RunsHere:
-    from zkprov.engine.admission.left_fences import continuation_without_plan
-    from zkprov.engine.admission.open_run import find_open_run
+    from zkprov.engine.preconditions.left_fences import continuation_without_plan
+    from zkprov.engine.preconditions.open_run import find_open_run
     from zkprov.engine.resume.repair import can_repair, unneeded_members
     from zkprov.operations.bootstrap.plan import FENCE as BOOTSTRAP_FENCE
     from zkprov.operations.registry import HANDLERS
@@ -96,7 +96,7 @@ def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair |
 
 def _rebuild_elsewhere(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
     """Another machine's recovery or restore, while no server serves. The disks then say nothing about the data."""
-    from zkprov.engine.admission.left_fences import attempt_to_release, remedy_of_unknown_run
+    from zkprov.engine.preconditions.left_fences import attempt_to_release, remedy_of_unknown_run
     from zkprov.operations.registry import HANDLERS
 
     fences = rebuild_fences(survey)
@@ -114,7 +114,7 @@ def _rebuild_elsewhere(journal: Journal, survey: Survey) -> UnfinishedRepair | N
 
 
 def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
-    from zkprov.engine.admission.open_run import find_quorumless_run
+    from zkprov.engine.preconditions.open_run import find_quorumless_run
     from zkprov.operations.registry import HANDLERS
 
     record = find_quorumless_run(journal, survey.ensemble, HANDLERS)
@@ -131,7 +131,7 @@ def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | 
 
 
 def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, Suggestions]:
-    from zkprov.engine.admission.left_fences import (
+    from zkprov.engine.preconditions.left_fences import (
         continuation_without_plan,
         is_rebuild,
         last_attempt_of_ended,

@@ -12,7 +12,7 @@ from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.signals import signal_error
-from zkprov.engine.steps.uncommitted_reconfig import unblock_if_reconfig_is_stuck
+from zkprov.engine.step_helpers.uncommitted_reconfig import unblock_if_reconfig_is_stuck
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server

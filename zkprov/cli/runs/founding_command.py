@@ -13,7 +13,7 @@ from zkprov.cli.options.general import Decorator, dry_run_option, operator_optio
 from zkprov.cli.options.run import RunOptions, ci_options, events_option
 from zkprov.cli.options.steps import StepOptions, accept_option, pace_options
 from zkprov.cli.options.target import TargetOptions, source_options
-from zkprov.cli.running.run_command import run_with_journal
+from zkprov.cli.runs.run_command import run_with_journal
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from zkprov.cli.common.journal import open_journal
 from zkprov.cli.options.steps import StepOptions
-from zkprov.cli.running.plan_output import NOTHING_TO_DO, add_to_ci_reports, exit_nothing_to_do, exit_refused
-from zkprov.cli.running.unfinished_run import check_journal, check_no_unfinished_run, mention_unfinished_run
+from zkprov.cli.runs.plan_output import NOTHING_TO_DO, add_to_ci_reports, exit_nothing_to_do, exit_refused
+from zkprov.cli.runs.unfinished_run import check_journal, check_no_unfinished_run, mention_unfinished_run
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say

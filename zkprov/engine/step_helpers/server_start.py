@@ -23,7 +23,7 @@ from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.start_meter import StartMeter, next_question_at
 from zkprov.engine.run.time_limit import TimeLimit, time_limit
-from zkprov.engine.steps.failed_start import explain_failed_start
+from zkprov.engine.step_helpers.failed_start import explain_failed_start
 from zkprov.ensemble.surveys.host_files import LOG_TIME_TOLERANCE_S, read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.server_failure import MOST_CRASHES, FailureKind, ServerFailure

@@ -8,8 +8,8 @@ import pytest
 
 from tests.simulation.parts import Parts
 from zkprov.engine.run.active_run import BaseRun
-from zkprov.engine.steps import dependents
-from zkprov.engine.steps.dependents import _ask_command
+from zkprov.engine.step_helpers import dependents
+from zkprov.engine.step_helpers.dependents import _ask_command
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import PRESETS, Dependent
 

@@ -9,9 +9,9 @@ from typing import Protocol
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.engine.admission.open_run import begins_without_quorum, find_open_run, open_run_error
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal, Run
+from zkprov.engine.preconditions.open_run import begins_without_quorum, find_open_run, open_run_error
 from zkprov.engine.run.active_run import RunContext
 from zkprov.engine.run.suggestions import suggestions_for
 from zkprov.hosts.host import Host

@@ -120,7 +120,7 @@ class Outlets:
         """`began_s`: when the survey began. The wait for a slow host must not count as the duration of a fault."""
         if self._send is None:
             return
-        from zkprov.cli.running.notified_commands import from_any_folder
+        from zkprov.cli.runs.notified_commands import from_any_folder
         from zkprov.reports.status.notifications import watch_message
 
         notification = self._changes.seen(document, began_s)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 def open_run_of(ensemble: Ensemble, survey: Survey) -> OpenRun | None:
     """The unfinished run, by the survey and this machine's journal. None also if the journal cannot be used."""
-    from zkprov.engine.admission.open_run import find_open_run
+    from zkprov.engine.preconditions.open_run import find_open_run
     from zkprov.operations.registry import HANDLERS
 
     with contextlib.suppress(ZkprovError), open_journal() as journal:
@@ -32,7 +32,7 @@ def open_run_of(ensemble: Ensemble, survey: Survey) -> OpenRun | None:
 def mention_unfinished_run(ensemble: Ensemble, survey: Survey, refusal: Refusal) -> Refusal:
     """The refusal, which names an unfinished run first if there is one. A second leader is more urgent than that."""
     from zkprov.checks.health import check_health
-    from zkprov.cli.running.runs_here import runs_here
+    from zkprov.cli.runs.runs_here import runs_here
     from zkprov.plan.rules.refusals import name_open_run
     from zkprov.reports.status.run_advice import repairs_before_resume
 
@@ -50,7 +50,7 @@ def mention_unfinished_run(ensemble: Ensemble, survey: Survey, refusal: Refusal)
 
 def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
     """Raises `BusyError` if this machine has an unfinished recovery, restore, or (`own_runs`) run without a quorum."""
-    from zkprov.engine.admission.open_run import find_open_run, find_quorumless_run, open_run_error
+    from zkprov.engine.preconditions.open_run import find_open_run, find_quorumless_run, open_run_error
     from zkprov.model.repair.recovery import UNFINISHED
     from zkprov.operations.registry import HANDLERS
 
@@ -92,7 +92,7 @@ def check_no_unfinished_run(
     `needs_lock_now`: whether the plan will be run without waiting for another run
     """
     from zkprov.checks.cluster.newcomers import ledger_of
-    from zkprov.engine.admission.open_run import begins_without_quorum, open_run_error
+    from zkprov.engine.preconditions.open_run import begins_without_quorum, open_run_error
     from zkprov.ensemble.ledger.store import LOCK
     from zkprov.ensemble.lock import busy_with
     from zkprov.ensemble.write.endpoints import endpoints_of
@@ -136,7 +136,7 @@ def check_no_unfinished_run(
 
 def _needs_repair_first(survey: Survey) -> bool:
     from zkprov.checks.health import check_health
-    from zkprov.cli.running.runs_here import runs_here
+    from zkprov.cli.runs.runs_here import runs_here
     from zkprov.reports.status.run_advice import repairs_before_resume
 
     health = check_health(survey)
@@ -145,7 +145,7 @@ def _needs_repair_first(survey: Survey) -> bool:
 
 def _has_fenced(ensemble: Ensemble, run: OpenRun, plan: Plan) -> bool:
     """Whether `run` keeps the plan from one of its hosts."""
-    from zkprov.engine.admission.open_run import idle_run_on
+    from zkprov.engine.preconditions.open_run import idle_run_on
     from zkprov.operations.registry import HANDLERS
     from zkprov.plan.kinds import PlanKind
 

@@ -28,17 +28,17 @@ from zkprov.cli.options.run import (
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import StepOptions, step_options
 from zkprov.cli.options.target import TargetOptions, target_options
-from zkprov.cli.running.child_command_lines import RememberingCommand
-from zkprov.cli.running.fleet_change import FleetChange, FleetChangeOptions, fleet_change_options
-from zkprov.cli.running.plan_output import (
+from zkprov.cli.runs.child_command_lines import RememberingCommand
+from zkprov.cli.runs.fleet_change import FleetChange, FleetChangeOptions, fleet_change_options
+from zkprov.cli.runs.plan_output import (
     NOTHING_TO_DO,
     print_how_to_apply,
     print_how_to_heal,
     print_plan,
     warn_if_no_reconfig_permission,
 )
-from zkprov.cli.running.planning import ChangeInput, Planner, PlanningOutcome, WaitingPlanner, make_checked_plan
-from zkprov.cli.running.run_command import run_with_journal
+from zkprov.cli.runs.planning import ChangeInput, Planner, PlanningOutcome, WaitingPlanner, make_checked_plan
+from zkprov.cli.runs.run_command import run_with_journal
 from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
@@ -219,7 +219,7 @@ def _print_without_running(ensemble: Ensemble, survey: Survey, plan: Plan, outpu
 def _check_not_paused(survey: Survey) -> None:
     """Raises `BusyError` if changes are paused, so that the operator is not asked in vain. The run checks it too."""
     from zkprov.checks.cluster.newcomers import ledger_of
-    from zkprov.engine.admission.write_access import paused_error
+    from zkprov.engine.preconditions.write_access import paused_error
 
     ledger = ledger_of(survey)
     if ledger and ledger.paused:

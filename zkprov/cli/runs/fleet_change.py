@@ -21,9 +21,9 @@ from zkprov.cli.options.fleet import FleetSelection, fleet_options, selected_fle
 from zkprov.cli.options.general import number_option, with_options
 from zkprov.cli.options.run import RunOptions
 from zkprov.cli.options.target import TargetOptions
-from zkprov.cli.running.child_command_lines import ChildCommandLines
-from zkprov.cli.running.plan_output import NOTHING_TO_DO, plan_screen
-from zkprov.cli.running.run_command import event_lines
+from zkprov.cli.runs.child_command_lines import ChildCommandLines
+from zkprov.cli.runs.plan_output import NOTHING_TO_DO, plan_screen
+from zkprov.cli.runs.run_command import event_lines
 from zkprov.model.errors import BadInput
 
 if TYPE_CHECKING:

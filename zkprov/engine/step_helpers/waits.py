@@ -16,8 +16,8 @@ from zkprov.engine.journal.event_kinds import Seasoning, Settling
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.member_records import promoted_recently
-from zkprov.engine.steps.server_start import ExitWatch
+from zkprov.engine.step_helpers.member_records import promoted_recently
+from zkprov.engine.step_helpers.server_start import ExitWatch
 from zkprov.ensemble.ledger.members import ensure_ledger, has_unrecorded_voter
 from zkprov.model.rules import Rule
 from zkprov.model.text.durations import short_duration

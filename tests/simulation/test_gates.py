@@ -12,7 +12,7 @@ from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
 from tests.support.plans import plan
 from tests.support.surveys import ZXID, healthy
-from zkprov.checks.needs import Needs
+from zkprov.checks.gate_requirements import Needs
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, GateFailed, GateWaiter, leader_fields

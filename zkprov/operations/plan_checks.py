@@ -46,8 +46,8 @@ from zkprov.operations.remove_node.election import with_possible_election
 from zkprov.operations.restart.restarted import STOPPED, process_of
 from zkprov.operations.start_checks import judge_planned_starts
 from zkprov.plan.difference import Difference
+from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.needs import excused_ids
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_even_voters_warning, with_release_notes, with_setting_warnings
 from zkprov.plan.restarts import target_release

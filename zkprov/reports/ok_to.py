@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.blocker import BlockerKind
-from zkprov.checks.changes.stop_or_remove import Leave, Leaver
+from zkprov.checks.changes.stop_or_remove import Leaver, OkToAnswer
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Completion, Suggestion, suggestion_lines
 from zkprov.reports.words import commented, tolerated
@@ -26,7 +26,7 @@ class Reason(msgspec.Struct, frozen=True):
 
 
 class LeaveDocument(msgspec.Struct, frozen=True):
-    """`act`: stop or remove. `ok` goes with exit 0, else 3, 4 or 5. The rest as in `Leave`."""
+    """`act`: stop or remove. `ok` goes with exit 0, else 3, 4 or 5. The rest as in `OkToAnswer`."""
 
     ensemble: str
     act: str
@@ -41,45 +41,45 @@ class LeaveDocument(msgspec.Struct, frozen=True):
     format: int = 1
 
 
-def leave_document(ensemble: str, act: str, leave: Leave) -> LeaveDocument:
+def ok_to_document(ensemble: str, act: str, answer: OkToAnswer) -> LeaveDocument:
     return LeaveDocument(
         ensemble=ensemble,
         act=act,
-        ok=leave.ok,
-        servers=list(leave.leavers),
-        staying=list(leave.staying),
-        list_after=leave.list_after,
-        spare_before=leave.spare_before,
-        spare_after=leave.spare_after,
-        reasons=[Reason(one.rule, one.what, one.evidence, suggestion_lines(one.next)) for one in leave.reasons],
-        notes=list(leave.notes),
+        ok=answer.ok,
+        servers=list(answer.leavers),
+        staying=list(answer.staying),
+        list_after=answer.list_after,
+        spare_before=answer.spare_before,
+        spare_after=answer.spare_after,
+        reasons=[Reason(one.rule, one.what, one.evidence, suggestion_lines(one.next)) for one in answer.reasons],
+        notes=list(answer.notes),
     )
 
 
-def leave_lines(ensemble: str, act: str, leave: Leave, complete: Completion = tuple) -> list[str]:
+def ok_to_lines(ensemble: str, act: str, answer: OkToAnswer, complete: Completion = tuple) -> list[str]:
     """The answer as text, with the result in the first line. `complete` adds the typed options to a suggestion."""
-    names = ", ".join(leaver.name for leaver in leave.leavers)
-    notes = [f"note  {note}" for note in leave.notes]
-    if leave.ok:
-        staying = "{" + ",".join(map(str, leave.staying)) + "}"
-        stays = f"{staying} of {leave.list_after} stay in sync"
-        if leave.spare_after > 0:
-            stays += f", and tolerate {tolerated(leave.spare_after)}"
+    names = ", ".join(leaver.name for leaver in answer.leavers)
+    notes = [f"note  {note}" for note in answer.notes]
+    if answer.ok:
+        staying = "{" + ",".join(map(str, answer.staying)) + "}"
+        stays = f"{staying} of {answer.list_after} stay in sync"
+        if answer.spare_after > 0:
+            stays += f", and tolerate {tolerated(answer.spare_after)}"
         return [f"{ensemble}  OK to {act} {names}: {stays}", *notes]
 
     lines = []
-    for number, reason in enumerate(leave.reasons):
+    for number, reason in enumerate(answer.reasons):
         lines.append(f"and {reason}" if number else f"{ensemble}  NOT OK to {act} {names}: {reason}")
         lines += [f"  {line}" for line in reason.evidence]
-    own = leave.reasons[0].next
-    first, *others = (commented(step.line()) for step in complete(own or [_suggestion(act, leave)]))
+    own = answer.reasons[0].next
+    first, *others = (commented(step.line()) for step in complete(own or [_suggestion(act, answer)]))
     return [*lines, *notes, f"next  {first}", *(f"      {line}" for line in others)]
 
 
-def _suggestion(act: str, leave: Leave) -> Suggestion:  # noqa: PLR0911 - a table with one case for each rule
+def _suggestion(act: str, answer: OkToAnswer) -> Suggestion:  # noqa: PLR0911 - a table with one case for each rule
     """What to do about the first reason."""
-    reason = leave.reasons[0]
-    names = [leaver.name for leaver in leave.leavers]
+    reason = answer.reasons[0]
+    names = [leaver.name for leaver in answer.leavers]
     match reason.rule:
         case Rule.NEWCOMERS:
             return Suggestion("zkprov status", "shows how long each server remains a newcomer")

@@ -45,7 +45,10 @@ def test_a_run_may_rest_between_two_servers_and_before_a_wait() -> None:
 
 
 def test_an_adoption_of_a_static_configuration_runs_to_its_end() -> None:
-    """Who was not restarted yet cannot follow a leader that was: with one of three down, an election in the night leaves no quorum."""
+    """A member that was not restarted cannot follow a restarted leader.
+
+    If one of three members is down, an election during the pause would leave no quorum.
+    """
     adopting = rolling(
         (StepKind.BACKUP, 2),
         (StepKind.FLAG, 3),

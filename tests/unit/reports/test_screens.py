@@ -16,7 +16,7 @@ from zkprov.checks.health import check_health
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.release.release import TABLE
-from zkprov.model.repair.split_brain import SideSeen, SideServer, Split, Weighed
+from zkprov.model.repair.split_brain import SideEvidence, SideSeen, SideServer, Split
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.plan.kinds import PlanKind
@@ -63,7 +63,10 @@ def split_plan() -> Plan:
         SideSeen(name, tuple(SideServer(f"zk{i}", f"zk{i}", i, up=True) for i in ids), f"zk{ids[-1]}", 1)
         for name, ids in (("A", (1, 2, 3)), ("B", (4, 5, 6, 7)))
     )
-    evidence = (Weighed("identity", {"A": LONG, "B": "none"}, "A"), Weighed("servers", {"A": "3 of 3", "B": "4 of 7"}))
+    evidence = (
+        SideEvidence("identity", {"A": LONG, "B": "none"}, "A"),
+        SideEvidence("servers", {"A": "3 of 3", "B": "4 of 7"}),
+    )
     base = plan().base
     fences = tuple(Step(n, StepKind.FENCE, n + 2, f"zk{n + 2}", base, base, 1) for n in range(2, 6))
     steps = (Step(1, StepKind.FREEZE, 0, "", base, base, 1, hosts=("zk1",)), *fences)

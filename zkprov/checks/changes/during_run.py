@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import msgspec
 
 from zkprov.checks.blocker import Blocker, BlockerKind
-from zkprov.checks.changes.stop_or_remove import Leave
+from zkprov.checks.changes.stop_or_remove import OkToAnswer
 from zkprov.checks.cluster.newcomers import members_ledgers, pause_reason
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
@@ -21,7 +21,7 @@ from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import OpenRun
 
 
-def with_runs(answer: Leave, topology: Topology, open_run: OpenRun | None, own_run: str | None) -> Leave:
+def with_runs(answer: OkToAnswer, topology: Topology, open_run: OpenRun | None, own_run: str | None) -> OkToAnswer:
     """The answer, which is no while another run is active.
 
     `open_run`: by the ledger, or by this machine's journal for a run without the lock

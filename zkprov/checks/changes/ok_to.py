@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence, Set
 import msgspec
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.changes.stop_or_remove import MOST_EVIDENCE, Leave, Leaver, in_removal_order, why_may_be_up
+from zkprov.checks.changes.stop_or_remove import MOST_EVIDENCE, Leaver, OkToAnswer, in_removal_order, why_may_be_up
 from zkprov.checks.cluster.unread_hosts import LEFT_NEWER_DATA, unread_later_members, ways_past_later_members
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
@@ -53,8 +53,11 @@ OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
 
 
 def complete_stop(
-    answer: Leave, health: Health, accepted: Collection[str] = (), covers: Callable[[Blocker], bool] = lambda _: True
-) -> Leave:
+    answer: OkToAnswer,
+    health: Health,
+    accepted: Collection[str] = (),
+    covers: Callable[[Blocker], bool] = lambda _: True,
+) -> OkToAnswer:
     """Adds the gates and the risks to the answer of `quorum_allows_stop`.
 
     `accepted`: the words for `--accept`, which count only if `covers` says so for each risk
@@ -154,7 +157,7 @@ def _risks_of_unanswered(health: Health, removed: Set[int] = frozenset()) -> lis
     return [unanswered_risk(Gate.MEMBERS_ANSWER, "a check gave no result", dict.fromkeys(missing))] if missing else []
 
 
-def complete_removal(answer: Leave, health: Health) -> Leave:
+def complete_removal(answer: OkToAnswer, health: Health) -> OkToAnswer:
     """Adds the gates and the risks to the answer of `ok_to_remove` about the quorum."""
     members = health.topology.live
     if members is None:
@@ -182,8 +185,8 @@ def _gates_of_change(health: Health, excused: Set[int] = frozenset()) -> list[Ga
 
 
 def _completed(
-    answer: Leave, health: Health, gates: Sequence[GateResult], risks: Sequence[Blocker], accepted: Collection[str]
-) -> Leave:
+    answer: OkToAnswer, health: Health, gates: Sequence[GateResult], risks: Sequence[Blocker], accepted: Collection[str]
+) -> OkToAnswer:
     """As in `zkprov check`, what is out of reach is named and forbids nothing, so that `--connect` gives an answer too."""
     has_access = all(facts.disk.value is not None for facts in health.topology.members if facts.serving)
     unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN]

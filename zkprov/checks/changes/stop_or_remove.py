@@ -54,8 +54,8 @@ class Leaver(msgspec.Struct, frozen=True):
         return self.part != MemberPart.NO_MEMBER
 
 
-class Leave(msgspec.Struct, frozen=True):
-    """The answer.
+class OkToAnswer(msgspec.Struct, frozen=True):
+    """The answer of `ok-to-stop` and `ok-to-remove`.
 
     `staying`: the voters in sync that would be left
     `spare_before`, `spare_after`: how many of these may fail; −1 without a quorum
@@ -119,9 +119,9 @@ def _names_by_host(topology: Topology) -> dict[str, str]:
     return {host: names.pop() for host, names in on_host.items() if len(names) == 1}
 
 
-def answer_without_config(health: Health, leavers: tuple[Leaver, ...]) -> Leave:
+def answer_without_config(health: Health, leavers: tuple[Leaver, ...]) -> OkToAnswer:
     reasons = (configuration_unknown(health),)
-    return Leave(leavers=leavers, staying=(), list_after="", spare_before=-1, spare_after=-1, reasons=reasons)
+    return OkToAnswer(leavers=leavers, staying=(), list_after="", spare_before=-1, spare_after=-1, reasons=reasons)
 
 
 def voters_in_sync(health: Health) -> frozenset[int]:

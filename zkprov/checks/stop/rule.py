@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import (
-    Leave,
     Leaver,
     MemberPart,
+    OkToAnswer,
     answer_without_config,
     current_blockers,
     member_named,
@@ -34,7 +34,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import ServerFacts
 
 
-def quorum_allows_stop(health: Health, names: Sequence[str]) -> Leave:
+def quorum_allows_stop(health: Health, names: Sequence[str]) -> OkToAnswer:
     """Whether all servers in `names` may be stopped at once, by the quorum. `complete_stop` adds the latent faults."""
     topology = health.topology
     live = topology.live
@@ -62,7 +62,7 @@ def quorum_allows_stop(health: Health, names: Sequence[str]) -> Leave:
     elif spare_after == 0 and stopped & live.voters:
         notes.append("then one more failure stops the ensemble")
 
-    return Leave(
+    return OkToAnswer(
         leavers=leavers,
         staying=tuple(sorted(staying)),
         list_after=str(live),

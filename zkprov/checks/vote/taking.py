@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence, Set
 
 from zkprov.checks.blocker import Blocker, BlockerKind
 from zkprov.checks.changes.stop_or_remove import (
-    Leave,
     Leaver,
     MemberPart,
+    OkToAnswer,
     answer_without_config,
     current_blockers,
     first_evidence,
@@ -98,7 +98,7 @@ def last_voter(name: str) -> Blocker:
     return Blocker(Rule.SPARE_VOTER, f"{name} is the last voter", kind=BlockerKind.LAST_VOTER)
 
 
-def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
+def ok_to_remove(health: Health, names: Sequence[str]) -> OkToAnswer:
     """Whether all members in `names` may be removed, one after the other."""
     topology = health.topology
     live = topology.live
@@ -122,7 +122,7 @@ def ok_to_remove(health: Health, names: Sequence[str]) -> Leave:
         remaining = remaining.without(server.id)
         staying = staying - {server.id}
 
-    return Leave(
+    return OkToAnswer(
         leavers=leavers,
         staying=tuple(sorted(staying)),
         list_after=str(remaining),

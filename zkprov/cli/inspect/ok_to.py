@@ -18,7 +18,7 @@ from zkprov.cli.options.target import TargetOptions, target_options
 from zkprov.terminal.line import working
 
 if TYPE_CHECKING:
-    from zkprov.checks.changes.stop_or_remove import Leave
+    from zkprov.checks.changes.stop_or_remove import OkToAnswer
     from zkprov.checks.health import Health
     from zkprov.ensemble.ensemble import Ensemble
 
@@ -96,10 +96,10 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
     _print_and_exit(ensemble, health, "remove", answer, args.output)
 
 
-def _print_and_exit(ensemble: Ensemble, health: Health, verb: str, answer: Leave, output: str) -> NoReturn:
+def _print_and_exit(ensemble: Ensemble, health: Health, verb: str, answer: OkToAnswer, output: str) -> NoReturn:
     from zkprov.checks.changes.during_run import with_runs
     from zkprov.cli.runs.unfinished_run import open_run_of
-    from zkprov.reports.ok_to import leave_document, leave_lines
+    from zkprov.reports.ok_to import ok_to_document, ok_to_lines
     from zkprov.reports.text import lines
     from zkprov.system.environment import RUN
 
@@ -107,7 +107,7 @@ def _print_and_exit(ensemble: Ensemble, health: Health, verb: str, answer: Leave
     answer = with_runs(answer, health.topology, open_run, own_run=os.environ.get(RUN))
     name = health.topology.survey.ensemble
     if output == "json":
-        print_json(leave_document(name, verb, answer))
+        print_json(ok_to_document(name, verb, answer))
     else:
-        lines(leave_lines(name, verb, answer, complete=completed))
+        lines(ok_to_lines(name, verb, answer, complete=completed))
     exit_with(answer.exit_code)

@@ -19,7 +19,7 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.reports.text import show_error
 from zkprov.runbooks.commands import command_to_type
 from zkprov.runbooks.document import Runbook
-from zkprov.runbooks.needs import first_checks, missing_access, missing_programs
+from zkprov.runbooks.prerequisites import first_checks, missing_access, missing_programs
 from zkprov.runbooks.schedule import secrets_file
 from zkprov.runbooks.select_run import check_has_window
 from zkprov.runbooks.timeline import Timeline

@@ -22,7 +22,7 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import RESUME
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.needs import excused_ids
+from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step

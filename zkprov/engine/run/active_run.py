@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 import msgspec
 
+from zkprov.checks.gate_requirements import Needs
 from zkprov.checks.health import Health
-from zkprov.checks.needs import Needs
 from zkprov.engine.journal.event_kinds import RunBegun, StepBegun, StepDone, Undoing
 from zkprov.engine.journal.events import Event, Events, longest_write_pause_s
 from zkprov.engine.journal.progress import Meters, ProgressMeter
@@ -46,7 +46,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.suggestion import RESUME, Suggestion
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.needs import needs_after, needs_in
+from zkprov.plan.gate_requirements import needs_after, needs_in
 from zkprov.plan.parts import part_at, with_part
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.brokers import connect_string

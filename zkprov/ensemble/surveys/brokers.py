@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.changes.stop_or_remove import Leave, in_removal_order
+from zkprov.checks.changes.stop_or_remove import OkToAnswer, in_removal_order
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.dependents.kafka import brokers_know_members, client_endpoints, controllers_know_members
 from zkprov.checks.gate_names import Gate
@@ -67,7 +67,7 @@ def _configurations(plan: Plan) -> tuple[Members, ...]:
     return (plan.base, *(step.after for step in plan.steps))
 
 
-def check_removal(ensemble: Ensemble, health: Health, answer: Leave) -> Leave:
+def check_removal(ensemble: Ensemble, health: Health, answer: OkToAnswer) -> OkToAnswer:
     """The answer of `ok-to-remove`, with what the Kafka brokers say (R13).
 
     Raises `BadInput` like `check_brokers`.
@@ -87,7 +87,7 @@ def check_removal(ensemble: Ensemble, health: Health, answer: Leave) -> Leave:
     return msgspec.structs.replace(answer, reasons=reasons, notes=(*answer.notes, *unasked))
 
 
-def _configurations_after(live: Members | None, removal: Leave) -> list[Members]:
+def _configurations_after(live: Members | None, removal: OkToAnswer) -> list[Members]:
     """The configuration after each of the removals."""
     if live is None:
         return []

@@ -7,7 +7,7 @@ as an argument. An `Ensemble` keeps no survey for decisions.
 still come to pass.
 
 `Observation.judge` is pure. Derive its arguments, such as the excused members, from the same observation.
-In a run, `plan/needs.py` derives them from the plan and the step.
+In a run, `plan/gate_requirements.py` derives them from the plan and the step.
 
 A command that must first locate a moved member, or wait for new pods, does that before it observes. `heal`, `recover`,
 `bootstrap` and `backup restore` expect no healthy ensemble. They have their own conditions to survey again, and decide from the

@@ -66,7 +66,7 @@ class SideSeen(msgspec.Struct, frozen=True):
         return sum(len(s.clients) for s in self.servers)
 
 
-class Weighed(msgspec.Struct, frozen=True):
+class SideEvidence(msgspec.Struct, frozen=True):
     """One kind of evidence.
 
     `each`: name of a side → what this side has
@@ -83,7 +83,7 @@ class Split(msgspec.Struct, frozen=True):
 
     `keep`: name of the side that is kept
     `proposed`: name of the side that the evidence supports; empty for a tie
-    `told_by`: what tells the sides apart
+    `told_by` (`differ_in` in the code): what tells the sides apart
     `label`: ending of the folders to which data is moved aside
     `brokers`: the Kafka brokers that were registered on a side that is not kept
     """
@@ -91,9 +91,9 @@ class Split(msgspec.Struct, frozen=True):
     sides: tuple[SideSeen, ...]
     keep: str
     proposed: str
-    evidence: tuple[Weighed, ...]
+    evidence: tuple[SideEvidence, ...]
     label: str
-    told_by: str = "leaders"
+    differ_in: str = msgspec.field(default="leaders", name="told_by")
     brokers: tuple[RegisteredBroker, ...] = ()
 
     @property

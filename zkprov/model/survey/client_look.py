@@ -22,7 +22,9 @@ class Connected(msgspec.Struct, frozen=True):
 
 
 class ClientSurvey(msgspec.Struct, frozen=True):
-    """`sessions`: id → connection, without zkprov's own sessions.
+    """The clients that are connected to each server at one moment.
+
+    `sessions`: id → connection, without zkprov's own sessions.
 
     `unlisted`: server → why its sessions are unknown
     `unanswered`: the servers that have failed to list all their sessions, and have not refused to

@@ -13,7 +13,7 @@ from zkprov.checks.cluster.server_reports import own_config
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.sides import SplitSide, possible_sides
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.repair.split_brain import VOTERS, Weighed
+from zkprov.model.repair.split_brain import VOTERS, SideEvidence
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
@@ -145,7 +145,7 @@ def _why_on_no_side(facts: ServerFacts, possible: Sequence[SplitSide]) -> str:
     return "it does not serve, and its configuration and epoch fit no side"
 
 
-def _evidence_line(row: Weighed) -> str:
+def _evidence_line(row: SideEvidence) -> str:
     by_side = "; ".join(f"{name}: {text}" for name, text in row.each.items())
     line = f"{row.what}: {by_side}"
     return f"{line} (favours {row.favours})" if row.favours else line

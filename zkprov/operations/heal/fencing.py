@@ -92,7 +92,7 @@ class Fencing:
             proposed=found.proposal.side,
             evidence=found.proposal.evidence,
             label=f"heal-{request.provenance.plan_id}",
-            told_by=found.told_by,
+            differ_in=found.differ_in,
         )
         self.losers = tuple(server for side in self.split.lost for server in side.servers)
         self.returning = self._find_returning()
@@ -313,7 +313,7 @@ class Fencing:
         if seen_from := self.found.copies.open_ports.get(loser.name):
             return f"its election port accepts connections from {seen_from}"
         side = next(side for side in self.split.lost if loser in side.servers)
-        if was_read(facts) or not side.leader or self.split.told_by == BY_DATA:
+        if was_read(facts) or not side.leader or self.split.differ_in == BY_DATA:
             return ""
         names = {server.name for server in side.servers}
         own = msgspec.structs.replace(

@@ -28,7 +28,9 @@ def with_idle_sides(sides: Sequence[SplitSide], copies: Copies, looking: Set[str
     """
     led = [side for side in sides if side.leader]
     leaderless = [side for side in sides if not side.leader]
-    counted = [side for side in leaderless if looking & set(side.servers) or _matters_stopped(side, led, copies)]
+    counted = [
+        side for side in leaderless if looking & set(side.servers) or _has_own_writes_or_quorum(side, led, copies)
+    ]
     on_sides = {name for side in (*led, *counted) for name in side.servers}
 
     by_identity: dict[HistoryIdentity | None, list[Copy]] = {}
@@ -36,8 +38,8 @@ def with_idle_sides(sides: Sequence[SplitSide], copies: Copies, looking: Set[str
         is_idle = copy.name in looking or copy.state is CopyState.STOPPED
         if not is_idle or copy.writes is None or copy.name in on_sides:
             continue
-        homes = [side for side in led if _is_member_of(copy, side)] or led
-        if all(would_lose_data(copy, side, copies) for side in homes):
+        own_sides = [side for side in led if _is_member_of(copy, side)] or led
+        if all(would_lose_data(copy, side, copies) for side in own_sides):
             by_identity.setdefault(copy.writes.identity, []).append(copy)
     idle = [*counted, *(_side_of(group, led, looking) for group in by_identity.values())]
     return lettered([*(_compared_with(idle, side, copies) for side in led), *idle])
@@ -56,7 +58,7 @@ def _may_descend(own: HistoryIdentity | None, other: HistoryIdentity | None) -> 
     return own == other or (own.preference < other.preference and own.ctime_ms > other.ctime_ms)
 
 
-def _matters_stopped(side: SplitSide, led: Sequence[SplitSide], copies: Copies) -> bool:
+def _has_own_writes_or_quorum(side: SplitSide, led: Sequence[SplitSide], copies: Copies) -> bool:
     """Whether stopped servers have writes that every leader lacks, or would elect a leader outside the ensemble."""
     own = copies_on(side, copies)
     for copy in own:

@@ -28,7 +28,7 @@ PLAN_AGAIN = (ABORT, HEAL)
 def fence_blocker(split: Split, topology: Topology, name: str, seeds: Set[int]) -> GateResult | None:
     """A server is fenced only if the kept side can still elect a leader. `seeds`: the empty servers that will vote."""
     facts = topology.survey.by_name(name)
-    helps_kept_side = split.told_by == BY_DATA and facts is not None and facts.serving
+    helps_kept_side = split.differ_in == BY_DATA and facts is not None and facts.serving
     return _missing_copies(split, topology, seeds, must_run=helps_kept_side)
 
 

@@ -22,15 +22,15 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.repair.split_brain import SideSeen, Split, Weighed
+from zkprov.model.repair.split_brain import SideEvidence, SideSeen, Split
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.heal.balance import given_up_notes, left_out_notes
 from zkprov.operations.heal.choice import SideChoice, suggest_keeping
 from zkprov.operations.heal.fencing import Fencing, HealRequest, SideToKeep
 from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text
+from zkprov.operations.heal.side_differences import given_up_notes, left_out_notes
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal, Restarted
 from zkprov.plan.provenance import plan_of
@@ -167,7 +167,7 @@ class _HealPlanner(Fencing):
                 down.append(Restarted(facts.name, server, up=False))
         return down
 
-    def _data_evidence(self) -> tuple[Weighed, ...]:
+    def _data_evidence(self) -> tuple[SideEvidence, ...]:
         """How much data each side has. `zkprov salvage` compares the znodes."""
         texts = {}
         for side in self.split.sides:
@@ -176,7 +176,7 @@ class _HealPlanner(Fencing):
             if counts:
                 znodes = " or ".join(map(str, counts))
                 texts[side.name] = f"{znodes} znodes, up to {side.zxid:#x}"
-        return (Weighed("data", texts),) if texts else ()
+        return (SideEvidence("data", texts),) if texts else ()
 
     # Steps
 
@@ -234,7 +234,7 @@ class _HealPlanner(Fencing):
         unread = [server.name for server in split.kept.servers if server.unread]
         handled = {*split.names, *(one.host for one in down)}
 
-        notes = list(given_up_notes(self.found.sides, self.kept, self.found.copies, split.told_by))
+        notes = list(given_up_notes(self.found.sides, self.kept, self.found.copies, split.differ_in))
         notes += [f"{loser.name} stays off, as you confirmed: {loser.gone}" for loser in confirmed_off]
         notes += client_notes(split)
         notes += self._seed_notes()
@@ -245,7 +245,7 @@ class _HealPlanner(Fencing):
         notes += left_out_notes(self.found.copies, handled)
         notes += [f"no backup of {name}, and its zoo.cfg is not checked: its host gives no answer" for name in unread]
         notes += [f"no backup of {name}: it is not in the inventory" for name in unlisted]
-        if split.told_by == "leaders" and self.returning and not self.members.version:
+        if split.differ_in == "leaders" and self.returning and not self.members.version:
             notes.append("R12: the configuration is static; servers that come back have it in zoo.cfg, like the others")
         if options.reason and confirmed_off:
             notes.append(f"by {self.request.provenance.made_by}: {options.reason}")
@@ -322,7 +322,7 @@ def _why_regrouped(split: Split, sides: Sequence[SplitSide], *, begun: bool) -> 
         if unknown := [name for name in side.servers if name not in planned_side]:
             return f"{', '.join(unknown)} joined a side after this was planned"
         former = sorted({planned_side[name] for name in side.servers})
-        if len(former) > 1 and split.told_by == "leaders" and side.leader:
+        if len(former) > 1 and split.differ_in == "leaders" and side.leader:
             return f"{', '.join(side.servers)} now follow {side.leader}, but were on the sides {', '.join(former)}"
     return ""
 

@@ -14,7 +14,7 @@ from zkprov.checks.copies.all_copies import Copies
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.members import Members
-from zkprov.model.repair.split_brain import VOTERS, Weighed
+from zkprov.model.repair.split_brain import VOTERS, SideEvidence
 from zkprov.model.survey.facts import LASTING, HistoryIdentity
 from zkprov.model.text.durations import utc
 from zkprov.operations.heal.removals import Removal, config_version, has_earlier_config, was_reconfigured
@@ -33,17 +33,17 @@ class Proposal(msgspec.Struct, frozen=True):
 
     side: str
     by: str
-    evidence: tuple[Weighed, ...]
+    evidence: tuple[SideEvidence, ...]
     removed: frozenset[str]
 
 
 class HealSurvey(msgspec.Struct, frozen=True):
-    """What a survey of a split found. `told_by`: what the sides differ in."""
+    """What a survey of a split found. `differ_in`: what the sides differ in."""
 
     health: Health
     sides: tuple[SplitSide, ...]
     proposal: Proposal
-    told_by: str
+    differ_in: str
     copies: Copies
 
 
@@ -80,7 +80,7 @@ def propose(
     if by_data:
         evidence.append(_not_for(removed, _weigh_quorum(sides)))
     if unknown:
-        evidence.append(Weighed("unknown", unknown))
+        evidence.append(SideEvidence("unknown", unknown))
     evidence += [_describe_clients(sides), _describe_epochs(sides)]
 
     # as long as it is unknown which data is the original, its age and a majority prove nothing
@@ -102,7 +102,7 @@ def _may_be_earlier_state(side: SplitSide, other: SplitSide) -> bool:
     return other.identity.preference < side.identity.preference and reached < other.identity.czxid
 
 
-def _not_for(sides: Set[str], row: Weighed) -> Weighed:
+def _not_for(sides: Set[str], row: SideEvidence) -> SideEvidence:
     return msgspec.structs.replace(row, favours="") if row.favours in sides else row
 
 
@@ -125,7 +125,7 @@ def describe_identity(identity: HistoryIdentity | None, *, unread: bool = False)
     return f"{identity.path}, created at zxid {identity.czxid:#x}"
 
 
-def _weigh_removals(sides: Sequence[SplitSide], removals: Sequence[Removal]) -> Weighed:
+def _weigh_removals(sides: Sequence[SplitSide], removals: Sequence[Removal]) -> SideEvidence:
     """A side that has removed servers of all others is the present ensemble, unless one of them says the same of it."""
     texts = {}
     favoured = ""
@@ -135,10 +135,10 @@ def _weigh_removals(sides: Sequence[SplitSide], removals: Sequence[Removal]) -> 
         succeeded = [removal for removal in removals if removal.by == side.name and removal.is_proved]
         if not against and len(succeeded) == len(sides) - 1:
             favoured = side.name
-    return Weighed("removed", texts, favours=favoured)
+    return SideEvidence("removed", texts, favours=favoured)
 
 
-def _weigh_identity(sides: Sequence[SplitSide], unread: Set[str], remembered: Set[str]) -> Weighed:
+def _weigh_identity(sides: Sequence[SplitSide], unread: Set[str], remembered: Set[str]) -> SideEvidence:
     """A permanent znode that identifies the ensemble. One that an earlier run of zkprov knew is certain."""
     ranks = {}
     texts = {}
@@ -154,7 +154,7 @@ def _weigh_identity(sides: Sequence[SplitSide], unread: Set[str], remembered: Se
     best = _only_highest(ranks)
     if best and unread and ranks[best] != KNOWN_RANK:
         best = ""
-    return Weighed("identity", texts, favours=best)
+    return SideEvidence("identity", texts, favours=best)
 
 
 def _rank_of(identity: HistoryIdentity | None) -> int:
@@ -164,7 +164,7 @@ def _rank_of(identity: HistoryIdentity | None) -> int:
     return len(LASTING) - LASTING.index(identity.path)
 
 
-def _weigh_configuration(sides: Sequence[SplitSide], older_side: str) -> Weighed:
+def _weigh_configuration(sides: Sequence[SplitSide], older_side: str) -> SideEvidence:
     """A configuration that `reconfig` has changed was committed by an ensemble. A static one was only written into a file.
 
     A new server begins with a dynamic one too, so an unchanged one counts only if there is no `older_side`.
@@ -172,14 +172,14 @@ def _weigh_configuration(sides: Sequence[SplitSide], older_side: str) -> Weighed
     texts = {side.name: _describe_configuration(side.members) for side in sides}
     dynamic = [side for side in sides if config_version(side)]
     if len(dynamic) != 1:
-        return Weighed("config", texts)
+        return SideEvidence("config", texts)
 
     (side,) = dynamic
     if side.name == older_side:
-        return Weighed("config", texts, favours=side.name)
+        return SideEvidence("config", texts, favours=side.name)
     if any(_may_have_left_behind(other, side) for other in sides):
-        return Weighed("config", texts)
-    return Weighed("config", texts, favours=side.name if was_reconfigured(side) or not older_side else "")
+        return SideEvidence("config", texts)
+    return SideEvidence("config", texts, favours=side.name if was_reconfigured(side) or not older_side else "")
 
 
 def _may_have_left_behind(static: SplitSide, dynamic: SplitSide) -> bool:
@@ -195,7 +195,7 @@ def _describe_configuration(members: Members | None) -> str:
     return f"{members.version:x} {members}" if members.version else f"static {members}"
 
 
-def _weigh_history(sides: Sequence[SplitSide], unread: Set[str]) -> Weighed:
+def _weigh_history(sides: Sequence[SplitSide], unread: Set[str]) -> SideEvidence:
     """The older data is the original. The other side began later, without it."""
     ages = {}
     texts = {}
@@ -204,10 +204,10 @@ def _weigh_history(sides: Sequence[SplitSide], unread: Set[str]) -> Weighed:
         ages[side.name] = -began_ms
         since = f"since {utc(began_ms)}" if side.identity else "no permanent znode"
         texts[side.name] = "unknown: not read" if side.name in unread else f"{since}, up to {side.zxid:#x}"
-    return Weighed("history", texts, favours="" if unread else _only_highest(ages))
+    return SideEvidence("history", texts, favours="" if unread else _only_highest(ages))
 
 
-def _weigh_quorum(sides: Sequence[SplitSide]) -> Weighed:
+def _weigh_quorum(sides: Sequence[SplitSide]) -> SideEvidence:
     """The side with a quorum has all acknowledged writes."""
     texts = {}
     with_quorum = []
@@ -217,19 +217,19 @@ def _weigh_quorum(sides: Sequence[SplitSide]) -> Weighed:
         texts[side.name] = f"{len(voting)} of {voters} voters"
         if side.is_quorum:
             with_quorum.append(side.name)
-    return Weighed(VOTERS, texts, favours=with_quorum[0] if len(with_quorum) == 1 else "")
+    return SideEvidence(VOTERS, texts, favours=with_quorum[0] if len(with_quorum) == 1 else "")
 
 
-def _describe_clients(sides: Sequence[SplitSide]) -> Weighed:
+def _describe_clients(sides: Sequence[SplitSide]) -> SideEvidence:
     counts = {}
     for side in sides:
         sessions = {session for _server, _address, session in side.clients if session}
         counts[side.name] = str(len(sessions))
-    return Weighed("clients", counts)
+    return SideEvidence("clients", counts)
 
 
-def _describe_epochs(sides: Sequence[SplitSide]) -> Weighed:
-    return Weighed("epoch", {side.name: "unknown" if side.epoch is None else str(side.epoch) for side in sides})
+def _describe_epochs(sides: Sequence[SplitSide]) -> SideEvidence:
+    return SideEvidence("epoch", {side.name: "unknown" if side.epoch is None else str(side.epoch) for side in sides})
 
 
 def _only_highest(numbers: Mapping[str, int]) -> str:

@@ -35,13 +35,13 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import BY_DATA
 from zkprov.model.suggestion import STATUS, Suggestion, only_if
 from zkprov.model.survey.facts import HistoryIdentity, Survey
-from zkprov.operations.heal.balance import weigh_own_writes
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.idle_sides import with_idle_sides
 from zkprov.operations.heal.kept_side import runs_with_data
 from zkprov.operations.heal.plan import plan_heal, returning_in
 from zkprov.operations.heal.proposal import HealSurvey, propose
 from zkprov.operations.heal.removals import find_removals
+from zkprov.operations.heal.side_differences import weigh_own_writes
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step_kinds import StepKind
 
@@ -129,7 +129,7 @@ def _is_second_leader_unproved(health: Health) -> bool:
 
 def _needs_next_digest(split: HealSurvey, earlier: Survey) -> bool:
     """Whether the next digest would show the side of a member, such as one that has just restarted."""
-    if split.told_by == BY_DATA and may_have_equal_digests(split.sides, split.health.topology.survey, earlier):
+    if split.differ_in == BY_DATA and may_have_equal_digests(split.sides, split.health.topology.survey, earlier):
         return True
     unknown = {name for side in split.sides if side.why_data_unknown for name in side.servers}
     return any(facts.name in unknown and facts.hash.value is not None for facts in split.health.topology.members)
@@ -162,11 +162,11 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
     if len(sides) < 2:
         sides = _sides_of_incident(health) or sides
     sides = tuple(side if side.leader else with_history(side, disks) for side in sides)
-    told_by = "leaders"
+    differ_in = "leaders"
     if len(sides) < 2:
         sides = _sides_by_data(topology, earlier)
         _check_data_was_read(topology, has_sides=len(sides) > 1)
-        told_by = BY_DATA
+        differ_in = BY_DATA
     if len(sides) < 2:
         return None
 
@@ -174,9 +174,9 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
     sides = tuple(sorted(sides, key=lambda side: side.name))
     unread = frozenset(side.name for side in sides if _is_unread(side, disks))
     removals = find_removals(sides, survey)
-    proposal = propose(sides, removals, unread=unread, remembered=remembered, by_data=told_by == BY_DATA)
-    evidence = (*proposal.evidence, weigh_own_writes(sides, copies, told_by))
-    return HealSurvey(health, sides, msgspec.structs.replace(proposal, evidence=evidence), told_by, copies)
+    proposal = propose(sides, removals, unread=unread, remembered=remembered, by_data=differ_in == BY_DATA)
+    evidence = (*proposal.evidence, weigh_own_writes(sides, copies, differ_in))
+    return HealSurvey(health, sides, msgspec.structs.replace(proposal, evidence=evidence), differ_in, copies)
 
 
 def copies_in_split(

@@ -43,7 +43,7 @@ from zkprov.operations.add_node.steps import install, preflight
 from zkprov.operations.replace_node.empty_start import explaining_barrier, needs_barrier
 from zkprov.operations.replace_node.plan import OthersAreNoQuorum, return_blocker
 from zkprov.operations.replace_node.undo import server_state, set_aside_label, undo_return
-from zkprov.plan.needs import excused_ids
+from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind

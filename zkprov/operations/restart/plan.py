@@ -18,9 +18,9 @@ from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.copies.dropped import cannot_compare, dropped_under_leader
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gate_requirements import UNNEEDED_FOR_START
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.needs import UNNEEDED_FOR_START
 from zkprov.checks.security.weakening import ProtectionChange
 from zkprov.checks.start.first_quorum import Occasion
 from zkprov.checks.start.member_states import not_serving

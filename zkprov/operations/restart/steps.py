@@ -15,10 +15,10 @@ from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gate_requirements import Needs
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.needs import Needs
 from zkprov.checks.start.rule import Start, hidden_loss, start_blocker
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.checks.vote.leader_handover import leader_in, why_may_stall, why_no_transfer

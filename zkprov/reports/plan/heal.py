@@ -11,7 +11,7 @@ from zkprov.reports.text import console, paragraph, table
 if TYPE_CHECKING:
     from rich.console import Console
 
-    from zkprov.model.repair.split_brain import Split, Weighed
+    from zkprov.model.repair.split_brain import SideEvidence, Split
     from zkprov.operations.heal.proposal import HealSurvey
 
 
@@ -28,7 +28,7 @@ def show_sides(survey: HealSurvey) -> None:
     """Print the sides, before the operator chooses which one is kept."""
     out = console()
     proposal = survey.proposal
-    out.print(f"{len(survey.sides)} sides, which differ in their {survey.told_by}", style="bold")
+    out.print(f"{len(survey.sides)} sides, which differ in their {survey.differ_in}", style="bold")
     columns = [_Column(side.name, f"side {side.name}", side.servers, side.leader) for side in survey.sides]
     _print_table(out, columns, proposal.evidence)
     out.print(f"The evidence favours side {proposal.side}." if proposal.side else "The evidence favours no side.")
@@ -48,13 +48,13 @@ def show_split(out: Console, split: Split) -> None:
         paragraph(out, text)
 
 
-def _print_table(out: Console, columns: Sequence[_Column], evidence: Iterable[Weighed]) -> None:
+def _print_table(out: Console, columns: Sequence[_Column], evidence: Iterable[SideEvidence]) -> None:
     rows = [
         ["servers", *(" ".join(column.servers) for column in columns), ""],
         ["leader", *(column.leader or "none" for column in columns), ""],
     ]
-    for weighed in evidence:
-        label = "voters" if weighed.what == VOTERS else weighed.what
-        cells = [weighed.each.get(column.side, "") for column in columns]
-        rows.append([label, *cells, weighed.favours])
+    for row in evidence:
+        label = "voters" if row.what == VOTERS else row.what
+        cells = [row.each.get(column.side, "") for column in columns]
+        rows.append([label, *cells, row.favours])
     table(out, ["", *(column.title for column in columns), "favours"], rows, right=())

@@ -1,4 +1,4 @@
-"""The way on for the members whose cause is known."""
+"""Advice for members that are down for a known reason."""
 
 from __future__ import annotations
 

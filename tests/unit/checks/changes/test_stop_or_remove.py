@@ -11,22 +11,22 @@ from hypothesis import strategies as st
 
 from tests.support.surveys import ZXID, FakeSurvey, disk_of, ensemble, healthy, members, outage, serving
 from zkprov.checks.blocker import BlockerKind
-from zkprov.checks.changes.stop_or_remove import Leave, Leaver, in_removal_order, member_named
+from zkprov.checks.changes.stop_or_remove import Leaver, OkToAnswer, in_removal_order, member_named
 from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.checks.vote.taking import last_voter, ok_to_remove
 from zkprov.model.survey.facts import Fact, FactOutcome
-from zkprov.reports.ok_to import leave_document, leave_lines
+from zkprov.reports.ok_to import ok_to_document, ok_to_lines
 
 
-def stop(made: FakeSurvey, *ids: int) -> Leave:
+def stop(made: FakeSurvey, *ids: int) -> OkToAnswer:
     return quorum_allows_stop(made.health(), [f"zk{i}" for i in ids])
 
 
-def remove(made: FakeSurvey, *ids: int) -> Leave:
+def remove(made: FakeSurvey, *ids: int) -> OkToAnswer:
     return ok_to_remove(made.health(), [f"zk{i}" for i in ids])
 
 
-def why(found: Leave) -> str:
+def why(found: OkToAnswer) -> str:
     return "; ".join(f"{r} [{'; '.join(r.evidence)}]" for r in found.reasons)
 
 
@@ -167,14 +167,14 @@ def test_a_server_that_serves_elsewhere_is_not_down() -> None:
 
 def test_the_answer_is_shown_as_text_and_as_a_document() -> None:
     found = stop(healthy(3), 1, 2)
-    lines = leave_lines("kafka-zk", "stop", found)
+    lines = ok_to_lines("kafka-zk", "stop", found)
     assert lines == [
         "kafka-zk  NOT OK to stop zk1, zk2: the ensemble would lose its quorum (R4)",
         "  config 700000012 {1,2,3}: in sync after that: {3}; a quorum of {1,2,3} is 2",
         "  no leader could be elected",
         "next  zkprov ok-to-stop zk1  # checks this server alone",
     ]
-    assert leave_lines("kafka-zk", "stop", stop(healthy(3), 1)) == [
+    assert ok_to_lines("kafka-zk", "stop", stop(healthy(3), 1)) == [
         "kafka-zk  OK to stop zk1: {2,3} of {1,2,3} stay in sync",
         "note  then one more failure stops the ensemble",
     ]
@@ -188,8 +188,8 @@ def test_the_answer_is_shown_as_text_and_as_a_document() -> None:
             "zkprov adopt  # makes the configuration dynamic",
         ),
     ):
-        assert leave_lines("kafka-zk", act, answer)[-1] == f"next  {said}"
-    document = leave_document("kafka-zk", "stop", found)
+        assert ok_to_lines("kafka-zk", act, answer)[-1] == f"next  {said}"
+    document = ok_to_document("kafka-zk", "stop", found)
     assert not document.ok and document.reasons[0].rule == "R4" and document.staying == [3]
 
 
@@ -197,5 +197,5 @@ def test_the_kind_of_a_reason_does_not_depend_on_its_text_and_is_not_in_document
     reason = last_voter("zk1")
     assert reason.kind is BlockerKind.LAST_VOTER
     answer = msgspec.structs.replace(remove(outage(), 1), reasons=(reason,))
-    (printed,) = leave_document("kafka-zk", "remove", answer).reasons
+    (printed,) = ok_to_document("kafka-zk", "remove", answer).reasons
     assert msgspec.json.encode(printed) == b'{"rule":"R4","what":"zk1 is the last voter","evidence":[],"next":[]}'

@@ -20,7 +20,7 @@ from zkprov.operations.adopt.findings import find_gaps, members_behind
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt, stuck_first
 from zkprov.operations.adopt.undo import unfinished_adoption
 from zkprov.operations.restart.plan import leader_last
-from zkprov.plan.needs import excused_ids
+from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.restarts import has_stopped_no_server
 from zkprov.plan.step_kinds import StepKind

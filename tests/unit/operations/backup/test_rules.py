@@ -22,7 +22,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.backup import result as backup_result
 from zkprov.operations.backup.manage import FoundBackups, choose_parts, create
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
-from zkprov.plan.needs import excused_ids
+from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step_kinds import StepKind
 from zkprov.reports.backups import created, show

@@ -8,7 +8,7 @@ import pytest
 from tests.support.surveys import OTHERS, OURS, members
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.repair.split_brain import Weighed
+from zkprov.model.repair.split_brain import SideEvidence
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.operations.heal.proposal import Proposal, identity_text, propose
 
@@ -70,7 +70,7 @@ def test_the_first_kind_of_evidence_that_differs_decides(
 
 def test_each_session_is_shown_as_one_client() -> None:
     proposal = propose([side("A", clients=sessions("zk1", "0x1", "0x1", "")), side("B")])
-    assert Weighed("clients", {"A": "1", "B": "0"}) in proposal.evidence
+    assert SideEvidence("clients", {"A": "1", "B": "0"}) in proposal.evidence
 
 
 @pytest.mark.parametrize("version", [1 << 32, (1 << 32) + 5])

@@ -14,7 +14,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.registry import traits_of
 from zkprov.operations.replace_node.plan import NewDiskRequest, plan_new_disk
-from zkprov.plan.needs import excused_ids
+from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step_kinds import StepKind
 

@@ -18,8 +18,8 @@ from zkprov.operations.registry import HANDLERS, traits_of
 from zkprov.operations.restart.plan import RestartRequest, leader_last, plan_restart
 from zkprov.operations.restart.security_rounds import Round
 from zkprov.plan.bounds import out_of_bounds
+from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.needs import excused_ids
 from zkprov.plan.plan import REBOOTING_FORMAT, SASL_FORMAT, STARTING_FORMAT, Options, Plan, Refusal
 from zkprov.plan.step_kinds import StepKind
 

@@ -1,4 +1,4 @@
-"""What an act needs from the gates. `plan/needs.py` derives it from the plan and the step."""
+"""What an act needs from the gates. `plan/gate_requirements.py` derives it from the plan and the step."""
 
 from __future__ import annotations
 

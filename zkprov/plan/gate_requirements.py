@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from zkprov.checks.cluster.refill import UNNEEDED_FOR_REFILL
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gate_requirements import UNNEEDED_FOR_START, Needs
 from zkprov.checks.gates.members_to_check import NO_RESTARTS, Restarts
-from zkprov.checks.needs import UNNEEDED_FOR_START, Needs
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan

@@ -8,31 +8,31 @@ from zkprov.checks.copies.all_copies import Copies, newest_first
 from zkprov.checks.copies.copy import Copy, CopyState
 from zkprov.checks.copies.writes import Difference
 from zkprov.checks.incidents.sides import SplitSide
-from zkprov.model.repair.split_brain import BY_DATA, Weighed
+from zkprov.model.repair.split_brain import BY_DATA, SideEvidence
 from zkprov.operations.heal.idle_sides import copies_on, has_other_history
 
 
-def weigh_own_writes(sides: Sequence[SplitSide], copies: Copies, told_by: str) -> Weighed:
+def weigh_own_writes(sides: Sequence[SplitSide], copies: Copies, differ_in: str) -> SideEvidence:
     """What would be given up with each side. This favours no side."""
     texts = {}
     for side in sides:
-        compared = (_own_writes(side, other, copies, told_by) for other in sides if other is not side)
+        compared = (_own_writes(side, other, copies, differ_in) for other in sides if other is not side)
         texts[side.name] = "; ".join(dict.fromkeys(compared))
-    return Weighed("only here", texts)
+    return SideEvidence("only here", texts)
 
 
-def given_up_notes(sides: Sequence[SplitSide], kept: SplitSide, copies: Copies, told_by: str) -> Iterator[str]:
+def given_up_notes(sides: Sequence[SplitSide], kept: SplitSide, copies: Copies, differ_in: str) -> Iterator[str]:
     yield f"kept: the data of side {kept.name} ({_states(kept, copies)})"
     for side in sides:
         if side.name != kept.name:
-            yield f"given up on side {side.name} ({_states(side, copies)}): {_own_writes(side, kept, copies, told_by)}"
+            yield f"given up on side {side.name} ({_states(side, copies)}): {_own_writes(side, kept, copies, differ_in)}"
 
 
-def _own_writes(side: SplitSide, other: SplitSide, copies: Copies, told_by: str) -> str:
+def _own_writes(side: SplitSide, other: SplitSide, copies: Copies, differ_in: str) -> str:
     """The writes of `side` that `other` lacks. Two sides give out the same zxids, so a lower one is not older data."""
     own = _furthest(side, copies)
     theirs = _furthest(other, copies)
-    if told_by == BY_DATA:
+    if differ_in == BY_DATA:
         return "the znodes that differ"
     if own is not None and theirs is not None:
         has_same_znode = side.identity and other.identity and side.identity.path == other.identity.path

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.drawing import SEED, Matrix, left_out, needs_servers, not_quick
-from tests.pace import VARIABLE, patient, set_pace
-from tests.server_logs import keep_logs
+from tests.support.drawing import SEED, Matrix, left_out, needs_servers, not_quick
+from tests.support.pace import VARIABLE, patient, set_pace
+from tests.support.server_logs import keep_logs
 
 CI = bool(os.environ.get("CI"))
 LIMIT_S = 120.0

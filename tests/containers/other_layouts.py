@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from tests import conda
 from tests.containers.layouts import CONTAINER, HOME, Compose, PodmanUnit
-from tests.debian import run
 from tests.hosts.machine import Machine
 from tests.hosts.operator import BRIEF
+from tests.support import conda
+from tests.support.debian import run
 from zkprov.system.user_folders import cache_home
 
 # Later releases of Compose need a newer Docker than Debian's.

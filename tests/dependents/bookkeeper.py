@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from tests.dependents.system import MEMBERS, System
-from tests.pace import patient
 from tests.real.driver import client
 from tests.real.maven_jars import SMALL_JVM, listed_classpath
+from tests.support.pace import patient
 from zkprov.lab.provision import java
 from zkprov.model.inventory.hosts import InventoryHost
 

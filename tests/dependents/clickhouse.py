@@ -6,9 +6,9 @@ import http.client
 import itertools
 from collections.abc import Iterator, Sequence
 
-from tests.debian import unpack
 from tests.dependents.system import MEMBERS, System
-from tests.pace import patient
+from tests.support.debian import unpack
+from tests.support.pace import patient
 from zkprov.model.inventory.hosts import InventoryHost
 
 CONFIG = """<yandex>

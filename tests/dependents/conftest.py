@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.debian import Missing
 from tests.dependents.system import System
-from tests.pace import paced
 from tests.real.conftest import lab_home, make_lab, nothing_is_left, software
+from tests.support.debian import Missing
+from tests.support.pace import paced
 from zkprov.lab import ports
 from zkprov.lab.lab import Lab
 

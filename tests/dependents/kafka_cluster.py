@@ -11,9 +11,9 @@ from kafka import KafkaAdminClient, KafkaProducer
 from kafka.errors import KafkaError, TopicAlreadyExistsError
 
 from tests.dependents.system import MEMBERS, System
-from tests.pace import patient
 from tests.real.driver import client
 from tests.real.kafka_brokers import KafkaBroker, classpath
+from tests.support.pace import patient
 from zkprov.model.inventory.hosts import InventoryHost
 
 TOPIC = {"events": {"num_partitions": 2, "replication_factor": 2, "configs": {"min.insync.replicas": "2"}}}

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from tests.dependents.system import MEMBERS, System, connect_string
-from tests.pace import patient
 from tests.real.maven_jars import SMALL_JVM, classpath_of, compile_java
+from tests.support.pace import patient
 from zkprov.lab.provision import java
 from zkprov.model.inventory.hosts import InventoryHost
 

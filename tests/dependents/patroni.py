@@ -12,9 +12,9 @@ from typing import Any
 
 import yaml
 
-from tests.debian import dependency_of, unpack
 from tests.dependents.system import MEMBERS, System
-from tests.pace import patient
+from tests.support.debian import dependency_of, unpack
+from tests.support.pace import patient
 from zkprov.model.inventory.hosts import InventoryHost
 
 

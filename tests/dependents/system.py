@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from tests.pace import patient
 from tests.real.driver import wait_for
+from tests.support.pace import patient
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -22,7 +22,7 @@ START_S = 90.0
 
 
 class System(ABC):
-    """Two members on loopback, numbered 1 and 2. The constructor raises `tests.debian.Missing`.
+    """Two members on loopback, numbered 1 and 2. The constructor raises `tests.support.debian.Missing`.
 
     `ports`: free ones, from which the system takes what it needs
     `session_s`: the session timeout of the members

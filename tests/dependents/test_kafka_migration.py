@@ -8,14 +8,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.debian import Missing
 from tests.dependents.kafka_cluster import takes_writes
 from tests.dependents.runs import REPLACE, RESTART, run_quietly
 from tests.dependents.system import START_S, connect_string, free_ports
-from tests.pace import paced, patient
 from tests.real.driver import Zkprov, client, edited_inventory, mode, wait_for
 from tests.real.kafka_brokers import KafkaBroker, classpath
 from tests.support.authorities import lay
+from tests.support.debian import Missing
+from tests.support.pace import paced, patient
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]

@@ -20,8 +20,8 @@ from tests.hosts.conftest import can_have_machines, make_machines, no_connection
 from tests.hosts.layouts import DEBIAN
 from tests.hosts.operator import QUICK
 from tests.hosts.years import ADOPT, Years
-from tests.pace import paced
 from tests.real.driver import Done, Load, Running, Zkprov, client, events_in, live_config, mode, tree, wait_for
+from tests.support.pace import paced
 
 __all__ = ["can_have_machines", "make_machines", "no_connection_outlives_a_test"]
 

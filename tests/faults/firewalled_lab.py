@@ -13,12 +13,12 @@ from typing import Any
 
 import msgspec
 
-from tests.pace import patient
 from tests.real.driver import Load, Sampler, mode, wait_for
 from tests.real.lab_stage import LabStage
 from tests.simulation.language.play import Player
 from tests.simulation.language.script import Fault, number_of, parse
 from tests.soak.network import enter_namespace
+from tests.support.pace import patient
 from zkprov.lab.lab import Lab
 
 NO_NAMESPACE = 77

@@ -17,7 +17,6 @@ from typing import Any, NamedTuple
 
 from kazoo.exceptions import NoNodeError
 
-from tests.pace import patient
 from tests.real.driver import (
     Done,
     Load,
@@ -32,6 +31,7 @@ from tests.real.driver import (
     wait_for,
     word,
 )
+from tests.support.pace import patient
 from zkprov.ensemble.ledger.store import LOCK
 from zkprov.hosts.local.processes import ServerProcess, await_end, running_servers
 from zkprov.lab.lab import Lab

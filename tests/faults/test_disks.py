@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from tests.faults.scene import QUICK, Instant, Scene
-from tests.pace import patient
 from tests.real.conftest import MakeLab
 from tests.real.driver import COMMAND, live_config, wait_for
+from tests.support.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import outage
 from zkprov.lab.lab import Lab

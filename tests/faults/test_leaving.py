@@ -12,8 +12,8 @@ import pytest
 
 from tests.faults.departure import Departure
 from tests.faults.scene import LISTS, Instant
-from tests.pace import in_time
 from tests.real.conftest import MakeLab
+from tests.support.pace import in_time
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]
 

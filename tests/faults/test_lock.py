@@ -9,9 +9,9 @@ import time
 
 import pytest
 
-from tests.pace import in_time
 from tests.real.conftest import MakeLab
 from tests.real.driver import client
+from tests.support.pace import in_time
 from zkprov.ensemble import lock
 from zkprov.model.errors import BusyError, InterruptedRun
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import patient
 from tests.real.driver import Zkprov, client, events_in, mode, wait_for
+from tests.support.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost

@@ -8,9 +8,9 @@ import time
 import pytest
 
 from tests.faults.scene import Instant, Scene
-from tests.pace import in_time
 from tests.real.driver import Done, Running, wait_for
-from tests.signals import hears
+from tests.support.pace import in_time
+from tests.support.signals import hears
 
 LIMIT_S = 5.0
 

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.debian import Missing, install, run
+from tests.support.debian import Missing, install, run
 from zkprov.system.user_folders import cache_home
 
 # A program that must be here, and the Debian package that brings it.

@@ -20,7 +20,6 @@ from tests.faults.scene import Instant
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
 from tests.hosts.operator import BRIEF, DIGEST, PASSWORD, Operator
-from tests.pace import patient
 from tests.real.driver import (
     Done,
     Load,
@@ -34,6 +33,7 @@ from tests.real.driver import (
     some_instant,
     wait_for,
 )
+from tests.support.pace import patient
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.resources import resource_folder

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tests.hosts.place import LIMIT_S, MachineFailed, Place, is_populated, kill, run, until
-from tests.pace import patient
+from tests.support.pace import patient
 
 # Starts a machine's keeper in a thread that outlives the test, since a machine ends with the thread that started it.
 Start = Callable[[Callable[[], subprocess.Popen[bytes]]], subprocess.Popen[bytes]]

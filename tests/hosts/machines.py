@@ -15,7 +15,7 @@ from tests.hosts.base import Missing, base
 from tests.hosts.distance import at_distance
 from tests.hosts.machine import Machine
 from tests.hosts.place import MachineFailed, claimed, kill
-from tests.server_logs import servers_logging_to
+from tests.support.server_logs import servers_logging_to
 
 __all__ = ["Machine", "MachineFailed", "Machines", "Missing"]
 

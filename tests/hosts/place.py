@@ -18,7 +18,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from tests.hosts.base import Missing, locked
-from tests.pace import patient
+from tests.support.pace import patient
 
 RUN = Path("/run/zkprov-test-hosts")
 LIMIT_S = 60.0

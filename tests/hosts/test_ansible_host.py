@@ -16,7 +16,7 @@ from tests.hosts.layouts import write
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
 from tests.hosts.test_playbooks import a_lone_server, serves, until
-from tests.pace import in_time
+from tests.support.pace import in_time
 from zkprov.connect.ssh.connections import Connections
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.processes import MAIN_CLASS

@@ -14,8 +14,8 @@ from tests.hosts.machines import Machines
 from tests.hosts.operator import QUICK
 from tests.hosts.outages import OUTAGES, Victim, cause_in
 from tests.hosts.years import ADOPT, Years
-from tests.pace import patient
 from tests.real.driver import Load
+from tests.support.pace import patient
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(1200)]
 

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from tests.hosts.operator import DIGEST, PASSWORD, QUICK, Operator
-from tests.pace import in_time
 from tests.real.arguments import Arguments
 from tests.real.driver import Load, Zkprov, epoch, live_config, mode, wait_for
+from tests.support.pace import in_time
 from zkprov.hosts.ssh.playbooks import Plays
 
 pytestmark = pytest.mark.real

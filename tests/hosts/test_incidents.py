@@ -14,8 +14,8 @@ import pytest
 from tests.hosts.operator import Operator
 from tests.hosts.wrong_runbook import Incident
 from tests.incidents.ways_out import SALVAGE, nothing_is_lost, one_ensemble
-from tests.pace import in_time
 from tests.real.driver import Done, events_in, mode, wait_for
+from tests.support.pace import in_time
 from zkprov.lab.writers import stop_writers
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE

@@ -12,9 +12,9 @@ from typing import NamedTuple
 import pytest
 
 from tests.hosts.machines import Machines
-from tests.pace import patient
 from tests.real.driver import wait_for
 from tests.support.fido_key import FIDO_KEY
+from tests.support.pace import patient
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import Access, InventoryHost

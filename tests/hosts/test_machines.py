@@ -18,7 +18,7 @@ from tests.hosts import base as made_of
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machine, MachineFailed, Machines
 from tests.hosts.place import RUN, control_groups, mirrors
-from tests.pace import patient
+from tests.support.pace import patient
 from tests.support.runner import SmallCheckout
 
 ROOT = Path(__file__).resolve().parents[2]

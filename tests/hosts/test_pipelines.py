@@ -20,9 +20,9 @@ from tests.hosts.machines import Machine, Machines
 from tests.hosts.operator import BRIEF, DIGEST, PASSWORD
 from tests.hosts.test_tls import SRVR, STORE, TRUST, lay, pkcs8
 from tests.hosts.test_upgrade import sources
-from tests.pace import paced, patient
 from tests.real.driver import Load, wait_for
 from tests.real.tour import FORMER, LATEST
+from tests.support.pace import paced, patient
 from tests.support.pipelines.github import Github
 from tests.support.pipelines.gitlab import Gitlab
 from tests.support.pipelines.gitlab_api import serving_api

@@ -17,7 +17,7 @@ import pytest
 
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machine, MachineFailed, Machines
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.hosts.ssh.playbooks import PlayFailed, Plays
 from zkprov.model.errors import NotHealthyError
 from zkprov.resources import resource_folder

@@ -15,8 +15,8 @@ from ansible.parsing.vault import VaultLib, VaultSecret
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machines
 from tests.hosts.rights import administered_znodes
-from tests.pace import patient
-from tests.quick_start import HOSTS_PAGE, Place, Typed, commands_for
+from tests.support.pace import patient
+from tests.support.quick_start import HOSTS_PAGE, Place, Typed, commands_for
 from zkprov.connect.keyring import Credentials
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.security.ansible_mask import MASKED_LOGIN

@@ -10,13 +10,13 @@ import pytest
 import trustme
 import yaml
 
-from tests import kerberos
 from tests.hosts.archive import archive
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.operator import QUICK
 from tests.hosts.secured import FOLDER, STORE_PASSWORD, JavaWriter, Site
 from tests.hosts.test_upgrade import sources
 from tests.real.driver import Zkprov, mode, wait_for
+from tests.support import kerberos
 from zkprov.lab.kerberos import OPERATOR
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost

@@ -14,8 +14,8 @@ import pytest
 
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machine, Machines
-from tests.pace import in_time, paced, patient
 from tests.support.host_readers import ssh_reader
+from tests.support.pace import in_time, paced, patient
 from zkprov.connect.ssh.connections import Connections
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.inventory.read import read_inventory

@@ -15,7 +15,7 @@ from packaging.requirements import Requirement
 
 from tests.hosts.machines import Machine
 from tests.hosts.operator import PASSWORD, QUICK, Operator
-from tests.pace import patient
+from tests.support.pace import patient
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 

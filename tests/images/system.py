@@ -8,8 +8,8 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from tests.debian import Missing
 from tests.images.layer import File, Folder, Link, Tree
+from tests.support.debian import Missing
 from zkprov.lab.provision import java
 
 JAVA_HOME = "/opt/java/openjdk"

@@ -11,9 +11,9 @@ import msgspec
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
-from tests.pace import patient
 from tests.real import driver
 from tests.real.driver import client, tree
+from tests.support.pace import patient
 from zkprov.model.inventory.hosts import InventoryHost
 
 LEADING = {"leader", "standalone"}

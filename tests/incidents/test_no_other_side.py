@@ -17,8 +17,8 @@ from tests.incidents import outcomes
 from tests.incidents.conftest import Broken
 from tests.incidents.descriptions import matches_its_description
 from tests.incidents.ways_out import nothing_is_lost, one_ensemble
-from tests.pace import patient
 from tests.real.driver import QUICK, Zkprov, mode, wait_for
+from tests.support.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.writers import stop_writers

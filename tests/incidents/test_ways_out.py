@@ -26,8 +26,8 @@ from tests.incidents.ways_out import (
     salvaged,
     to_keep,
 )
-from tests.pace import patient
 from tests.real.driver import Done, Zkprov, wait_for
+from tests.support.pace import patient
 from zkprov.engine.journal.store import Journal
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.incident import Incident

@@ -23,7 +23,7 @@ from tests.images.layer import Image
 from tests.kubernetes import control_groups
 from tests.kubernetes.node_files import CERTIFICATE, KUBELET_PORT, SCRIPTS, kubeconfig, node_files
 from tests.kubernetes.programs import programs
-from tests.pace import patient
+from tests.support.pace import patient
 
 NODE_PACKAGES = ("containerd", "runc", "containernetworking-plugins", "iptables", "catatonit")
 PYTHON_FOLDERS = sorted({"/usr", sys.base_prefix, sys.prefix, str(Path(__file__).resolve().parents[2])})

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.debian import Missing
 from tests.images import build
 from tests.kubernetes.cluster import Cluster
 from tests.kubernetes.manifests import NEW, OLD, Document
 from tests.kubernetes.namespace import Namespace, new_namespace
 from tests.kubernetes.user import User, create_account, documented_role
+from tests.support.debian import Missing
 from zkprov.model.errors import NotHealthyError
 
 

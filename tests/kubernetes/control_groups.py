@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from tests.debian import Missing
 from tests.hosts.place import RUN
+from tests.support.debian import Missing
 
 HIERARCHIES = ("cpu", "cpuacct", "cpuset", "memory", "devices", "freezer", "blkio", "pids", "systemd")
 _MOUNTS = Path("/sys/fs/cgroup")

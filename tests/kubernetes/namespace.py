@@ -16,7 +16,7 @@ from kazoo.client import KazooClient
 from tests.kubernetes import manifests
 from tests.kubernetes.cluster import Cluster
 from tests.kubernetes.manifests import NAME, Chart, Document
-from tests.pace import patient
+from tests.support.pace import patient
 
 T = TypeVar("T")
 MOST_PODS = 7

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests import conda
+from tests.support import conda
 
 # From 1.35 on, the kubelet refuses control groups of version 1.
 PACKAGES = ("kubernetes-server=1.34", "kubernetes-client=1.34", "etcd", "coredns")

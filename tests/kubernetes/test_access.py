@@ -28,8 +28,8 @@ from tests.kubernetes.user import (
     documented_role,
     role_without,
 )
-from tests.pace import patient
 from tests.real.driver import at_pace
+from tests.support.pace import patient
 from tests.support.shared_setup import SharedSetup
 
 pytestmark = pytest.mark.timeout(600)

@@ -13,13 +13,13 @@ from typing import Any
 import pytest
 import yaml
 
-from tests import conda
 from tests.kubernetes.cluster import ClusterFailed
 from tests.kubernetes.manifests import BUDGETS_OF_THREE, Chart, Document, disruption_budget
 from tests.kubernetes.namespace import Namespace
 from tests.kubernetes.user import EXAMPLES, User, documented_role
 from tests.kubernetes.writes import no_write_is_lost
-from tests.pace import patient
+from tests.support import conda
+from tests.support.pace import patient
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -9,8 +9,8 @@ from contextlib import ExitStack, contextmanager
 from kazoo.client import KazooClient
 
 from tests.kubernetes.namespace import CLIENT_PORT, Namespace
-from tests.pace import patient
 from tests.real.driver import Load
+from tests.support.pace import patient
 
 _WRITES_PER_S = 10
 _LOOK_EVERY_S = 2.0

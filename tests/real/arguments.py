@@ -6,7 +6,7 @@ import contextlib
 import threading
 from pathlib import Path
 
-from tests.pace import patient
+from tests.support.pace import patient
 
 
 class Arguments:

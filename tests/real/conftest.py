@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests import kerberos
-from tests.debian import Missing
-from tests.server_logs import servers_logging_to
+from tests.support import kerberos
+from tests.support.debian import Missing
+from tests.support.server_logs import servers_logging_to
 from zkprov.hosts.local.processes import end, running_servers
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
@@ -20,7 +20,7 @@ from zkprov.lab.sasl import SaslUse
 from zkprov.model.errors import NotHealthyError
 
 if TYPE_CHECKING:
-    from tests.browser import Browser
+    from tests.support.browser import Browser
 
 MakeLab = Callable[..., Lab]
 
@@ -39,7 +39,7 @@ def software() -> None:
 @pytest.fixture(scope="module")
 def window(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
     """Without a browser, and no right to install one, a developer's run is skipped; in CI it fails."""
-    from tests.browser import browser
+    from tests.support.browser import browser
 
     try:
         with browser(tmp_path_factory.mktemp("browser")) as found:

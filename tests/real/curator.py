@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.pace import patient
 from tests.real.maven_jars import SMALL_JVM, classpath_of, compile_java
+from tests.support.pace import patient
 from zkprov.lab.provision import java
 from zkprov.model.inventory.hosts import InventoryHost
 

@@ -24,7 +24,7 @@ import yaml
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException, NoNodeError
 
-from tests.pace import paced, patient
+from tests.support.pace import paced, patient
 from zkprov.inventory.super_user import hashed
 from zkprov.lab.lab import Lab
 from zkprov.model.cluster.server import HostPort

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.pace import patient
 from tests.real.maven_jars import SMALL_JVM, classpath_of, compile_java
+from tests.support.pace import patient
 from zkprov.lab.provision import java
 
 CLIENT = "org.apache.zookeeper:zookeeper:3.9.3"

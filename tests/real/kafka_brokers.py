@@ -8,9 +8,9 @@ import subprocess
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from tests.pace import paced
 from tests.real.driver import wait_for
 from tests.real.maven_jars import SMALL_JVM, classpath_of
+from tests.support.pace import paced
 from zkprov.lab.provision import java
 from zkprov.model.inventory.hosts import InventoryHost
 

@@ -13,11 +13,11 @@ from multiprocessing import Pipe
 from multiprocessing.connection import Connection
 from pathlib import Path
 
-from tests.pace import patient
 from tests.real.driver import at_pace, lists_on_disk, mode, wait_for
 from tests.simulation.language.script import Fault, Operator, ScriptError, Setup, number_of
 from tests.simulation.language.stage import Listener
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
+from tests.support.pace import patient
 from zkprov.engine.journal.events import Event
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import outage

@@ -14,8 +14,8 @@ from pathlib import Path
 import requests
 from jgo.maven import MavenContext
 
-from tests.debian import Missing
-from tests.pace import patient
+from tests.support.debian import Missing
+from tests.support.pace import patient
 from zkprov.lab.download import CheckedResolver, NoSuchFile
 from zkprov.lab.provision import java
 from zkprov.system.user_folders import cache_home

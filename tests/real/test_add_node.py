@@ -13,8 +13,6 @@ from typing import Any
 
 import pytest
 
-from tests.alerts import firing
-from tests.pace import in_time
 from tests.real.arguments import Arguments
 from tests.real.driver import (
     Done,
@@ -33,6 +31,8 @@ from tests.real.driver import (
     version_of,
     wait_for,
 )
+from tests.support.alerts import firing
+from tests.support.pace import in_time
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tests.alerts import Phase, fired, firing, read_by_rules, run_rules
 from tests.cases.test_judge_cases import health_of
 from tests.cases.test_one_verdict import CASES
+from tests.support.alerts import Phase, fired, firing, read_by_rules, run_rules
 from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, outage
 from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.overall import Condition, Severity

@@ -20,9 +20,9 @@ from typing import Any
 
 import pytest
 
-from tests.pace import in_time
 from tests.real.conftest import MakeLab
 from tests.real.driver import Done, Load, Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
+from tests.support.pace import in_time
 from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.lab.lab import Lab
 

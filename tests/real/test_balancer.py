@@ -13,9 +13,9 @@ from typing import Any
 
 import pytest
 
-from tests.pace import patient
 from tests.real.conftest import MakeLab
 from tests.real.driver import Zkprov, client, edited_inventory, mode, wait_for
+from tests.support.pace import patient
 from tests.support.peers import Stubs, stubs  # noqa: F401 - a fixture
 from zkprov.checks.health import Condition, check_health
 from zkprov.lab.lab import Lab

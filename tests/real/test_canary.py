@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 from kazoo.exceptions import NoNodeError
 
-from tests.pace import patient
 from tests.real.driver import COMMAND, QUICK, Done, Running, Zkprov, client, mode, wait_for
 from tests.real.test_remove_node import leader_of
+from tests.support.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, freeze, kill, thaw

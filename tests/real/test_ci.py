@@ -11,8 +11,8 @@ import pytest
 import yaml
 from kazoo.client import KazooClient
 
-from tests.pace import in_time, patient
 from tests.real.driver import QUICK, Running, Touched, Zkprov, client, events_in, live_config, wait_for
+from tests.support.pace import in_time, patient
 from tests.support.pipelines.github import Github
 from tests.support.pipelines.repository import Repository
 from tests.support.pipelines.service import Team

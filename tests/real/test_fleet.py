@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.pace import in_time, patient
 from tests.real.driver import Done, Zkprov, events_in, secrets_of, wait_for
+from tests.support.pace import in_time, patient
 from tests.unit.hosts.ssh.test_playbooks import hook
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab

@@ -18,10 +18,10 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionLoss, KazooException
 
-from tests.pace import paced, patient
 from tests.real.driver import Zkprov, client, edited_inventory, wait_for
 from tests.real.kafka_brokers import KafkaBroker, classpath
 from tests.support.authorities import Authority, key, key_pem, lay
+from tests.support.pace import paced, patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests import kerberos
 from tests.real.conftest import MakeLab
 from tests.real.driver import QUICK, Zkprov
+from tests.support import kerberos
 from zkprov.lab.kerberos import SERVICE
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE

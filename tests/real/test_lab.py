@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import running_servers
 from zkprov.inventory.read import read_auth, read_inventory

@@ -11,10 +11,10 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import NotEmptyError
 
-from tests.pace import patient
 from tests.real.busy import fresh_record
 from tests.real.conftest import MakeLab
 from tests.real.driver import COMMAND, Done, Zkprov, client, tree, wait_for
+from tests.support.pace import patient
 from zkprov.hosts.local.processes import command_line
 from zkprov.lab import outage, traffic
 from zkprov.lab.busy.sizes import Data, Load

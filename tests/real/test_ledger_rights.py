@@ -15,9 +15,9 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError, NoNodeError, NotEmptyError
 
-from tests.pace import patient
 from tests.real.driver import COMMAND, QUICK, Touched, Zkprov, client, edited_inventory, tree
 from tests.real.test_restart import pids
+from tests.support.pace import patient
 from zkprov.lab.lab import Lab
 
 pytestmark = pytest.mark.real

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.browser import Browser
 from tests.real.conftest import MakeLab
 from tests.real.driver import QUICK, Running, Zkprov, wait_for
+from tests.support.browser import Browser
 from tests.unit.cli.inspect.test_status_server import free_port
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.outage import make_outage

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from kazoo.security import make_digest_acl
 
-from tests.pace import patient
 from tests.real.conftest import MakeLab
 from tests.real.driver import client, wait_for
+from tests.support.pace import patient
 from zkprov.lab.outage import kill
 from zkprov.model.errors import NotHealthyError
 from zkprov.observe import live_tree

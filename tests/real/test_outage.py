@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import in_time, patient
 from tests.real.driver import Touched, Zkprov, client, mode, wait_for
 from tests.support.listener import listening
+from tests.support.pace import in_time, patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding

@@ -16,10 +16,10 @@ import pytest
 import requests
 import yaml
 
-from tests.alerts import RULES, prometheus_programs
-from tests.pace import patient
 from tests.real.conftest import MakeLab
 from tests.real.driver import Running, Zkprov, events_in, wait_for
+from tests.support.alerts import RULES, prometheus_programs
+from tests.support.pace import patient
 from zkprov.lab.outage import kill, make_outage
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]

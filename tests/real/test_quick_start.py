@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import patient
-from tests.quick_start import PAGE, Place, Typed, commands_for
+from tests.support.pace import patient
+from tests.support.quick_start import PAGE, Place, Typed, commands_for
 from tools.docs_generator.screens import LEFT_OUT, masked, run_on_terminal
 
 pytestmark = [pytest.mark.real, pytest.mark.always]

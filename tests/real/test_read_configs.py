@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.pace import patient
 from tests.real.maven_jars import compile_java
+from tests.support.pace import patient
 from zkprov.lab.provision import java, provision
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import read_members

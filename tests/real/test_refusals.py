@@ -15,7 +15,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import in_time, patient
 from tests.real.conftest import MakeLab
 from tests.real.driver import (
     QUICK,
@@ -28,6 +27,7 @@ from tests.real.driver import (
     wait_for,
     word,
 )
+from tests.support.pace import in_time, patient
 from zkprov.ensemble.servers.protocol import SESSION_S
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.transport import FenceHolder

@@ -13,9 +13,9 @@ from typing import Any
 
 import pytest
 
-from tests.browser import Browser
 from tests.real.driver import Zkprov, epoch, events_in, live_config, version_of, wait_for
 from tests.real.test_remove_node import leader_of
+from tests.support.browser import Browser
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("report")]

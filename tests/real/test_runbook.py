@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from tests.pace import paced, patient
 from tests.real.driver import Done, Load, Zkprov, client, edited_inventory, epoch, mode, wait_for
 from tests.real.test_remove_node import leader_of
 from tests.real.test_restart import settings
+from tests.support.pace import paced, patient
 from zkprov.engine.journal.store import Journal
 
 pytestmark = pytest.mark.real

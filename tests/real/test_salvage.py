@@ -19,8 +19,8 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
 
-from tests.pace import patient
 from tests.real.driver import Done, Zkprov, client, some_instant, tree
+from tests.support.pace import patient
 from zkprov.ensemble.write import znode_writes
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill, make_outage

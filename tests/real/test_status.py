@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.alerts import firing
-from tests.pace import patient
 from tests.real.driver import Zkprov, client, mode, wait_for, word
+from tests.support.alerts import firing
+from tests.support.pace import patient
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import patient
 from tests.real.driver import QUICK, Load, Zkprov, edited_inventory, wait_for
 from tests.support.authorities import Authority, key, key_pem, lay
+from tests.support.pace import patient
 from tests.support.stores import PASSWORD, pkcs12, samples, trust_store
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab

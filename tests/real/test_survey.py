@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 from kazoo.client import KazooClient
 
-from tests.pace import in_time, paced, patient
 from tests.real.conftest import MakeLab
+from tests.support.pace import in_time, paced, patient
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, freeze, kill, thaw
 from zkprov.model.cluster.server import HostPort

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from kazoo.client import KazooClient
 
-from tests.pace import patient
 from tests.real.conftest import MakeLab
 from tests.real.driver import COMMAND, QUICK, Zkprov, at_pace
-from tests.terminal import Terminal
+from tests.support.pace import patient
+from tests.support.terminal import Terminal
 
 pytestmark = pytest.mark.real
 

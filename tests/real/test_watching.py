@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from tests.alerts import firing
-from tests.pace import patient
 from tests.real.driver import QUICK, Load, Zkprov, client, delete_moved_data, mode, wait_for
 from tests.real.watch import Watch, leader_of, up_again
+from tests.support.alerts import firing
+from tests.support.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding

@@ -29,7 +29,7 @@ from tests.simulation.explore.short_scenarios import counterexample, short_scena
 from tests.simulation.explore.syncs import IN_SYNC, play_pairs
 from tests.simulation.explore.withheld import play_withheld
 from tests.simulation.language.script import Command, parse
-from tests.simulation.scene import Scene
+from tests.simulation.support.scene import Scene
 
 ROOT = Path(__file__).parents[2]
 RULE_CASES = [case for case in read((Path(__file__).parent / "scenarios/rules.txt").read_text()) if case.command]

@@ -15,7 +15,7 @@ import pytest
 from tests.cases.cases import REWRITE, Case, read
 from tests.simulation.explore.checked_play import play_checked
 from tests.simulation.language.script import parse
-from tests.simulation.well_formed import check_well_formed
+from tests.simulation.support.well_formed import check_well_formed
 
 GUARD = "# guard"
 """A scenario with this line fails without one of the guards in zkprov, so the quick tests always have it."""

@@ -12,10 +12,10 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from tests.pace import set_pace
 from tests.soak.network import enter_namespace
 from tests.soak.play import Failed, Play
 from tests.soak.rounds import Round, draw
+from tests.support.pace import set_pace
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
 
 ZNODES = 50_000

@@ -12,8 +12,8 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.pace import patient
 from tests.real.driver import at_pace
+from tests.support.pace import patient
 
 LIMIT_S = 400.0
 """In which any command ends, whatever happens to the ensemble."""

@@ -21,7 +21,6 @@ from pathlib import Path
 
 import msgspec
 
-from tests.pace import set_pace
 from tests.real.busy import (
     FORCE_SNAPSHOTS,
     PRODUCTION,
@@ -33,6 +32,7 @@ from tests.real.busy import (
     wipe_removed,
 )
 from tests.real.driver import Done, Zkprov, word
+from tests.support.pace import set_pace
 from zkprov.hosts.local.processes import end
 from zkprov.lab import traffic
 from zkprov.lab.busy.sizes import DEFAULT_ZNODE_BYTES, Data

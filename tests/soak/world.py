@@ -12,10 +12,10 @@ from typing import Any
 
 from kazoo.exceptions import KazooException
 
-from tests.pace import paced, patient
 from tests.real.busy import assert_nothing_lost, fresh_record
 from tests.real.driver import Load, Sampler, client, lists_on_disk, live_config, mode, word
 from tests.soak.members import Members
+from tests.support.pace import paced, patient
 from zkprov.hosts.local.processes import ServerProcess, running_servers
 from zkprov.lab import traffic
 from zkprov.lab.lab import Lab

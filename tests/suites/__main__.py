@@ -37,15 +37,15 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
 
-from tests.drawing import SEED
 from tests.hosts.place import clear_abandoned
-from tests.pace import set_pace
 from tests.suites.catalog import IN_SAMPLE, SUITES, Job, file_of, jobs_for, jobs_for_sample
 from tests.suites.job_queue import run_jobs
 from tests.suites.leftovers import end_leftovers
 from tests.suites.passes import Pass, Passes, read_checkout, read_commit
 from tests.suites.pytest_run import Outcome, Settings, collect
 from tests.suites.results import Results
+from tests.support.drawing import SEED
+from tests.support.pace import set_pace
 from zkprov.system.user_folders import cache_home
 
 LIMIT_MINUTES = 70.0

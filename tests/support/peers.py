@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator
 import pytest
 from kazoo.protocol import serialization as wire
 
-from tests.pace import in_time, paced, patient
+from tests.support.pace import in_time, paced, patient
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.observe.session import NO_NODE

@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 import trustme
 
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.system.notify.authorities import VARIABLES
 from zkprov.system.notify.message import Message, NotificationText
 

@@ -17,7 +17,7 @@ from typing import Any
 import paramiko
 import pytest
 
-from tests.pace import paced, patient
+from tests.support.pace import paced, patient
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.inventory.hosts import Access, InventoryHost

@@ -24,8 +24,8 @@ import pexpect  # type: ignore[import-untyped]
 import pyte
 from pyte.screens import Char
 
-from tests.browser import browser
 from tests.real.driver import wait_for
+from tests.support.browser import browser
 from tools.docs_generator.screens import ROOT, environment_of, public_names, renamed, type_line
 
 FOLDER = ROOT / "docs" / "pictures"

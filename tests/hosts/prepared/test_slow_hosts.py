@@ -66,7 +66,7 @@ def test_a_firewall_that_rejects_a_quorum_port_is_named(ground: Ground) -> None:
 
 @pytest.mark.timeout(900)
 def test_a_sudo_without_a_result_gives_no_yes(ground: Ground) -> None:
-    """`tests/simulation/test_silent_hosts.py` has `status` and `--accept` for a host that hangs."""
+    """`tests/simulation/hosts/test_silent_hosts.py` has `status` and `--accept` for a host that hangs."""
     name = ground.hosts[Who.FOLLOWER].name
     unknown = f"cannot determine whether {name} would start again"
 

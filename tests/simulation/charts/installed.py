@@ -9,12 +9,12 @@ from unittest.mock import patch
 
 from tests.simulation.charts.cluster import Cluster
 from tests.simulation.charts.values import Values
-from tests.simulation.command import SimulatedCommand
 from tests.simulation.edges.disk import read_disk
 from tests.simulation.edges.machines import SimulatedMachines
-from tests.simulation.journal import JournalFile
-from tests.simulation.outcome import CommandOutcome
-from tests.simulation.process import Process
+from tests.simulation.support.command import SimulatedCommand
+from tests.simulation.support.journal import JournalFile
+from tests.simulation.support.outcome import CommandOutcome
+from tests.simulation.support.process import Process
 from tests.simulation.world.build import RUNNING_S
 from tests.simulation.world.world import World
 from tests.support.statefulsets import TARGET

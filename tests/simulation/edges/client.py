@@ -17,7 +17,7 @@ from kazoo.exceptions import InvalidACLError, KazooException, RolledBackError, R
 from kazoo.security import ACL, OPEN_ACL_UNSAFE, Id, make_digest_acl_credential
 
 from tests.simulation.edges.session import Call, Read, Session
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Change, Reconfig
 from tests.simulation.world.tree import ANY_VERSION, Stamp, Tree, parent_of
 from zkprov.ensemble.write.reconfig import IMPOSSIBLE_CONFIG_VERSION

@@ -11,7 +11,7 @@ from typing import Any
 from tests.simulation.edges import container_acts, container_facts, host_files, host_state
 from tests.simulation.edges.host_connection import PLAYBOOK_S, HostConnection
 from tests.simulation.edges.host_programs import Acts, ProgramCall
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Machine
 from zkprov.hosts.container.host import ContainerHost
 from zkprov.hosts.ssh.playbooks import PlayResult

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from tests.simulation.edges import host_files, host_releases, host_state
 from tests.simulation.edges.host_connection import PLAYBOOK_S, HostConnection
 from tests.simulation.edges.host_programs import ProgramCall
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.unit import control_dir
 from zkprov.hosts.acts.backup import CopyBackup
 from zkprov.hosts.acts.server import Reboot

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from tests.simulation.edges.withheld import program_error
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import problem_of

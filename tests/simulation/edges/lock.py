@@ -11,7 +11,7 @@ from kazoo.exceptions import NoNodeError, OperationTimeoutError
 from kazoo.handlers.threading import KazooTimeoutError
 
 from tests.simulation.edges.client import SimulatedClient
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from zkprov.ensemble.lock import ASIDE_S, PATIENCE_S, busy_with, give_back, lost_connection_errors
 from zkprov.model.errors import InterruptedRun
 

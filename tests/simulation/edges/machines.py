@@ -18,7 +18,7 @@ from tests.simulation.edges.host import SimulatedHost
 from tests.simulation.edges.host_connection import CONNECT_S, NO_ANSWER, PROGRAM_S, HostConnection, answering_machine
 from tests.simulation.edges.host_state import open_ports
 from tests.simulation.edges.withheld import in_survey, program_error
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.withholding import Way
 from zkprov.ensemble.machines.protocol import DiskReader, PlaySettings, PortsToTry

@@ -8,7 +8,7 @@ import msgspec
 
 from tests.simulation.edges.disk import read_disk
 from tests.simulation.edges.withheld import program_error
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.statefulset import StatefulSet
 from zkprov.connect.kubernetes.api import Eviction, EvictionOutcome
 from zkprov.connect.kubernetes.errors import ApiError, Failure

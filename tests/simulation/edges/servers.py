@@ -12,7 +12,7 @@ from tests.simulation.edges import lock
 from tests.simulation.edges.client import SimulatedClient
 from tests.simulation.edges.survey import ANSWER_S, Surveyor
 from tests.simulation.edges.withheld import OUTCOMES, in_survey
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.tree import Tree
 from tests.simulation.world.withholding import LATE_S, Way
 from zkprov.checks.cluster.time_limits import tick_s

@@ -11,7 +11,7 @@ from typing import Any
 from kazoo.exceptions import ConnectionClosedError, ConnectionLoss, KazooException, SessionExpiredError
 from kazoo.handlers.threading import KazooTimeoutError
 
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Change, Reconfig, Reply, ReplyState, Server
 from tests.simulation.world.tree import Stamp, Tree
 from zkprov.ensemble.servers.protocol import SESSION_S

@@ -9,7 +9,7 @@ from msgspec.structs import asdict, replace
 
 from tests.simulation.edges.withheld import in_survey
 from tests.simulation.edges.znodes import identity_of, ledger_of
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.history import DIGEST_EVERY
 from tests.simulation.world.machine import Phase, ReplyState, Server
 from tests.simulation.world.tree import Stamp, Tree

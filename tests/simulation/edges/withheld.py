@@ -6,7 +6,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from tests.simulation.process import Process
+from tests.simulation.support.process import Process
 from tests.simulation.world.withholding import LATE_S, Way
 from zkprov.model.errors import UnreachableError
 from zkprov.model.survey.facts import IN_WORDS, Fact, FactOutcome

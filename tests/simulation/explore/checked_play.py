@@ -19,7 +19,7 @@ from tests.simulation.language.play import Player
 from tests.simulation.language.script import Action, Command, FollowAll, GetOut, Operator, Rescue, Script, Show, parse
 from tests.simulation.language.stage import Running
 from tests.simulation.language.views import view
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.oracle import live_config
 
 VIOLATED = "VIOLATED: "

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from tests.simulation.explore.every_point import Scenario
 from tests.simulation.explore.findings import Findings, last_line
 from tests.simulation.explore.properties import Promise, Violation
-from tests.simulation.outcome import CommandOutcome
-from tests.simulation.scene import Scene
+from tests.simulation.support.outcome import CommandOutcome
+from tests.simulation.support.scene import Scene
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
 from zkprov.model.exit_codes import ExitCode

@@ -16,7 +16,7 @@ from itertools import pairwise
 from tests.simulation.explore import truth
 from tests.simulation.explore.properties import CheckedStage, Promise, Violation
 from tests.simulation.language.script import Fault, Operator
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
 from zkprov.checks.start.commands import OLDER_DATA

@@ -25,7 +25,7 @@ from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.language.play import Player
 from tests.simulation.language.script import Command
 from tests.simulation.language.simulated_stage import SimulatedStage
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
 from zkprov.checks.gate_names import Gate

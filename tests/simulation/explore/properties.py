@@ -18,7 +18,7 @@ from tests.simulation.explore.splits import SeenLeaders, is_proposal_wrong, righ
 from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.clients import Client
 from tests.simulation.world.machine import Data
 from tests.simulation.world.oracle import (

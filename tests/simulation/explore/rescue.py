@@ -21,7 +21,7 @@ from tests.simulation.explore.owed_writes import Copy, copies_on
 from tests.simulation.explore.properties import PREVIEWS, CheckedStage, Promise, Violation
 from tests.simulation.explore.way_out import SWITCH_OFF
 from tests.simulation.language.script import Operator
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.machine import Machine
 from zkprov.checks.overall import Condition
 from zkprov.model.suggestion import Suggestion

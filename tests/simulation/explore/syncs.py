@@ -16,7 +16,7 @@ from tests.simulation.explore.pairs import SYNC, Pair, draw_pair
 from tests.simulation.explore.properties import CheckedStage, Promise, Violation
 from tests.simulation.language.script import parse
 from tests.simulation.language.views import acts
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.build import RELEASES
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import is_healthy

@@ -5,7 +5,7 @@ from __future__ import annotations
 from math import inf
 
 from tests.simulation.edges.znodes import ledger_of
-from tests.simulation.journal import JournalFile
+from tests.simulation.support.journal import JournalFile
 from tests.simulation.world.history import Transaction
 from tests.simulation.world.links import passes
 from tests.simulation.world.machine import Machine, Server

@@ -19,7 +19,7 @@ from tests.simulation.explore import truth
 from tests.simulation.explore.operator import ONLY_LOOK, READING_S, RISKS, STATUS, Words, is_refused, progress_state
 from tests.simulation.explore.properties import CheckedStage, Promise, Violation
 from tests.simulation.language.script import Fault
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
 from zkprov.checks.health import Condition

@@ -18,7 +18,7 @@ from tests.simulation.explore.permissions import Decision, check_withheld, decid
 from tests.simulation.explore.withheld_cases import Case, Lines
 from tests.simulation.language.script import Command, parse
 from tests.simulation.language.simulated_stage import SimulatedStage
-from tests.simulation.scene import Scene
+from tests.simulation.support.scene import Scene
 from tests.simulation.world.withholding import GROUPS, QUESTIONS, Way
 
 ALWAYS = ("survey of all lost #1", "host of all lost", "host of all late")

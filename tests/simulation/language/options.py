@@ -7,7 +7,7 @@ from functools import cache
 
 import click
 
-from tests.simulation.outcome import from_command_on
+from tests.simulation.support.outcome import from_command_on
 from zkprov.cli import zkprov
 
 USUAL = {"--yes": (), "--settle": ("1s",)}

@@ -22,7 +22,7 @@ from tests.simulation.language.script import (
 )
 from tests.simulation.language.stage import Running, Stage
 from tests.simulation.language.summary import summary
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from zkprov.engine.journal.events import Event
 from zkprov.model.errors import ZkprovError
 

@@ -11,12 +11,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
-from tests.simulation.command import SimulatedCommand
-from tests.simulation.journal import JournalFile
 from tests.simulation.language.script import ALL, Application, Fault, Operator, ScriptError, Setup, number_of
 from tests.simulation.language.stage import Listener
-from tests.simulation.outcome import CommandOutcome
-from tests.simulation.process import Process
+from tests.simulation.support.command import SimulatedCommand
+from tests.simulation.support.journal import JournalFile
+from tests.simulation.support.outcome import CommandOutcome
+from tests.simulation.support.process import Process
 from tests.simulation.world import build, edits, faults
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config

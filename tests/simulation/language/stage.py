@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from tests.simulation.language.script import Fault, Operator
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from zkprov.engine.journal.events import Event
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.simulation.outcome import CommandOutcome
+from tests.simulation.support.outcome import CommandOutcome
 from zkprov.checks.verdict import Verdict
 from zkprov.cli import CHANGES
 from zkprov.engine.journal.result import Result

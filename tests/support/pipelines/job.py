@@ -13,9 +13,9 @@ import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from tests.pace import patient
 from tests.real.driver import Done
 from tests.suites.leftovers import MARK
+from tests.support.pace import patient
 
 ROOT = Path(__file__).resolve().parents[3]
 ZKPROV = f'#!/bin/sh\nPYTHONPATH={shlex.quote(str(ROOT))} exec {shlex.quote(sys.executable)} -m zkprov "$@"\n'

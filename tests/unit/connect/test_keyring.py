@@ -9,7 +9,7 @@ import pytest
 from kazoo.protocol import serialization as wire
 
 import zkprov
-from tests.pace import patient
+from tests.support.pace import patient
 from tests.support.peers import AMPLE_S, frame, opened, stubs
 from tests.support.surveys import disk_of, found, healthy, host, members
 from zkprov.connect import kazoo_client

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.pace import paced
+from tests.support.pace import paced
 from tests.support.peers import TIMEOUT_S, Stubs, frame, opened, request, stubs
 from zkprov.connect.kazoo_client import connect
 from zkprov.connect.keyring import Credentials, Keyring

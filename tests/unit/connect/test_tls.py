@@ -14,7 +14,7 @@ import pytest
 import trustme
 from cryptography.hazmat.primitives import serialization
 
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.connect.dial import Dialer, read_all
 from zkprov.connect.kazoo_handler import KazooHandler
 from zkprov.connect.tls import Tls, context_of

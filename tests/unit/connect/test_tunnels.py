@@ -12,7 +12,7 @@ import msgspec
 import paramiko
 import pytest
 
-from tests.pace import paced, patient
+from tests.support.pace import paced, patient
 from tests.support.peers import SRVR, Stubs, deaf, says, stubs, tree, welcome
 from tests.support.ssh_peer import Keys, Make, connections, keys, sshds
 from zkprov.connect.kazoo_handler import KazooHandler

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import msgspec
 import pytest
 
-from tests.simulation.parts import Parts
+from tests.simulation.support.parts import Parts
 from tests.support.plans import plan
 from tests.support.runs import RunStory
 from zkprov.checks.verdict import Verdict

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from kazoo.exceptions import ConnectionLoss
 
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.ensemble.lock import _is_first, take
 
 OURS = "0a1b__lock__"

@@ -1,4 +1,4 @@
-"""A host is rebooted once for a run and a server, however often that is requested. `tests/simulation/test_reboot.py` has the runs.
+"""A host is rebooted once for a run and a server, however often that is requested. `tests/simulation/restart/test_reboot.py` has the runs.
 
 The program is run as on a host, by an interpreter that reads it; that a boot ends cannot be had here, so the note says another one.
 """

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import in_time
 from tests.support.inventories import calls, own_cache, write
+from tests.support.pace import in_time
 from zkprov.inventory import templated_values
 from zkprov.inventory.read import read_inventory
 from zkprov.inventory.sasl_users import jaas_of

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.cli.lab.simulate import break_
 from zkprov.lab import breaking
 from zkprov.lab import names as name_servers

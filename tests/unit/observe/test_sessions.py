@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 from kazoo.protocol import serialization as wire
 
-from tests.pace import paced
+from tests.support.pace import paced
 from tests.support.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame, one, opened, request, stubs, tree
 from zkprov.connect.dial import Dialer
 from zkprov.connect.own_xids import OWN_XIDS

@@ -17,7 +17,7 @@ from functools import partial
 
 import pytest
 
-from tests.pace import in_time, paced, patient
+from tests.support.pace import in_time, paced, patient
 from tests.support.peers import (
     AMPLE_S,
     SRVR,

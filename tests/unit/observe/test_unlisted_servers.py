@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.pace import in_time, paced
 from tests.support.listener import listening
+from tests.support.pace import in_time, paced
 from tests.support.peers import SRVR, Handler, Stubs, stubs
 from tests.support.surveys import disk_of, healthy, members, serving
 from zkprov.checks.cluster.topology import ServerStanding

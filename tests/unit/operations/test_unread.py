@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.simulation.parts import Parts
-from tests.simulation.scene import Scene
+from tests.simulation.support.parts import Parts
+from tests.simulation.support.scene import Scene
 from zkprov.model.errors import NotHealthyError
 from zkprov.operations.adopt.repair.request import newest_history
 from zkprov.operations.configure.preview import Preview

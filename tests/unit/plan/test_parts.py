@@ -5,7 +5,7 @@ from functools import cache
 import msgspec
 import pytest
 
-from tests.simulation.scene import Scene
+from tests.simulation.support.scene import Scene
 from tests.support.plans import plan as single_change
 from tests.support.surveys import inventory
 from zkprov.operations.registry import HANDLERS

@@ -13,7 +13,7 @@ import jinja2
 import pytest
 import yaml
 
-from tests.pace import patient
+from tests.support.pace import patient
 from tests.support.pipelines import github, gitlab
 
 pytestmark = pytest.mark.programs

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.guards import Package
+from tools.guards import Package
 
 ACT = "def act():\n    host.service.stop(1)\n"
 GUARDED_CALLER = "def step():\n    ask()\n    act()\ndef ask():\n    quorum_allows_stop()\n"

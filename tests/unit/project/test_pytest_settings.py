@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import pace
-from tests.drawing import Matrix, left_out
+from tests.support import pace
+from tests.support.drawing import Matrix, left_out
 from tests.unit.project.repository import run_python
 
 pytestmark = pytest.mark.programs

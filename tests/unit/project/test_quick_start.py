@@ -2,7 +2,17 @@
 
 from __future__ import annotations
 
-from tests.quick_start import HOSTS_HEADING, HOSTS_PAGE, LAB_SCREEN, PAGE, Block, Place, Typed, blocks, commands_for
+from tests.support.quick_start import (
+    HOSTS_HEADING,
+    HOSTS_PAGE,
+    LAB_SCREEN,
+    PAGE,
+    Block,
+    Place,
+    Typed,
+    blocks,
+    commands_for,
+)
 
 
 def test_every_block_is_run() -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.drawing import SEED
+from tests.support.drawing import SEED
 from zkprov.operations.registry import HANDLERS
 
 pytestmark = pytest.mark.programs

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import patient
 from tests.real.driver import wait_for
 from tests.suites import pytest_run
 from tests.suites.catalog import SUITES, fits_beside, jobs_for
@@ -16,6 +15,7 @@ from tests.suites.dependencies import Checkout
 from tests.suites.job_queue import run_jobs
 from tests.suites.leftovers import processes_of
 from tests.suites.passes import read_checkout
+from tests.support.pace import patient
 from tests.support.runner import SmallCheckout
 from tests.unit.project.repository import ROOT
 

@@ -18,8 +18,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.pace import in_time, paced, patient
 from tests.support.listener import listening
+from tests.support.pace import in_time, paced, patient
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.engine.journal.store import Journal
 from zkprov.model.approval import Approval

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import in_time, patient
+from tests.support.pace import in_time, patient
 
 pytestmark = pytest.mark.programs
 

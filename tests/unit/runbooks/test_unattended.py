@@ -16,7 +16,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from tests.pace import patient
+from tests.support.pace import patient
 from tests.support.receivers import hook_fixture, wait_for  # noqa: F401
 from tests.unit.runbooks.test_resumed import Stand, opens
 from tests.unit.runbooks.test_runs import FAIL, PASS, START, WINDOW, Hand, steps

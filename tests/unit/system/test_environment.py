@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import zkprov
-from tests.pace import paced
+from tests.support.pace import paced
 from tests.support.receivers import MESSAGE
 from zkprov.connect.ssh.connections import Connections
 from zkprov.engine.child_process import ChildZkprov

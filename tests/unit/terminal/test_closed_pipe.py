@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import patient
+from tests.support.pace import patient
 
 pytestmark = pytest.mark.programs
 

@@ -1,4 +1,4 @@
-"""Starts a member that is down, if `start_blocker` allows it. `tests/guards.py` forbids any other start."""
+"""Starts a member that is down, if `start_blocker` allows it. `tools/guards.py` forbids any other start."""
 
 from __future__ import annotations
 

@@ -10,8 +10,8 @@ import time
 
 import pytest
 
-from tests.pace import patient
-from tests.signals import hears
+from tests.support.pace import patient
+from tests.support.signals import hears
 
 pytestmark = pytest.mark.programs
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import paramiko
 import pytest
 
-from tests.pace import in_time, paced, patient
+from tests.support.pace import in_time, paced, patient
 from tests.support.ssh_peer import ECHO, Keys, Make, connections, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.survey.facts import FactOutcome

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from tests.pace import in_time
+from tests.support.pace import in_time
 from tests.support.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, refusal, sshds
 from zkprov.connect.ssh.connection import SshConnection
 from zkprov.connect.ssh.connections import Connections

@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 import paramiko
 import pytest
 
-from tests.pace import paced
 from tests.support.host_readers import ssh_reader
+from tests.support.pace import paced
 from tests.support.ssh_peer import ECHO, Keys, Make, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.run_program import PROMPT

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.pace import paced, patient
+from tests.support.pace import paced, patient
 from tests.support.ssh_peer import ECHO, keys, refusal, run_here, sshds
 from tests.unit.connect.ssh.test_sudo import RIGHT, Sudo, with_password
 from zkprov.connect.ssh.connections import Connections

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.simulation.parts import Parts
+from tests.simulation.support.parts import Parts
 from tests.support.plans import plan, server
 from tests.support.surveys import disk_of, healthy, inventory, members
 from zkprov.engine.resume.reconcile import reconcile_with_ledger

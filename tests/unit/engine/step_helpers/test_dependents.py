@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from tests.simulation.parts import Parts
+from tests.simulation.support.parts import Parts
 from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.step_helpers import dependents
 from zkprov.engine.step_helpers.dependents import _ask_command

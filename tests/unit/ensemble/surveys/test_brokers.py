@@ -7,8 +7,8 @@ from contextlib import ExitStack
 import msgspec
 import pytest
 
-from tests.pace import paced
-from tests.simulation.parts import Parts
+from tests.simulation.support.parts import Parts
+from tests.support.pace import paced
 from tests.support.peers import Stubs, stubs  # noqa: F401
 from tests.support.surveys import healthy, inventory
 from tests.unit.observe.test_kafka import MIGRATING, broker, controller

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, await_end, end, server_process
 
 pytestmark = pytest.mark.programs

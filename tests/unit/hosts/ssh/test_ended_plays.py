@@ -12,7 +12,7 @@ from pathlib import Path
 import ansible_runner
 import pytest
 
-from tests.pace import patient
+from tests.support.pace import patient
 from tests.unit.hosts.ssh.test_playbooks import HOST, folder, hook, inventory, playbook, processes_with, until
 from zkprov.hosts.ssh.playbooks import Plays
 from zkprov.model.errors import InterruptedRun, NotHealthyError

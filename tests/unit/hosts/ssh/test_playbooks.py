@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.pace import in_time, paced, patient
+from tests.support.pace import in_time, paced, patient
 from zkprov.hosts.ssh import playbooks as plays_module
 from zkprov.hosts.ssh.playbooks import PlayFailed, Plays
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.simulation.edges import host_state
-from tests.simulation.scene import Scene
+from tests.simulation.support.scene import Scene
 from zkprov.plan.run_state import State
 from zkprov.plan.step_kinds import StepKind
 

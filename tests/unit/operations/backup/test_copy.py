@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from tests.pace import in_time, patient
 from tests.support.fake_ensemble import fake_ensemble, inventory_of
+from tests.support.pace import in_time, patient
 from zkprov.hosts.acts.backup import CopyBackup, Saved
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost

@@ -7,8 +7,8 @@ from queue import SimpleQueue
 
 import pytest
 
-from tests.pace import patient
 from tests.support.backed_up_ensemble import Here, make, room  # noqa: F401
+from tests.support.pace import patient
 from tests.support.surveys import healthy
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.progress import Meters

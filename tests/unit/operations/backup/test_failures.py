@@ -7,7 +7,7 @@ from collections.abc import Set
 
 import pytest
 
-from tests.simulation.parts import Parts
+from tests.simulation.support.parts import Parts
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.hosts import backups
 from zkprov.model.errors import InterruptedRun, NotHealthyError

@@ -16,9 +16,9 @@ from typing import Any, cast
 
 import pytest
 
-from tests.pace import in_time, patient
 from tests.support.acted_on_host import before_each_act
 from tests.support.backed_up_ensemble import Here, make, room
+from tests.support.pace import in_time, patient
 from tests.support.surveys import healthy
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups

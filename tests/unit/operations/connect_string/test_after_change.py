@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.pace import patient
 from tests.support.fake_ensemble import FakeMachines, FixedServers, inventory_of
+from tests.support.pace import patient
 from tests.support.plans import plan
 from tests.support.surveys import healthy, members
 from zkprov.ensemble.ensemble import Ensemble

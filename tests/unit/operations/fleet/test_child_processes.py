@@ -15,9 +15,9 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from tests.pace import patient
 from tests.real.driver import wait_for
 from tests.support.inventories import own_cache, write
+from tests.support.pace import patient
 from tests.support.plans import plan
 from tests.unit.operations.fleet.test_plan import FLEET
 from zkprov.cli import zkprov

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.simulation.parts import Parts
+from tests.simulation.support.parts import Parts
 from tests.support.backed_up_ensemble import room
 from tests.support.backups import Server
 from tests.support.surveys import disk_of, healthy, inventory, members

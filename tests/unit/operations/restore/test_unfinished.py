@@ -1,4 +1,4 @@
-"""What is decided about a restore that has begun. `tests/simulation/test_restore.py` runs such restores."""
+"""What is decided about a restore that has begun. `tests/simulation/recover/test_restore.py` runs such restores."""
 
 from __future__ import annotations
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.simulation.parts import Parts
-from tests.simulation.scene import Scene
+from tests.simulation.support.parts import Parts
+from tests.simulation.support.scene import Scene
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import data_copy
 from zkprov.model.errors import BadInput, NotHealthyError

@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 from kazoo import exceptions
 
-from tests.simulation.process import Process, SimulatedClock
-from tests.simulation.scene import Scene
-from tests.simulation.test_client import Operator
+from tests.simulation.self_tests.test_client import Operator
+from tests.simulation.support.process import Process, SimulatedClock
+from tests.simulation.support.scene import Scene
 from tests.simulation.world.world import World
 from tests.support.surveys import FakeSurvey, healthy, outage
 from tests.unit.operations.salvage.test_dead_letter_file import READ_ONLY, letter, made

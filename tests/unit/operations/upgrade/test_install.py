@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.pace import patient
+from tests.support.pace import patient
 from zkprov.engine.journal.progress import UNREAD
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError

@@ -1,4 +1,4 @@
-"""The plan of a downgrade. `tests/simulation/test_upgrade.py` has the rollback of an aborted upgrade."""
+"""The plan of a downgrade. `tests/simulation/restart/test_upgrade.py` has the rollback of an aborted upgrade."""
 
 from __future__ import annotations
 

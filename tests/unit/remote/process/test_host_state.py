@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 
-from tests.pace import patient
 from tests.support.host_readers import ssh_reader
+from tests.support.pace import patient
 from tests.unit.observe.host.test_disk import STATIC, lay
 from tests.unit.remote.read.test_host_facts import Here, host
 from zkprov.connect.ssh.connections import Connections

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from tests.pace import in_time
+from tests.support.pace import in_time
 from tests.support.plans import plan
 from tests.support.runs import RunStory, finished_run
 from zkprov.engine.journal.events import Event

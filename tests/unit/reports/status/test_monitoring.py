@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.alerts import RULES
+from tests.support.alerts import RULES
 from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.incidents.incident import Shape
 from zkprov.cli import zkprov

@@ -1,0 +1,1 @@
+"""`adopt`, `bootstrap` and `leave`, with which zkprov begins and ends to manage an ensemble."""

@@ -1,0 +1,1 @@
+"""`add-node`, `remove-node`, `replace-node`, `set-role` and `set-address`."""

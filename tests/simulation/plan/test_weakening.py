@@ -1,0 +1,75 @@
+"""Each kind of plan warns if it weakens security, in each of its formats."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.support.scene import Scene
+from zkprov.model.security.sasl import LEVEL_SETTINGS
+
+NO_ACLS = "ACLs are not checked (skipACL)"
+SETTING = "edit all settings.skipACL=yes"
+FLAG = "edit all jvm_flags=-Dzookeeper.skipACL=yes"
+JAAS_FLAG = "edit all jvm_flags=-Djava.security.auth.login.config=/etc/own.jaas"
+SASL_ON = "edit all " + " ".join(f"settings.{key}=true" for key in LEVEL_SETTINGS)
+SASL_OFF = "edit all " + " ".join(f"settings.{key}=" for key in LEVEL_SETTINGS)
+ALL = "zk1, zk2, zk3"
+PLANS = [
+    (("healthy 3", SETTING), "sync", ALL),
+    (("healthy 3", FLAG), "sync", ALL),
+    (("healthy 3", "release 3.8.6", SETTING, "edit all release=3.9.5"), "sync", ALL),
+    (("healthy 3", SETTING), "restart --config", ALL),
+    (("healthy 3", FLAG), "restart --config --only zk2", "zk2"),
+    (("healthy 3", "spare zk4", SETTING), "add-node zk4", "zk4"),
+    (("healthy 3", "spare zk4", SETTING), "sync", "zk4"),
+    (("healthy 3", "spare zk4", SETTING), "replace-node zk1 zk4", "zk4"),
+    (("healthy 3", SETTING, "crash zk3", "wipe zk3", "wait 20s"), "replace-node zk3 --same-host", "zk3"),
+    (("healthy 3", "in containers", "compose all JVMFLAGS=-Dzookeeper.skipACL=yes"), "restart", ALL),
+]
+
+
+def said(scene: Scene, command: str) -> str:
+    outcome = scene.play(f"zkprov {command}")
+    assert outcome.exit_code == 0, outcome.text
+    return " ".join(outcome.text.split())
+
+
+@pytest.mark.parametrize(("lines", "command", "servers"), PLANS)
+def test_each_kind_of_plan_warns(lines: tuple[str, ...], command: str, servers: str) -> None:
+    assert f"warning weaker security on {servers}: {NO_ACLS}" in said(Scene(*lines), f"plan {command}")
+
+
+def test_each_format_has_the_warning() -> None:
+    scene = Scene("healthy 3", SETTING)
+    for command in (
+        "plan sync --details",
+        "plan sync -o markdown",
+        "plan sync -o json",
+        "plan configure",
+        "plan configure -o json",
+        "plan sync --out plan.json",
+        "show plan.json",
+        "apply plan.json",
+    ):
+        assert f"weaker security on {ALL}: {NO_ACLS}" in said(scene, command), command
+
+
+def test_quorum_sasl_is_switched_on_without_a_warning_and_off_with_one() -> None:
+    scene = Scene("healthy 3", JAAS_FLAG, SASL_ON)
+    switched_on = said(scene, "sync")
+    assert "quorum SASL changes one setting at a time" in switched_on and "weaker security" not in switched_on
+    scene.play(SASL_OFF)
+    assert f"weaker security on {ALL}: other servers can connect without a SASL login" in said(scene, "plan sync")
+
+
+def test_a_member_that_is_down_is_judged_by_its_file_of_flags() -> None:
+    scene = Scene("healthy 3", "edit all jvm_flags=-Dzookeeper.sessionRequireClientSASLAuth=true", "sync")
+    scene.play("crash zk1", "wait 20s", "edit all jvm_flags=-Xss1m")
+    assert "weaker security on zk1: clients need no login" in said(scene, "plan restart --config --only zk1")
+
+
+@pytest.mark.parametrize("edit", [SETTING, FLAG])
+def test_what_the_members_already_lack_is_no_loss(edit: str) -> None:
+    scene = Scene("healthy 3", "spare zk4", edit, "restart --config")
+    for command in ("plan add-node zk4", "plan restart", "plan sync", "plan configure"):
+        assert "weaker security" not in said(scene, command), command

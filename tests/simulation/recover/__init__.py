@@ -1,0 +1,1 @@
+"""`recover` and `backup restore`, and the promises about all repairs."""

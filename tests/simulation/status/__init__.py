@@ -1,0 +1,1 @@
+"""`status` and its advice, and the other commands that only read."""

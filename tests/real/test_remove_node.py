@@ -114,8 +114,8 @@ def test_the_leader_goes_last_and_hands_over(shrunk: Shrunk) -> None:
     first, *begun = [e["evidence"]["step"] for e in shrunk.events if e["kind"] == "step.begun"]
     assert first in {f"backup {h.id}" for h in shrunk.left}
     assert begun == [
-        f"remove {follower}", f"retire {follower}", f"settle {follower}",
-        f"hand-over {leader}", f"remove {leader}", f"retire {leader}", f"settle {leader}",
+        f"demote {follower}", f"settle {follower}", f"hand-over {leader}",
+        f"remove {follower}", f"retire {follower}", f"remove {leader}", f"retire {leader}", f"settle {leader}",
     ]  # fmt: skip
     # handed over, not fought out: one epoch more, and no time without a leader that an election takes
     assert len(shrunk.sampler.epochs) == 2 and max(shrunk.sampler.epochs) - min(shrunk.sampler.epochs) == 1

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 POLL_S = 0.3
 DRAIN_POLL_S = 1.0
+ROUNDS = 2
+"""The second round is for clients that have connected during the first. With more, short sessions could delay a run for ever."""
 RETURNS_AFTER_RESTART = 2
 """Only a client that is slower than a restart can return by chance."""
 WAYS_ON = (
@@ -37,23 +39,25 @@ Close = Callable[[Sequence[str]], None]
 def move_clients(
     run: ActiveRun, servers: Collection[str], close: Close | None, ports: Sequence[ClosedPort] = ()
 ) -> int:
-    """Returns how many sessions were in doubt at first; with 0, it has only read them. `close`: None if that is impossible.
+    """Returns how many sessions were in doubt; with 0, it has only read them. `close`: None if that is impossible.
 
     `ports`: if the servers stay, and only close these; `close` is then a restart
     Raises `InterruptedRun` if clients stay, unless the operator gives them up.
     """
     move = _Move(run, servers, ports)
-    in_doubt = move.read_sessions()
-    if not in_doubt:
-        return 0
-
-    stranded = move.await_reconnects(in_doubt)
-    if close is not None:
-        stranded = move.try_while_clients_leave(stranded, close)
-    stranded = move.drain(stranded)
-    if stranded:
-        move.stop_or_give_up(stranded)
-    return len(in_doubt)
+    count = 0
+    for _ in range(ROUNDS):
+        in_doubt = move.read_sessions()
+        if not in_doubt:
+            break
+        count += len(in_doubt)
+        stranded = move.await_reconnects(in_doubt)
+        if close is not None:
+            stranded = move.try_while_clients_leave(stranded, close)
+        stranded = move.drain(stranded)
+        if stranded:
+            move.stop_or_give_up(stranded)
+    return count
 
 
 class _Move:

@@ -15,7 +15,7 @@ from tests.simulation.world.election import tend_election
 from tests.simulation.world.history import Transaction
 from tests.simulation.world.links import end_role, look_for_leader, tend_leader, tend_learner
 from tests.simulation.world.machine import Change, Data, Machine, Phase, Reconfig, Reply, ReplyState, Request, Server
-from tests.simulation.world.server_files import DoesNotStart, initialize_path, read_startup
+from tests.simulation.world.server_files import DoesNotStart, initialize_path, next_path, read_startup
 from tests.simulation.world.tree import Stamp, Tree
 from tests.simulation.world.unit import flags_of_start
 from tests.simulation.world.withholding import Answers
@@ -193,6 +193,9 @@ class World:
             machine.last_failure = str(why)
             return
         machine.files.pop(initialize_path(machine), None)
+        if machine.config_writable and found.config.servers:
+            # the proposal remains in memory only (QuorumPeer.setQuorumVerifier)
+            machine.files.pop(next_path(machine), None)
         machine.last_failure = ""
         for session in sorted(self._expired):
             # data from a backup has the sessions of that time, which expire again

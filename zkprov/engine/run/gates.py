@@ -391,11 +391,15 @@ class _FailureWatch:
         self._first_at: float | None = None
         self._reported: GateResult | None = None
         self._reported_at = 0.0
+        self._has_changed = False
+        """Whether the last survey has failed at another gate than the one before."""
+        self._is_in_overtime = False
 
     def record(self, failure: GateResult, health: Health, surveyed_at: float) -> None:
         """Notes a failure, and reports it unless it repeats the last one."""
         if self._first_at is None:
             self._first_at = surveyed_at
+        self._has_changed = self._reported is not None and failure.name != self._reported.name
         if self._is_news(failure, surveyed_at):
             self._reported = failure
             self._reported_at = surveyed_at
@@ -406,8 +410,13 @@ class _FailureWatch:
         if health.condition is Condition.UNSAFE:
             raise GateFailed(failure)
         is_catching_up = self._backlog.see(health.topology.survey)  # progress renews the limit
-        if self._limit.is_over:
-            raise GateFailed(failure, self._limit, more_time_helps=is_catching_up)
+        if not self._limit.is_over:
+            return
+        if self._has_changed and not self._is_in_overtime:
+            # one lost answer must not hide what has failed for the whole wait
+            self._is_in_overtime = True
+            return
+        raise GateFailed(failure, self._limit, more_time_helps=is_catching_up)
 
     def lasted_s(self, *, until: float) -> float:
         """The time from the first failure to `until`; 0 if there was no failure."""

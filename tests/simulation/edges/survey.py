@@ -296,12 +296,13 @@ def _word_answers(world: World, server: Server, words: Collection[str]) -> dict[
         answers["mntr"] = {
             "zk_version": server.release,
             "zk_server_state": str(mode),
-            "zk_uptime": str(int((world.now - server.role_since) * 1000)),
             "zk_approximate_data_size": "1000",
             "zk_digest_mismatches_count": str(_mismatches(server)),
             **(_counts_of_learners(server) if mode is Mode.LEADER else {}),
             **(_log_counters(world, server) if world.logging_s else {}),
         }
+        if not server.release.startswith("3.5."):
+            answers["mntr"]["zk_uptime"] = str(int((world.now - server.role_since) * 1000))
     return answers
 
 

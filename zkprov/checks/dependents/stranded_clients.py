@@ -14,9 +14,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.topology.server_reports import uptime_s
+from zkprov.checks.topology.server_reports import epoch_of, uptime_s
 from zkprov.model.survey.client_look import ClientSurvey, Connected
-from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.facts import ServerFacts, Survey
 
 STRANDED_CLIENTS = "stranded-clients"
 """The word with which an operator gives such clients up."""
@@ -35,14 +35,40 @@ def returns_needed(leaving: int, staying: int) -> int:
     return min(MOST_RETURNS, math.ceil(math.log(FALSE_ALARMS, chance)))
 
 
-def with_all_their_clients(survey: Survey, at: float) -> set[str]:
+class Term(NamedTuple):
+    """A time in which a server has served without an election or a restart. `seen_at`: when a survey first showed that."""
+
+    epoch: int | None
+    process: str
+    seen_at: float
+
+
+def terms_after(terms: Mapping[str, Term], survey: Survey) -> dict[str, Term]:
+    """Name → its term, for each server that serves in this survey. `terms`: those of the survey before."""
+    serving = [facts for facts in survey.servers if facts.serving]
+    # the zxid of a follower has the former epoch until the first write
+    epoch = max(filter(None, map(epoch_of, serving)), default=None)
+    found = {}
+    for facts in serving:
+        disk = facts.disk.value
+        new = Term(epoch, disk.process.id if disk and disk.process else "", survey.began + survey.took)
+        known = terms.get(facts.name, new)
+        found[facts.name] = known if (known.epoch, known.process) == (new.epoch, new.process) else new
+    return found
+
+
+def with_all_their_clients(survey: Survey, terms: Mapping[str, Term], at: float) -> set[str]:
     """The servers that had all their clients at that time, which is the beginning of the survey or earlier.
 
     After a restart or an election, a server seems to have no clients until they have reconnected.
+    `terms`: those of this survey. They count for a server that reports no uptime, as before 3.6 or without `mntr`.
     """
-    needed_s = RECONNECT_S + survey.began - at
-    uptimes = {facts.name: uptime_s(facts) for facts in survey.servers if facts.serving}
-    return {name for name, uptime in uptimes.items() if uptime is None or uptime >= needed_s}
+
+    def serves_since(facts: ServerFacts) -> float:
+        uptime = uptime_s(facts)
+        return terms[facts.name].seen_at if uptime is None else survey.began - uptime
+
+    return {facts.name for facts in survey.servers if facts.serving and serves_since(facts) + RECONNECT_S <= at}
 
 
 class Sighting(NamedTuple):

@@ -15,7 +15,7 @@ from zkprov.checks.dependents.lost_clients import (
     undecided_s,
     without_closed_sessions,
 )
-from zkprov.checks.dependents.stranded_clients import Whereabouts, with_all_their_clients
+from zkprov.checks.dependents.stranded_clients import Term, Whereabouts, terms_after, with_all_their_clients
 from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import ClientWarning, SessionsExpiring, WatchingClients
@@ -81,6 +81,7 @@ class ClientWatch:
         self._last_seen: set[str] = set()
         """Like `fully_seen`, for the last reading. An election may have come between its survey and that reading."""
         self._last_seen_at = 0.0
+        self._terms: dict[str, Term] = {}
         self._given_up: set[int] = set()
         self._unchecked: list[str] = []
         self._unlisted: dict[str, str] = {}
@@ -193,11 +194,12 @@ class ClientWatch:
         """Reads the sessions, and adds them to `whereabouts`."""
         ensemble = self._run.ensemble
         survey = self._run.judged_survey
+        self._terms = terms_after(self._terms, survey)
         if survey.began >= self._last_seen_at:
-            self.fully_seen |= self._last_seen & with_all_their_clients(survey, at=self._last_seen_at)
+            self.fully_seen |= self._last_seen & with_all_their_clients(survey, self._terms, at=self._last_seen_at)
 
         reading = ensemble.servers.look_at_clients(ensemble, topology_of(survey), self.systems)
-        self._last_seen = with_all_their_clients(survey, at=survey.began) - reading.unanswered
+        self._last_seen = with_all_their_clients(survey, self._terms, at=survey.began) - reading.unanswered
         self._last_seen_at = self._run.clock.now()
         if self._given_up:
             sessions = {session: on for session, on in reading.sessions.items() if session not in self._given_up}

@@ -96,7 +96,7 @@ class _Move:
         """
         run = self._run
         self._read()
-        deadline = Deadline(2 * RECONNECT_S, run.clock)
+        deadline = Deadline(RECONNECT_S + run.gates.patience_s(RECONNECT_S), run.clock)
         while not deadline.is_over:
             running = {facts.name for facts in run.judged_survey.servers if facts.up}
             if self._leaving & running <= self._clients.fully_seen:

@@ -1,8 +1,20 @@
 """Which clients count as stranded, by where their sessions appear."""
 
 import pytest
+from msgspec.structs import replace
 
-from zkprov.checks.dependents.stranded_clients import FALSE_ALARMS, MOST_RETURNS, Try, Whereabouts, returns_needed
+from tests.support.surveys import ZXID, disk_of, healthy
+from zkprov.checks.dependents.stranded_clients import (
+    FALSE_ALARMS,
+    MOST_RETURNS,
+    RECONNECT_S,
+    Try,
+    Whereabouts,
+    returns_needed,
+    terms_after,
+    with_all_their_clients,
+)
+from zkprov.model.host.disk_facts import ProcessFacts
 from zkprov.model.survey.client_look import ClientSurvey, Connected
 
 LEAVING = frozenset({"old1", "old2"})
@@ -103,3 +115,31 @@ def test_a_client_that_picks_at_random_seldom_counts_as_stranded(leaving, stayin
 
 def test_stranded_clients_are_not_disconnected_without_end():
     assert returns_needed(8, 1) == MOST_RETURNS
+
+
+THREE = healthy(3)
+"""These servers report no uptime."""
+
+
+@pytest.mark.parametrize(
+    ("between", "last", "expected"),
+    [
+        pytest.param(THREE, THREE, {"zk1", "zk2", "zk3"}, id="nothing happens"),
+        pytest.param(THREE.looking(1), THREE, {"zk2", "zk3"}, id="a server leaves the leader"),
+        pytest.param(THREE, THREE.having(3, zabstate=None).reading(3, zxid=ZXID + 2**32), set(), id="an election"),
+        pytest.param(
+            THREE,
+            THREE.having(1, disk=disk_of(1, THREE.live, process=ProcessFacts("7@2"))),
+            {"zk2", "zk3"},
+            id="a restart",
+        ),
+    ],
+)
+def test_a_server_without_uptime_has_its_clients_after_it_was_seen_serving(between, last, expected):
+    first = THREE.survey
+    terms = terms_after({}, first)
+    assert with_all_their_clients(first, terms, at=first.began) == set()
+
+    later = replace(last.survey, began=first.began + 2 * RECONNECT_S)
+    terms = terms_after(terms_after(terms, replace(between.survey, began=later.began - 1)), later)
+    assert with_all_their_clients(later, terms, at=later.began) == expected

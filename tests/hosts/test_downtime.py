@@ -55,7 +55,9 @@ def test_hooks_wait_for_the_new_leader(make_machines: MakeMachines, tmp_path: Pa
         assert not called.exists() and "start ZooKeeper" not in failed.said
 
         one.shell("nft delete table inet forgotten")
-        old.zkprov("restart", one.name, *QUICK, timeout_s=600).expect(0)
+        # either end of that connection may have missed the election, and only that one may be restarted now
+        left_out = next((host.name for host in old.hosts if not mode(host)), one.name)
+        old.zkprov("restart", left_out, *QUICK, timeout_s=600).expect(0)
         old.zkprov(*reboot, timeout_s=600).expect(0)
     assert tuple(called.read_text().split()) == HOOKS
     assert load.acknowledged and not any(map(load.missing, old.hosts))

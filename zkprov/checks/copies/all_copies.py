@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.copies.copy import Copy, CopyKind, CopyState, may_be_of_split, newest_on
-from zkprov.checks.copies.writes import writes_in_backup, writes_in_survey, writes_on_disk
+from zkprov.checks.copies.writes import committed_on_observer, writes_in_backup, writes_in_survey, writes_on_disk
 from zkprov.checks.topology.identities import host_of_member
 from zkprov.checks.topology.live_config import configs_of_removed
 from zkprov.checks.topology.server_reports import client_of, is_at, member_at, our_ids_in, own_config
@@ -156,8 +156,7 @@ def _with_writes(copy: Copy, known: BeyondSurvey) -> Copy:
     writes = writes_on_disk(copy.facts, extent) if extent else writes_in_survey(copy.facts)
     if writes is None:
         return copy
-    # an observer receives a write only after its commit
-    committed = writes.zxid if copy.kind is CopyKind.OBSERVER else writes.committed
+    committed = committed_on_observer(copy.facts, writes) if copy.kind is CopyKind.OBSERVER else writes.committed
     identity = writes.identity or known.identities.get(copy.name)
     checksums = known.checksums.get(copy.name, ())
     writes = msgspec.structs.replace(writes, committed=committed, identity=identity, checksums=checksums)

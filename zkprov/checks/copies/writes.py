@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.topology.server_reports import leads
+from zkprov.checks.topology.server_reports import config_on_disk, leads
 from zkprov.model.host.backup import Backup, DataExtent
 from zkprov.model.host.disk_facts import COMMITTED_AFTER_S, History
 from zkprov.model.release.release import Release
@@ -142,6 +142,19 @@ def _committed_on_disk(facts: ServerFacts, end: int, clients: int = 0) -> int:
     by_number = end - most_open_writes(facts) - 2 * clients
     is_in_last_epoch = by_number >> 32 == end >> 32
     return max(by_time or 0, by_number if is_in_last_epoch else 0)
+
+
+def committed_on_observer(facts: ServerFacts, writes: Writes) -> int:
+    """An observer receives a write only after its commit. But it may have voted until the last reconfig.
+
+    Then it has logged proposals that came just after that one. A leader that hands over commits none of them.
+    """
+    config = config_on_disk(facts)
+    # a version is the zxid of its reconfig; that of a first configuration has the number 0
+    reconfig = config.version if config and config.version & 0xFFFFFFFF else None
+    if reconfig is not None and 0 < writes.zxid - reconfig <= most_open_writes(facts):
+        return max(writes.committed, reconfig)
+    return writes.zxid
 
 
 def _with_election(served: Writes, srvr: Srvr, leaders_files: History) -> Writes:

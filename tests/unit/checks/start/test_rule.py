@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.surveys import FakeSurvey, disk_of, healthy
+from tests.support.surveys import VERSION, FakeSurvey, disk_of, ensemble, healthy, members
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.start.advice import ways_to_quorum
 from zkprov.checks.start.first_quorum import Occasion
@@ -124,3 +124,21 @@ def test_a_member_waits_for_a_later_one_with_newer_data() -> None:
 def test_the_advice_first_stops_a_damaged_voter_that_would_win() -> None:
     first, *_ = ways_to_quorum(down(waiting(THREE, 1, DAMAGED), 3, data()).topology)
     assert first.purpose.startswith("first stop the server on zk1")
+
+
+@pytest.mark.parametrize("occasion", [Occasion.RUN, Occasion.COMMAND])
+@pytest.mark.parametrize(
+    ("version", "of_voters", "of_observer", "is_refused"),
+    [
+        pytest.param(VERSION, 1, 2, False, id="the proposals of a leader that has handed over"),
+        pytest.param(VERSION, 0, 2000, False, id="as many as can be open"),
+        pytest.param(VERSION, 1, 2001, True, id="more than can be open"),
+        pytest.param(VERSION, -1, 2, True, id="the voters lack the reconfig"),
+        pytest.param(7 << 32, 50, 51, True, id="an observer of the first configuration"),
+    ],
+)
+def test_only_committed_writes_of_an_observer_stop_a_start(occasion, version, of_voters, of_observer, is_refused):
+    made = ensemble(members((1, 2), (3,), version=version), 1)
+    made = waiting(down(made, 2, data(version + of_voters)), 1, data(version + of_voters))
+    blocker = start_of_zk2(waiting(made, 3, data(version + of_observer)), occasion)
+    assert (blocker.what if blocker else None) == ("zk1 would lead, but lacks committed writes" if is_refused else None)

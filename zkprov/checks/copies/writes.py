@@ -152,9 +152,16 @@ def committed_on_observer(facts: ServerFacts, writes: Writes) -> int:
     config = config_on_disk(facts)
     # a version is the zxid of its reconfig; that of a first configuration has the number 0
     reconfig = config.version if config and config.version & 0xFFFFFFFF else None
-    if reconfig is not None and 0 < writes.zxid - reconfig <= most_open_writes(facts):
-        return max(writes.committed, reconfig)
-    return writes.zxid
+    if reconfig is None or _has_gone_on_after(reconfig, files_of(facts)):
+        return writes.zxid
+    may_be_open = 0 < writes.zxid - reconfig <= most_open_writes(facts)
+    return max(writes.committed, reconfig) if may_be_open else writes.zxid
+
+
+def _has_gone_on_after(zxid: int, files: History) -> bool:
+    """Whether the server has logged a write much later than this one, or has begun another log."""
+    has_later_write = files.committed is not None and files.committed >= zxid
+    return has_later_write or any(log > zxid for log in files.logs)
 
 
 def _with_election(served: Writes, srvr: Srvr, leaders_files: History) -> Writes:

@@ -142,3 +142,19 @@ def test_only_committed_writes_of_an_observer_stop_a_start(occasion, version, of
     made = waiting(down(made, 2, data(version + of_voters)), 1, data(version + of_voters))
     blocker = start_of_zk2(waiting(made, 3, data(version + of_observer)), occasion)
     assert (blocker.what if blocker else None) == ("zk1 would lead, but lacks committed writes" if is_refused else None)
+
+
+@pytest.mark.parametrize("occasion", [Occasion.RUN, Occasion.COMMAND])
+@pytest.mark.parametrize(
+    ("committed", "log", "is_refused"),
+    [
+        pytest.param(VERSION - 1, VERSION, False, id="just after the reconfig"),
+        pytest.param(VERSION, 2, True, id="a minute after the reconfig"),
+        pytest.param(None, VERSION + 1, True, id="in a later log"),
+    ],
+)
+def test_an_observer_that_has_gone_on_shows_that_the_only_voter_has_an_old_disk(occasion, committed, log, is_refused):
+    made = down(ensemble(members((2,), (3,), version=VERSION), 2), 2, data(VERSION + 1))
+    of_observer = History(7, 7, (1,), (log,), last=VERSION + 2, newest_s=WRITTEN_S, committed=committed)
+    blocker = start_of_zk2(waiting(made, 3, of_observer), occasion)
+    assert (blocker.what if blocker else None) == ("zk2 would lead, but lacks committed writes" if is_refused else None)

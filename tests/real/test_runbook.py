@@ -46,8 +46,10 @@ def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: P
     journal.close()
     # a window has room for some of them, not for all, however slow this machine is now
     command_s = zkprov("check").expect(0).took_s
+    # the runbook plans the restart and applies it; both make trial starts
+    planning_s = zkprov("restart", "--dry-run").expect(0).took_s
     settle_s = max(2.0, unit_s)
-    length_s = 2 * unit_s + 4 * command_s + 3
+    length_s = 2 * unit_s + 3 * command_s + 2 * planning_s + 3
     every_s = int(length_s) + 6
     begin = datetime.now(UTC) + timedelta(seconds=1)
     heard = tmp_path / "heard"

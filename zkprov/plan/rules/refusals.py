@@ -28,6 +28,7 @@ from zkprov.checks.topology.server_reports import expected_elsewhere, is_at_clie
 from zkprov.checks.topology.standalone import lone_standalone
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger, first_stop
+from zkprov.checks.vote.giving import vote_without_data
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import StartPart
@@ -231,6 +232,8 @@ def repair_before_start(health: Health, facts: ServerFacts, server: Server) -> S
         )
     if has_empty_disk and (in_place := rebuild_static_members(health.topology, facts.name)):
         return in_place
+    if has_empty_disk and vote_without_data(health.topology, facts.name):
+        return remove_and_add(facts.name, server.role, "then adds it as a new server")
     if has_empty_disk:
         renew = Verb.REPLACE_NODE.suggest(facts.name, same_host=True, purpose="starts it on its empty disk")
         return (*wait_for_newcomers(health.topology, health.newcomers, server.id), renew)

@@ -36,7 +36,7 @@ class Occasion(Enum):
     RUN = auto()
     """A run has stopped the member. It can start no other, so it demands only what the writes need."""
     REFILL = auto()
-    """A run has emptied the member, which gets its data from the leader."""
+    """The member is empty as planned, and gets its data from the leader."""
 
 
 class FirstQuorum:

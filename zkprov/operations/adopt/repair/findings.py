@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from enum import Enum, auto
 from itertools import combinations
 
@@ -17,6 +17,7 @@ from zkprov.checks.cluster.overwritten import (
     started_static,
     started_with_file,
 )
+from zkprov.checks.gates.own_disk import why_not_its_disk
 from zkprov.checks.topology.releases import running_releases
 from zkprov.checks.topology.server_reports import config_on_disk, leads, our_ids_in, reported_config, reported_release
 from zkprov.checks.topology.topology import Topology
@@ -26,8 +27,10 @@ from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.adopt.findings import closed_words, member_disks, missing_settings, missing_whitelist
+from zkprov.plan.plan import Restarted
 
 MOST_VOTERS = 16
 """With more voters, `quorums_meet` would take too long."""
@@ -208,8 +211,7 @@ def find_damage(topology: Topology, inventory: Inventory, rights: Rights, *, sta
 
     `stays_static`: whether the server lines remain in zoo.cfg, for ZooKeeper to make them dynamic again
     """
-    releases = running_releases(topology).values()
-    empty_cannot_vote = bool(releases) and all(release.has_autocreate for release in releases)
+    empty_cannot_vote = _can_bar_empty_vote(running_releases(topology).values())
     # a program that edits single lines may have removed only `reconfigEnabled`, which only a leader shows
     has_lost_flag = any(started_static(facts) and leads(facts) for facts in topology.members)
 
@@ -252,6 +254,17 @@ def find_damage(topology: Topology, inventory: Inventory, rights: Rights, *, sta
         )
         damages.append(damage)
     return damages
+
+
+def gets_data_of_leader(member: Restarted, disk: Disk | None, releases: Collection[Release]) -> bool:
+    """Whether the member may start without data. If it served when the plan was made, nobody has expected that."""
+    if member.up or disk is None or disk.has_data or why_not_its_disk(disk, member.server):
+        return False
+    return _can_bar_empty_vote(releases)
+
+
+def _can_bar_empty_vote(releases: Collection[Release]) -> bool:
+    return bool(releases) and all(release.has_autocreate for release in releases)
 
 
 def _has_read_file(facts: ServerFacts) -> bool:

@@ -15,8 +15,9 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import check_health
 from zkprov.checks.silence.absent_members import suggest_bringing_back
+from zkprov.checks.start.first_quorum import Occasion
 from zkprov.checks.start.member_states import not_serving
-from zkprov.checks.start.rule import Start
+from zkprov.checks.start.rule import Start, start_blocker
 from zkprov.checks.stop.rule import quorum_blockers
 from zkprov.checks.topology.server_reports import has_config_on_disk, leads
 from zkprov.checks.topology.topology import topology_of
@@ -25,7 +26,7 @@ from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import StartBlocked, check_may_start
+from zkprov.engine.run.member_start import StartBlocked
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.step_helpers.downtime import Downtime
@@ -34,7 +35,7 @@ from zkprov.engine.step_helpers.former_release import report_other_release
 from zkprov.engine.step_helpers.intent import take_fence
 from zkprov.engine.step_helpers.reconfiguration import agreement_text
 from zkprov.engine.step_helpers.server_start import ASSUMED_START_AGE_S, StartWatch
-from zkprov.ensemble.surveys.checked_data import checked_server
+from zkprov.ensemble.surveys.checked_data import checked_server, with_checked_data
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
@@ -47,11 +48,17 @@ from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Verb, eac
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.obstacles import COMMAND
-from zkprov.operations.adopt.repair.findings import has_dynamic_leader, lacks_config, smallest_quorum
+from zkprov.operations.adopt.repair.findings import (
+    gets_data_of_leader,
+    has_dynamic_leader,
+    lacks_config,
+    smallest_quorum,
+)
 from zkprov.operations.adopt.repair.request import newest_history, super_digest
 from zkprov.operations.restart.restarted import process_of
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
+from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.rules.start_checks import PlannedStart
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -295,11 +302,13 @@ class RepairSteps(QuorumlessRun):
 
     def _check_loses_no_write(self, name: str) -> None:
         """Raises `StartBlocked` if the rule for a start forbids that of this member."""
-        try:
-            check_may_start(self.ensemble, Start(name, self.plan.server(self._id_of(name)), self.plan.base))
-        except StartBlocked as blocked:
+        survey = with_checked_data(self.ensemble, self.ensemble.survey(clients=False))
+        member = next(member for member in self.plan.restarted if member.host == name)
+        is_refill = gets_data_of_leader(member, survey.disk(name), parse_releases(self.plan.releases.values()))
+        start = Start(name, member.server, self.plan.base, Occasion.REFILL if is_refill else Occasion.RUN)
+        if blocker := start_blocker(survey, start):
             # no other command may start a server while a repair is unfinished
-            raise StartBlocked(name, blocked.blocker._replace(next=(ABORT, *blocked.blocker.next))) from None
+            raise StartBlocked(name, blocker._replace(next=(ABORT, *blocker.next)))
 
     def _start(self, names: Sequence[str], survey: Survey, *, is_first_quorum: bool = False) -> None:
         """Start these servers, if the fresh `survey` shows that every zoo.cfg is still repaired.

@@ -22,6 +22,7 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import STATE_FILE, TooLarge
 from zkprov.system.user_folders import cache_home
+from zkprov.system.whole_files import replacing
 
 _LEAST_JAVA = 25
 _WRITTEN_AFTER_S = 60.0
@@ -79,7 +80,6 @@ def _install(recording: Path, cache: Path) -> None:
     digest = sha256_of(recording)
     cache.with_suffix(".sha256").unlink(missing_ok=True)
     # The caches may be on another disk than the labs, so copy the file, then move it into place.
-    unfinished = cache.with_suffix(".part")
-    shutil.copyfile(recording, unfinished)
-    unfinished.replace(cache)
+    with recording.open("rb") as source, replacing(cache) as copy:
+        shutil.copyfileobj(source, copy)
     cache.with_suffix(".sha256").write_text(digest)

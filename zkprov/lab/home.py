@@ -12,23 +12,18 @@ from pathlib import Path
 from zkprov.model.errors import BadInput
 from zkprov.remote.files.file_changes import make_folders
 from zkprov.system.file_locks import wait_for_lock
-from zkprov.system.user_folders import xdg_folder
+from zkprov.system.user_folders import state_home
 
 INVENTORY_FILE = "inventory.yml"
 RECORD_FILE = "lab.json"
 
 
-def state_home() -> Path:
-    """`$XDG_STATE_HOME/zkprov`, by default `~/.local/state/zkprov`.
-
-    Its links are resolved, because a server is found by the path of zoo.cfg on its command line.
-    """
-    return Path(os.path.realpath(xdg_folder("XDG_STATE_HOME", ".local/state")))
-
-
 def labs_home() -> Path:
-    """The folder that has a folder for each lab."""
-    return state_home() / "labs"
+    """The folder that has a folder for each lab.
+
+    Links are resolved, because a server is found by the path of zoo.cfg on its command line.
+    """
+    return Path(os.path.realpath(state_home())) / "labs"
 
 
 def folder_of(name: str, home: Path | None) -> Path:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from zkprov.model.inventory.hosts import LOCAL, InventoryHost
+from zkprov.system.whole_files import replace_file
 
 _SECURITY_FILE = "names.security"
 
@@ -30,10 +31,8 @@ def write_name_files(folder: Path, hosts: Sequence[InventoryHost]) -> None:
 
 def set_known_names(folder: Path, host: InventoryHost, names: Sequence[str]) -> None:
     """Let the server resolve these names, and no others, from its next lookup on."""
-    file = _file(folder, host.id or 0)
-    unfinished = file.with_suffix(".part")
-    unfinished.write_text("".join(f"{LOCAL} {name}\n" for name in names))
-    unfinished.replace(file)
+    lines = "".join(f"{LOCAL} {name}\n" for name in names)
+    replace_file(_file(folder, host.id or 0), lines.encode())
 
 
 def _file(folder: Path, number: int) -> Path:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import msgspec
 
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.system.whole_files import replace_file
 
 
 class LabRecord(msgspec.Struct, frozen=True):
@@ -112,8 +112,4 @@ class LabList(msgspec.Struct, frozen=True):
 
 def write_private(path: Path, text: str) -> None:
     """Write the file completely or not at all. Some hold the super user's password or digest."""
-    unfinished = path.with_name(f".{path.name}")
-    descriptor = os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(descriptor, "w") as file:
-        file.write(text)
-    unfinished.replace(path)
+    replace_file(path, text.encode(), private=True)

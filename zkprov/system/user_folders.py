@@ -5,15 +5,34 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from zkprov.model.errors import BadInput
+
+
+def state_home() -> Path:
+    """Return the folder of the journal, the logs of plays and the labs. Raises `BadInput` if there is none."""
+    return _folder("XDG_STATE_HOME", "~/.local/state")
+
 
 def cache_home() -> Path:
-    """`$XDG_CACHE_HOME/zkprov`, by default `~/.cache/zkprov`: what zkprov can get again, such as the downloads of labs."""
-    return xdg_folder("XDG_CACHE_HOME", ".cache")
+    """Return the folder for what zkprov can get again, such as downloads. Raises `BadInput` if there is none."""
+    return _folder("XDG_CACHE_HOME", "~/.cache")
 
 
-def xdg_folder(variable: str, default: str) -> Path:
-    # The XDG base directory specification says that a relative path in the variable is to be ignored.
+def config_home() -> Path:
+    """Return the folder of the user's configuration file. Raises `BadInput` if there is none."""
+    return _folder("XDG_CONFIG_HOME", "~/.config")
+
+
+def default_journal() -> Path:
+    """Return `$ZKPROV_JOURNAL`, else `journal.db` in `state_home`. Raises `BadInput`."""
+    return Path(os.environ.get("ZKPROV_JOURNAL") or state_home() / "journal.db")
+
+
+def _folder(variable: str, default: str) -> Path:
     base = Path(os.environ.get(variable, ""))
-    if not base.is_absolute():
-        base = Path.home() / default
-    return base / "zkprov"
+    if base.is_absolute():  # the specification says that a relative path is to be ignored
+        return base / "zkprov"
+    try:
+        return Path(default).expanduser() / "zkprov"
+    except RuntimeError:
+        raise BadInput("this user has no home folder", remedy=f"set HOME or {variable}") from None

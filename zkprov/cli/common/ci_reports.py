@@ -14,11 +14,12 @@ from typing import TYPE_CHECKING, Any, cast
 
 import click
 
-from zkprov.cli.common.output import check_writable, replace_file, warn
+from zkprov.cli.common.output import check_writable, warn
 from zkprov.cli.common.suggested import F
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Verb
 from zkprov.reports.terminal import original
+from zkprov.system.whole_files import replace_file
 
 if TYPE_CHECKING:
     from zkprov.reports.ci.account import CiAccount

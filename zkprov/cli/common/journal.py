@@ -26,10 +26,10 @@ def named_journal() -> str | None:
 
 def journal_path() -> Path:
     """The path that the operator has named, otherwise the default. Raises `BadInput`."""
-    from zkprov.system.state_folder import default_path
+    from zkprov.system.user_folders import default_journal
 
     named = named_journal()
-    return Path(named) if named else default_path()
+    return Path(named) if named else default_journal()
 
 
 def open_journal(*, create: bool = False) -> contextlib.closing[Journal]:

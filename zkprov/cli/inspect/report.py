@@ -9,11 +9,12 @@ import click
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.journal import open_journal
-from zkprov.cli.common.output import print_document, replace_file
+from zkprov.cli.common.output import print_document
 from zkprov.cli.common.suggested import completed_lines, remember_ensemble
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.statefulset import ensemble_in_journal
 from zkprov.model.errors import BadInput
+from zkprov.system.whole_files import replace_file
 
 if TYPE_CHECKING:
     from zkprov.reports.run.document import RunReport

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 import click
 
 from zkprov.cli.common.arguments import arguments_from
-from zkprov.cli.common.output import check_writable, exit_with, replace_file, warn
+from zkprov.cli.common.output import check_writable, exit_with, warn
 from zkprov.cli.common.suggested import F, absolute_sources
 from zkprov.cli.options.general import was_typed
 from zkprov.model.errors import ZkprovError
+from zkprov.system.whole_files import replace_file
 
 if TYPE_CHECKING:
     from zkprov.checks.health import Health

@@ -21,8 +21,8 @@ from zkprov.hosts.own_files import own_files_digest
 from zkprov.limited_read import open_file
 from zkprov.model.errors import UnreachableError
 from zkprov.model.survey.facts import Fact, FactOutcome, Reach
-from zkprov.system.state_folder import default_path
 from zkprov.system.tasks import THREADS, at_once
+from zkprov.system.user_folders import default_journal
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
@@ -140,7 +140,7 @@ class RealMachines:
         return Plays(
             self._inventory.path,
             playbooks=settings.playbooks,
-            artifacts=default_path().parent / "plays",
+            artifacts=default_journal().parent / "plays",
             on_event=settings.on_event,
             stop=settings.stop,
             connect_string=settings.connect_string,

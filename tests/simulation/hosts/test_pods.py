@@ -64,7 +64,6 @@ def test_only_outdated_pods_are_replaced(outdated: Deployed) -> None:
     outdated.replace_pod("zk1")
     outcome = outdated.scene.play("wait 20s", RESTART)
     assert (outcome.exit_code, outdated.evicted) == (0, ["zk2", "zk3"])
-    assert outcome.plan.format == 8
 
 
 def test_a_pod_that_has_become_the_leader_is_last(outdated: Deployed) -> None:

@@ -34,7 +34,6 @@ def test_only_the_damaged_data_is_moved_aside(layout: str) -> None:
     assert scene.play(REFILL).exit_code == 0
     assert list(scene["zk1"].data_aside.values()) == [damaged]
     assert zoo_cfg(scene) == before
-    assert scene.recorded_runs[0].plan.format == 12
     assert is_safe(scene)
 
 

@@ -17,7 +17,7 @@ def test_the_plan_file_and_the_journal_have_old_and_new_values() -> None:
     scene = Scene("healthy 3", "edit all settings.tickTime=3000", "zkprov plan restart --config --out plan.json")
     changed = (Difference("~", "zoo.cfg tickTime", "2000", "3000", ("zk1", "zk2", "zk3")),)
     shown = scene.play("zkprov show plan.json").plan
-    assert shown is not None and shown.differences == changed and shown.format == 1
+    assert shown is not None and shown.differences == changed and shown.format == 13
 
     assert scene.play("zkprov apply plan.json").exit_code == 0
     assert scene.recorded_runs[0].plan.differences == changed

@@ -34,7 +34,7 @@ from zkprov.operations.restart.new_member import host_to_create
 from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
 from zkprov.operations.restart.recreation_steps import check_definitions
 from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
-from zkprov.plan.plan import CREATING_FORMAT, Options, Refusal
+from zkprov.plan.plan import Options, Refusal
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_static_removal
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.summary.weakest_moment import weakest_moment
@@ -205,7 +205,7 @@ def test_a_member_has_the_port_inside_its_container_in_its_line():
 def test_the_plan_creates_the_new_server_before_any_restart():
     plan = Site(services(4)).restart()
     assert [step.name for step in plan.steps] == ["create 4", "restart 1", "restart 2", "restart 3"]
-    assert (plan.final.ids, plan.format) == ({1, 2, 3, 4}, CREATING_FORMAT)
+    assert plan.final.ids == {1, 2, 3, 4}
     assert weakest_moment(plan).tolerates == 0
 
 

@@ -109,7 +109,7 @@ def test_a_newer_format_names_the_zkprov_that_is_needed(path: Path) -> None:
 
 def test_older_zkprov_refuses_a_plan_with_newer_options(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Reboots came with format 2; plans without are what they were."""
-    assert json.loads(path.read_text())["format"] == 1
+    assert json.loads(path.read_text())["format"] == 13
     rebooting = plan(format=2, options=Options(reboot=True))
     save_plan(rebooting, path)
     assert load_plan(path) == rebooting

@@ -53,15 +53,22 @@ def with_units_s(text: str) -> float:
 
 
 def duration_text(seconds: float) -> str:
-    """Format seconds as `45 s`, `3 min`, `3 min 05 s` or `2 h 10 min`."""
+    """Format seconds as `0.25 s`, `45 s`, `3 min`, `3 min 05 s` or `2 h 10 min`.
+
+    No whole second is left out, so that a measured time does not look equal to the limit that it exceeds.
+    """
+    if 0 < seconds < 10:
+        return f"{round(seconds, 3):.2g} s"
     whole = round(seconds)
     if whole < 120:
         return f"{whole} s"
-    if whole < 7200:
-        minutes, rest = divmod(whole, 60)
-        return f"{minutes} min {rest:02} s" if rest else f"{minutes} min"
-    hours, minutes = divmod(whole // 60, 60)
-    return f"{hours} h {minutes:02} min" if minutes else f"{hours} h"
+    minutes, rest_s = divmod(whole, 60)
+    if minutes < 120:
+        text = f"{minutes} min"
+    else:
+        hours, rest_min = divmod(minutes, 60)
+        text = f"{hours} h {rest_min:02} min" if rest_min else f"{hours} h"
+    return f"{text} {rest_s:02} s" if rest_s else text
 
 
 def short_duration(value: float) -> str:

@@ -24,3 +24,8 @@ class ChangeDocument(msgspec.Struct, frozen=True):
 def as_json(document: object) -> str:
     """The document as indented JSON."""
     return msgspec.json.format(msgspec.json.encode(document), indent=2).decode()
+
+
+def schema_text(schema: dict[str, object]) -> str:
+    """A JSON Schema as it is published."""
+    return msgspec.json.format(msgspec.json.encode(schema, order="sorted"), indent=2).decode() + "\n"

@@ -9,27 +9,20 @@ import msgspec
 import pytest
 
 from tests.support.surveys import healthy, outage
-from zkprov.cli.runbook.schemas import schemas
+from zkprov.cli.schemas import schema, schemas
 from zkprov.reports.documents import as_json
-from zkprov.reports.schemas import DOCUMENTS, schema
 from zkprov.reports.status.document import StatusDocument, status_document
 
 FOLDER = Path(__file__).parents[3] / "docs" / "schema"
 
 
-@pytest.mark.parametrize("name", sorted(DOCUMENTS))
-def test_schema_in_docs_is_current(name: str) -> None:
-    """Made anew by `python -m zkprov.reports.schemas docs/schema`."""
-    assert (FOLDER / f"{name}.json").read_text() == schema(name)
-
-
 def test_docs_have_no_other_schema_files() -> None:
-    assert {p.stem for p in FOLDER.glob("*.json")} == {*DOCUMENTS, *schemas()}
+    assert {p.stem for p in FOLDER.glob("*.json")} == schemas().keys()
 
 
 @pytest.mark.parametrize("name", sorted(schemas()))
-def test_docs_hold_the_schemas_of_runbooks_as_well(name: str) -> None:
-    """Made anew by `python -m zkprov.cli.runbook.schemas docs/schema`."""
+def test_schema_in_docs_is_current(name: str) -> None:
+    """Made anew by `python -m zkprov.cli.schemas docs/schema`."""
     assert (FOLDER / f"{name}.json").read_text() == schemas()[name]
 
 

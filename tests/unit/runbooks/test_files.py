@@ -13,8 +13,8 @@ import pytest
 from click.testing import CliRunner
 
 from zkprov.cli.runbook.command import runbook as command
-from zkprov.cli.runbook.schemas import schemas
 from zkprov.cli.runbook.verbs import verbs
+from zkprov.cli.schemas import schemas
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.runbooks import schema
 from zkprov.runbooks.document import Runbook, runbook

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from tests.support.pace import in_time
 from tests.support.plans import plan
 from tests.support.runs import RunStory, finished_run
+from zkprov.cli.schemas import schema
 from zkprov.engine.journal.events import Event
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
@@ -23,7 +24,6 @@ from zkprov.reports.run.reader import timestamp_of
 from zkprov.reports.run.text import markdown
 from zkprov.reports.run.time_axis import Axis
 from zkprov.reports.run.timeline import timeline
-from zkprov.reports.schemas import schema
 
 
 def report(told: RunStory, state: State = State.DONE, **changed: Any) -> RunReport:

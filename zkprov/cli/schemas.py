@@ -1,7 +1,7 @@
 """JSON Schemas of every document that zkprov prints, sends or stores.
 
 The descriptions in them are the docstrings of the types.
-`python -m zkprov.reports.schemas DIR` writes the files.
+`python -m zkprov.cli.schemas DIR` writes the files.
 """
 
 from __future__ import annotations
@@ -13,15 +13,17 @@ from typing import Any
 
 import msgspec
 
+from zkprov.cli.runbook.verbs import verbs
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.plan_file import PlanFile
 from zkprov.engine.journal.store import Run
 from zkprov.ensemble.ledger.store import RunDocument
+from zkprov.lab.record import LabList
 from zkprov.reports.backups import BackupDocument
 from zkprov.reports.canary import CanaryDocument
 from zkprov.reports.connect_string import ConnectStringDocument
 from zkprov.reports.discover import DiscoverDocument
-from zkprov.reports.documents import ChangeDocument
+from zkprov.reports.documents import ChangeDocument, schema_text
 from zkprov.reports.fleet_change import FleetChangeDocument
 from zkprov.reports.manifest import ManifestDocument
 from zkprov.reports.ok_to import LeaveDocument
@@ -32,6 +34,9 @@ from zkprov.reports.salvage import DifferencesDocument, SalvageDocument
 from zkprov.reports.status.changes import Notification
 from zkprov.reports.status.document import StatusDocument
 from zkprov.reports.status.fleet import FleetDocument
+from zkprov.runbooks.notification import RunbookNotification
+from zkprov.runbooks.record import RunbookRecord
+from zkprov.runbooks.schema import runbook_schema
 
 DOCUMENTS: dict[str, type[Any]] = {
     "status": StatusDocument,
@@ -54,6 +59,9 @@ DOCUMENTS: dict[str, type[Any]] = {
     "history": list[Run],
     "report": RunReport,
     "watch-notification": Notification,
+    "lab-list": LabList,
+    "runbook-run": RunbookRecord,
+    "runbook-notification": RunbookNotification,
 }
 
 
@@ -88,9 +96,9 @@ def _with_plain_types(part: Any) -> Any:
     return plain
 
 
-def schema(name: str, kind: type[Any] | None = None) -> str:
-    """The schema of one document, as indented JSON. `kind`: its type, if it is not in `DOCUMENTS`."""
-    text = msgspec.json.encode(msgspec.json.schema(kind or DOCUMENTS[name])).decode()
+def schema(name: str) -> str:
+    """The schema of one document, as indented JSON."""
+    text = msgspec.json.encode(msgspec.json.schema(DOCUMENTS[name])).decode()
     for own_name, published in PUBLISHED_NAMES.items():
         text = re.sub(rf"\b{own_name}\b", published, text)
     definitions = _with_plain_types(msgspec.json.decode(text))
@@ -99,14 +107,15 @@ def schema(name: str, kind: type[Any] | None = None) -> str:
     )
 
 
-def schema_text(schema: dict[str, Any]) -> str:
-    return msgspec.json.format(msgspec.json.encode(schema, order="sorted"), indent=2).decode() + "\n"
+def schemas() -> dict[str, str]:
+    """Name → the schema of such documents, as indented JSON."""
+    return {"runbook": schema_text(runbook_schema(verbs())), **{name: schema(name) for name in DOCUMENTS}}
 
 
 def write(folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
-    for name in DOCUMENTS:
-        (folder / f"{name}.json").write_text(schema(name))
+    for name, text in schemas().items():
+        (folder / f"{name}.json").write_text(text)
 
 
 if __name__ == "__main__":

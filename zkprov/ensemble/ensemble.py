@@ -25,7 +25,6 @@ from zkprov.hosts.host import Host
 from zkprov.inventory.sasl_users import kerberos_of, sasl_of
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
-from zkprov.model.inventory.statefulset_source import StatefulSetName, statefulset_of
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.security.tls_mode import ClientFiles
 from zkprov.model.survey.facts import Survey
@@ -36,8 +35,6 @@ from zkprov.system.tasks import THREADS, Tasks
 
 if TYPE_CHECKING:
     from zkprov.connect.kerberos import Kerberos
-
-    pass
 
 
 def inventory_of_addresses(endpoints: Sequence[HostPort]) -> Inventory:
@@ -95,15 +92,9 @@ class Ensemble:
         self.clock: Clock = clock or SYSTEM_CLOCK
         self.ids = ids or SYSTEM_IDS
         self.tasks: Tasks = tasks or THREADS
-        self.machines: Machines
-        self.tunnels: Tunnels
-        self.hosts: EnsembleHosts
-        if machines is None and (statefulset := statefulset_of(inventory.path)):
-            self._use_pods(inventory, statefulset)
-        else:
-            self.machines = machines or RealMachines(inventory)
-            self.tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections)
-            self.hosts = EnsembleHosts(inventory, self.machines, self.play_settings)
+        self.machines: Machines = machines or RealMachines(inventory)
+        self.tunnels: Tunnels = self._new_tunnels(inventory)
+        self.hosts: EnsembleHosts = self._new_hosts(inventory)
 
         self.surveys: Surveys = self._new_surveys()
         self.credentials: OwnCredentials = OwnCredentials(self.hosts, tls, sasl, self.surveys.saw_running)
@@ -111,16 +102,11 @@ class Ensemble:
         self.clients: ChangeClients = ChangeClients(self.servers, self.credentials)
         self.probes = ServerProbes(self.hosts, self.servers, self.tasks, timeout_s)
 
-    def _use_pods(self, inventory: Inventory, statefulset: StatefulSetName) -> None:
-        from zkprov.ensemble.kubernetes.pod_machines import PodMachines
-        from zkprov.ensemble.kubernetes.pod_tunnels import PodTunnels
-        from zkprov.ensemble.kubernetes.pods import pods_of
+    def _new_tunnels(self, inventory: Inventory) -> Tunnels:
+        return Tunnels(inventory.hosts, lambda: self.machines.connections)
 
-        pods = pods_of(statefulset)
-        pods.access.api.allow_at_least(self.timeout_s)
-        self.machines = machines = PodMachines(inventory, pods)
-        self.tunnels = PodTunnels(pods, lambda: self.inventory)
-        self.hosts = EnsembleHosts(inventory, machines, self.play_settings, read_again=machines.present_inventory)
+    def _new_hosts(self, inventory: Inventory) -> EnsembleHosts:
+        return EnsembleHosts(inventory, self.machines, self.play_settings)
 
     def _network_servers(self, loop: Loop | None) -> NetworkServers:
         sessions = Sessions(

@@ -56,7 +56,12 @@ class Surroundings:
     ) -> Ensemble:
         """The ensemble of the inventory. Raises `BadInput` for credentials that cannot be read."""
         from zkprov.ensemble.ensemble import Ensemble
+        from zkprov.model.inventory.statefulset_source import statefulset_of
 
+        if statefulset := statefulset_of(inventory.path):
+            from zkprov.ensemble.kubernetes.pod_ensemble import PodEnsemble
+
+            return PodEnsemble(inventory, statefulset, timeout_s, templates, playbooks)
         return Ensemble(inventory, timeout_s=timeout_s, templates=templates, playbooks=playbooks)
 
     def connected(

@@ -21,7 +21,6 @@ from zkprov.cli import run_command_line
 from zkprov.cli.common.surroundings import Surroundings
 from zkprov.connect.kubernetes.api import KubernetesApi
 from zkprov.engine.journal.events import rfc3339
-from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.kubernetes import pods
 from zkprov.ensemble.kubernetes.pod_machines import PodMachines, PodReader
 from zkprov.model.host.disk_facts import Disk
@@ -387,7 +386,7 @@ def test_the_pods_of_a_second_statefulset_are_members(zk: FakeStatefulSet) -> No
 
 def test_each_survey_has_the_pods_of_its_moment(zk: FakeStatefulSet, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pods, "SHARED_S", -1.0)
-    with Ensemble(inventory(), timeout_s=120) as ensemble:
+    with Surroundings().ensemble(inventory(), timeout_s=120) as ensemble:
         zk.apply(replicas=4)
         zk.start_pod(3, members=4)
         assert ensemble.survey().by_name("zk-3").serving

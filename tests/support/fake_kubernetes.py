@@ -18,8 +18,8 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 import yaml
 
-from zkprov.connect.kubernetes.statefulset import access_to
-from zkprov.ensemble.kubernetes.pods import pods_of
+from zkprov.kubernetes.connect.statefulset import access_to
+from zkprov.kubernetes.ensemble.pods import pods_of
 
 Document = dict[str, Any]
 NAMESPACE = "ns"

@@ -13,17 +13,17 @@ import msgspec
 from tests.kubernetes.manifests import NAME, Chart, Document
 from tests.support.surveys import FakeSurvey, disk_of, found, serving
 from zkprov.checks.health import Health
-from zkprov.containers.pods.pod_template import pod_of
+from zkprov.kubernetes.containers.pod_template import pod_of
+from zkprov.kubernetes.manifest.judge import ManifestVerdict, judge_manifest
+from zkprov.kubernetes.manifest.reader import parse_manifest
+from zkprov.kubernetes.manifest.rollout import LiveObjects, rollout_of
+from zkprov.kubernetes.model.objects import ObjectKind, Reference
+from zkprov.kubernetes.model.pod import REVISION_LABEL, Pod, PodCondition, PodStatus
+from zkprov.kubernetes.model.statefulset import read_statefulset
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, Server, ServerAddress
 from zkprov.model.inventory.statefulset_source import StatefulSetName
-from zkprov.model.kubernetes.objects import ObjectKind, Reference
-from zkprov.model.kubernetes.pod import REVISION_LABEL, Pod, PodCondition, PodStatus
-from zkprov.model.kubernetes.statefulset import read_statefulset
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.operations.manifest.judge import ManifestVerdict, judge_manifest
-from zkprov.operations.manifest.reader import parse_manifest
-from zkprov.operations.manifest.rollout import LiveObjects, rollout_of
 
 NAMESPACE = "kafka"
 TARGET = StatefulSetName(NAMESPACE, NAME)

@@ -18,6 +18,7 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.plan_file import PlanFile
 from zkprov.engine.journal.store import Run
 from zkprov.ensemble.ledger.store import RunDocument
+from zkprov.kubernetes.manifest.report import ManifestDocument
 from zkprov.lab.record import LabList
 from zkprov.reports.backups import BackupDocument
 from zkprov.reports.canary import CanaryDocument
@@ -25,7 +26,6 @@ from zkprov.reports.connect_string import ConnectStringDocument
 from zkprov.reports.discover import DiscoverDocument
 from zkprov.reports.documents import ChangeDocument, schema_text
 from zkprov.reports.fleet_change import FleetChangeDocument
-from zkprov.reports.manifest import ManifestDocument
 from zkprov.reports.ok_to import LeaveDocument
 from zkprov.reports.plan.configure import DriftDocument
 from zkprov.reports.proof import ProofDocument

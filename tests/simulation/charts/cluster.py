@@ -15,10 +15,10 @@ from tests.simulation.world.machine import Machine
 from tests.simulation.world.statefulset import CREATION_S, GRACE_S
 from tests.simulation.world.world import World
 from tests.support.statefulsets import NAMESPACE, TARGET, pod_address
-from zkprov.connect.kubernetes.api import Eviction, EvictionOutcome
-from zkprov.connect.kubernetes.resources import Object, Resource
+from zkprov.kubernetes.connect.api import Eviction, EvictionOutcome
+from zkprov.kubernetes.connect.resources import Object, Resource
+from zkprov.kubernetes.model.pod import POD_NAME_LABEL, REVISION_LABEL
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.kubernetes.pod import POD_NAME_LABEL, REVISION_LABEL
 
 
 @dataclass

@@ -19,21 +19,21 @@ from tests.simulation.world.build import RUNNING_S
 from tests.simulation.world.world import World
 from tests.support.statefulsets import TARGET
 from zkprov.checks.health import check_health
-from zkprov.connect.kubernetes.errors import ApiError, Failure
-from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
-from zkprov.ensemble.kubernetes.cluster_state import ClusterState
-from zkprov.ensemble.kubernetes.pods import Pods
-from zkprov.ensemble.kubernetes.start_evidence import LastReading
-from zkprov.hosts.pod.host import PodHost
+from zkprov.kubernetes.connect.errors import ApiError, Failure
+from zkprov.kubernetes.connect.statefulset import StatefulSetAccess
+from zkprov.kubernetes.ensemble.cluster_state import ClusterState
+from zkprov.kubernetes.ensemble.pods import Pods
+from zkprov.kubernetes.ensemble.start_evidence import LastReading
+from zkprov.kubernetes.host.host import PodHost
+from zkprov.kubernetes.manifest.judge import ManifestVerdict, judge_manifest
+from zkprov.kubernetes.manifest.reader import parse_manifest
+from zkprov.kubernetes.manifest.request import read_cluster
+from zkprov.kubernetes.manifest.rollout import rollout_of
+from zkprov.kubernetes.observe.reading import PodReading
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
-from zkprov.observe.host.pod.reading import PodReading
-from zkprov.operations.manifest.judge import ManifestVerdict, judge_manifest
-from zkprov.operations.manifest.reader import parse_manifest
-from zkprov.operations.manifest.request import read_cluster
-from zkprov.operations.manifest.rollout import rollout_of
 
 QUICK = "--samples 1 --soak 2s"
 
@@ -50,7 +50,7 @@ class InstalledChart(Cluster):
 
     def zkprov(self, line: str) -> CommandOutcome:
         pods = _Pods(self)
-        with patch("zkprov.ensemble.kubernetes.pods.pods_of", lambda _: pods):
+        with patch("zkprov.kubernetes.ensemble.pods.pods_of", lambda _: pods):
             return _Command(pods, self._journal, f"{line} {TARGET.options}").run()
 
     def check(self, values: Values) -> ManifestVerdict:

@@ -10,10 +10,10 @@ from tests.simulation.edges.disk import read_disk
 from tests.simulation.edges.withheld import program_error
 from tests.simulation.support.process import Process
 from tests.simulation.world.statefulset import StatefulSet
-from zkprov.connect.kubernetes.api import Eviction, EvictionOutcome
-from zkprov.connect.kubernetes.errors import ApiError, Failure
-from zkprov.connect.kubernetes.resources import Object, Resource
-from zkprov.hosts.pod.host import PodHost
+from zkprov.kubernetes.connect.api import Eviction, EvictionOutcome
+from zkprov.kubernetes.connect.errors import ApiError, Failure
+from zkprov.kubernetes.connect.resources import Object, Resource
+from zkprov.kubernetes.host.host import PodHost
 from zkprov.model.host.disk_facts import ConfigOnDisk, Disk, Recreation
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.statefulset_source import StatefulSetName

@@ -12,8 +12,8 @@ from tests.simulation.charts.installed import QUICK, InstalledChart
 from tests.simulation.charts.values import INVALID_HEAP, TOO_MUCH_MEMORY, Values
 from tests.simulation.edges.session import Session
 from tests.simulation.support.outcome import CommandOutcome
-from tests.unit.operations.manifest.checks.test_judge import DEGRADED, SAFE, UNKNOWN, UNSAFE, expect, text_of
-from zkprov.connect.kubernetes.resources import Resource
+from tests.unit.kubernetes.manifest.checks.test_judge import DEGRADED, SAFE, UNKNOWN, UNSAFE, expect, text_of
+from zkprov.kubernetes.connect.resources import Resource
 
 pytestmark = pytest.mark.slow
 

@@ -11,7 +11,7 @@ from tests.simulation.charts.installed import QUICK, InstalledChart
 from tests.simulation.charts.values import Values
 from tests.simulation.hosts.test_manifests import carry_out, said
 from tests.simulation.support.outcome import CommandOutcome
-from tests.unit.operations.manifest.checks.test_judge import SAFE, UNSAFE, expect
+from tests.unit.kubernetes.manifest.checks.test_judge import SAFE, UNSAFE, expect
 
 COMPRESSING = "-Dzookeeper.snapshot.compression.method=gz"
 BUNDLE = Values(release="3.9.5", image="bundle:3.0.7")

@@ -27,10 +27,10 @@ from tests.simulation.world import faults
 from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.world import World
 from tests.support.clients import look, state
-from zkprov.connect.kubernetes.errors import ApiError, Failure
 from zkprov.engine.journal.plan_file import save_plan
 from zkprov.engine.run.early_install import EarlyInstall
 from zkprov.hosts.parts.data import ServerData
+from zkprov.kubernetes.connect.errors import ApiError, Failure
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk

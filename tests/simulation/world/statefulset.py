@@ -9,7 +9,7 @@ from typing import Any
 from tests.simulation.world.build import add_spare, install, inventory_host
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
-from zkprov.connect.kubernetes.resources import Object
+from zkprov.kubernetes.connect.resources import Object
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 

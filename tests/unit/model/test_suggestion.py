@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zkprov.engine.preconditions.left_fences import remedy_of_unknown_run
-from zkprov.model.inventory.statefulset_commands import needs_inventory, possible_with_statefulset
+from zkprov.kubernetes.commands import needs_inventory, possible_with_statefulset
 from zkprov.model.suggestion import (
     ABORT,
     RESUME,

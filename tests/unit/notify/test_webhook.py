@@ -244,7 +244,7 @@ def test_no_other_module_contacts_a_receiver():
     """New code must use `Sender`, so that it has its retries and its care for secrets."""
     allowed = {
         "requests": ("notify/", "lab/"),
-        "urllib3": ("notify/", "connect/kubernetes/wire.py"),  # the client of Kubernetes raises its errors
+        "urllib3": ("notify/", "kubernetes/connect/wire.py"),  # the client of Kubernetes raises its errors
         "urllib.request": ("lab/", "remote/"),
         "apprise": ("notify/service.py",),
         "smtplib": ("notify/failure.py",),

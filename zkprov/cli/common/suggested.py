@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 import click
 
 from zkprov.cli.common.arguments import arguments_from, command_path
+from zkprov.kubernetes.commands import possible_with_statefulset
 from zkprov.model.inventory.sources import ensemble_options, inventory_options, joined_sources, sources_of
-from zkprov.model.inventory.statefulset_commands import possible_with_statefulset
 from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestion, suggestion_lines
 from zkprov.model.text.shell import option_words
 

@@ -59,7 +59,7 @@ class Surroundings:
         from zkprov.model.inventory.statefulset_source import statefulset_of
 
         if statefulset := statefulset_of(inventory.path):
-            from zkprov.ensemble.kubernetes.pod_ensemble import PodEnsemble
+            from zkprov.kubernetes.ensemble.pod_ensemble import PodEnsemble
 
             return PodEnsemble(inventory, statefulset, timeout_s, templates, playbooks)
         return Ensemble(inventory, timeout_s=timeout_s, templates=templates, playbooks=playbooks)

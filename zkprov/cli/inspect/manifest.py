@@ -13,14 +13,14 @@ from zkprov.cli.common.suggested import completed_lines
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.options.target import TargetOptions
-from zkprov.ensemble.kubernetes.pods import pods_of
 from zkprov.ensemble.surveys.watch import Watcher
-from zkprov.operations.manifest.judge import judge_manifest
-from zkprov.operations.manifest.reader import read_manifest
-from zkprov.operations.manifest.request import read_cluster
-from zkprov.operations.manifest.rollout import rollout_of
+from zkprov.kubernetes.ensemble.pods import pods_of
+from zkprov.kubernetes.manifest.judge import judge_manifest
+from zkprov.kubernetes.manifest.reader import read_manifest
+from zkprov.kubernetes.manifest.report import ManifestDocument, manifest_document, manifest_lines
+from zkprov.kubernetes.manifest.request import read_cluster
+from zkprov.kubernetes.manifest.rollout import rollout_of
 from zkprov.reports.ci.account import CaseFailure
-from zkprov.reports.manifest import ManifestDocument, manifest_document, manifest_lines
 from zkprov.terminal.line import working
 
 

@@ -17,9 +17,9 @@ def with_kubernetes_advice(document: StatusDocument, health: Health, here: RunsH
     name = selected_statefulset()
     if name is None:
         return document
-    from zkprov.ensemble.kubernetes.pods import pods_of
-    from zkprov.model.kubernetes.pod_state import PodObstacle
-    from zkprov.reports.status.statefulset_advice import Workload, for_statefulset
+    from zkprov.kubernetes.ensemble.pods import pods_of
+    from zkprov.kubernetes.model.pod_state import PodObstacle
+    from zkprov.kubernetes.status_advice import Workload, for_statefulset
 
     pods = pods_of(name)
     state = pods.last_state

@@ -27,7 +27,7 @@ from zkprov.model.suggestion import Suggestion, Verb, manual_step
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
-    from zkprov.inventory.statefulset import PodLogin
+    from zkprov.kubernetes.inventory import PodLogin
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.model.inventory.statefulset_source import StatefulSetName
 
@@ -78,7 +78,7 @@ def _read_selected(selection: InventoryOptions, *, check_passwords: bool) -> Inv
 
 def _read_statefulset(name: StatefulSetName, selection: InventoryOptions) -> Inventory:
     """It overrides the environment, the configuration file and a running lab."""
-    from zkprov.ensemble.kubernetes.pods import pods_of
+    from zkprov.kubernetes.ensemble.pods import pods_of
     from zkprov.terminal.line import working
 
     before_command = root_options()
@@ -95,7 +95,7 @@ def _login_for_pods() -> PodLogin:
     """The credentials in the options for TLS and SASL. Raises `BadInput` and `UsageError`."""
     from zkprov.connect.tls import context_of
     from zkprov.inventory.sasl_users import kerberos_of_option, sasl_of_options
-    from zkprov.inventory.statefulset import PodLogin
+    from zkprov.kubernetes.inventory import PodLogin
 
     options = ConnectOptions(*map(typed_values().get, ConnectOptions._fields))
     login = PodLogin(*options.login())

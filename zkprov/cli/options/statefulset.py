@@ -9,8 +9,8 @@ import click
 
 from zkprov.cli.common.arguments import command_path
 from zkprov.cli.common.suggested import remember
+from zkprov.kubernetes.commands import COMMANDS, instead_of
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.statefulset_commands import COMMANDS, instead_of
 
 if TYPE_CHECKING:
     from zkprov.model.inventory.statefulset_source import StatefulSetName

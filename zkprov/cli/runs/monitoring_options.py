@@ -138,7 +138,7 @@ def origin_of(inventory: Inventory) -> Origin:
     from zkprov.notify.origin import cluster_origin, this_machine
 
     if statefulset := statefulset_of(inventory.path):
-        from zkprov.ensemble.kubernetes.pods import pods_of
+        from zkprov.kubernetes.ensemble.pods import pods_of
 
         login = pods_of(statefulset).access.api.wire.login
         return cluster_origin(login.configuration.host, login.configuration.ssl_ca_cert, login.context)

@@ -16,7 +16,7 @@ from tests.support.fake_statefulset import FakeStatefulSet, statefulset
 from tests.support.peers import Stubs, stubs  # noqa: F401
 from zkprov.cli import run_command_line
 from zkprov.cli.common.surroundings import Surroundings
-from zkprov.reports.manifest import ManifestDocument
+from zkprov.kubernetes.manifest.report import ManifestDocument
 
 pytestmark = pytest.mark.programs
 

@@ -171,7 +171,7 @@ def test_no_other_module_lists_secret_words() -> None:
     allowed = {
         PACKAGE / "remote/secrets/disclosure.py",
         PACKAGE / "runbooks/schedule.py",  # only narrows its own list of variables to keep
-        PACKAGE / "containers/pods/same_spec.py",  # lists kinds of volumes
+        PACKAGE / "kubernetes/containers/same_spec.py",  # lists kinds of volumes
     }
     modules = {*PACKAGE.rglob("*.py"), *(resource_folder("playbooks") / "library").glob("*.py")}
     assert not [str(path) for path in modules - allowed if _lists_secret_words(path)]

@@ -30,13 +30,13 @@ from zkprov.reports.ok_to import LeaveDocument
 from zkprov.reports.plan.configure import DriftDocument
 from zkprov.reports.proof import ProofDocument
 from zkprov.reports.run.document import RunReport
-from zkprov.reports.salvage import DifferencesDocument, SalvageDocument
 from zkprov.reports.status.changes import Notification
 from zkprov.reports.status.document import StatusDocument
 from zkprov.reports.status.fleet import FleetDocument
 from zkprov.runbooks.notification import RunbookNotification
 from zkprov.runbooks.record import RunbookRecord
 from zkprov.runbooks.schema import runbook_schema
+from zkprov.salvage.report import DifferencesDocument, SalvageDocument
 
 DOCUMENTS: dict[str, type[Any]] = {
     "status": StatusDocument,

@@ -11,15 +11,15 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 import msgspec
 
 from zkprov.model.cluster.members import Members
-from zkprov.model.repair.dead_letter import CutOff, DeadLetter, KeptZnode, Kind, Why
 from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import DataFiles, StartingTree, logs_continue_snapshot
 from zkprov.observe.host.server_logs import CutByLeader
-from zkprov.operations.salvage.deletions import KeptDeletions
-from zkprov.operations.salvage.divergence import Ephemerals, ZnodeBefore, epoch_of, took_effect, why_not_kept
-from zkprov.operations.salvage.rejoining import own_histories
-from zkprov.operations.salvage.switched_history import (
+from zkprov.salvage.dead_letter import CutOff, DeadLetter, KeptZnode, Kind, Why
+from zkprov.salvage.deletions import KeptDeletions
+from zkprov.salvage.divergence import Ephemerals, ZnodeBefore, epoch_of, took_effect, why_not_kept
+from zkprov.salvage.rejoining import own_histories
+from zkprov.salvage.switched_history import (
     Flaws,
     FoundTransaction,
     Histories,

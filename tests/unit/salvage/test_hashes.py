@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.operations.salvage.test_dead_letter_file import made
-from tests.unit.operations.salvage.test_replay import STORY, FakeClient, Power, apply
+from tests.unit.salvage.test_dead_letter_file import made
+from tests.unit.salvage.test_replay import STORY, FakeClient, Power, apply
 
 pytestmark = [pytest.mark.slow, pytest.mark.programs]
 
-ROOT = Path(__file__).parents[4]
+ROOT = Path(__file__).parents[3]
 # there, the name leads to OpenSSL's function, which takes no digest_size
 IN_FIPS_MODE = "import hashlib; hashlib.blake2b = lambda data=b'', usedforsecurity=True: None"
 
@@ -52,7 +52,7 @@ def test_an_old_file_is_replayed_like_a_new_one(tmp_path: Path, make) -> None:
 def test_fips_mode_prevents_only_the_use_of_an_old_file(tmp_path: Path) -> None:
     program = f"""{IN_FIPS_MODE}
 from pathlib import Path
-from tests.unit.operations.salvage.test_replay import STORY, FakeClient, apply, made
+from tests.unit.salvage.test_replay import STORY, FakeClient, apply, made
 print(len(apply(FakeClient(), made(Path("{tmp_path}/new"), STORY))))
 apply(FakeClient(), Path("{old_file(tmp_path / "old")}"))
 """

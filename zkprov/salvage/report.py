@@ -10,10 +10,10 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.repair.dead_letter import DeadLetter, Fate, Origin, ReplayOutcome, Why
 from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.reports.text import console, labelled, lines, paragraph, print_lines, table_of_names
 from zkprov.reports.words import counted
+from zkprov.salvage.dead_letter import DeadLetter, Fate, Origin, ReplayOutcome, Why
 from zkprov.storage.acls import acl_of
 from zkprov.storage.data_tree import Znode
 from zkprov.storage.transactions import CONTAINER, is_ttl, ttl_ms

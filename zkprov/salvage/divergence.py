@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.model.repair.dead_letter import Kind, Why
+from zkprov.salvage.dead_letter import Kind, Why
 from zkprov.storage.damage import DamagedData
 from zkprov.storage.data_tree import CONFIG, Tree, Znode
 from zkprov.storage.transactions import DIGEST, RECONFIG, Change, Transaction, head_of, transaction

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from zkprov.model.repair.dead_letter import DeadLetter, Fate, Kind, ReplayOutcome
+from zkprov.salvage.dead_letter import DeadLetter, Fate, Kind, ReplayOutcome
 from zkprov.storage.data_tree import sum_of
 
 SumOf = Callable[[bytes | None], bytes]

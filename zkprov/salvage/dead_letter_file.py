@@ -15,8 +15,8 @@ import msgspec
 
 from zkprov.engine.journal import database
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
-from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, ReplayOutcome, Why
 from zkprov.model.suggestion import Suggestion, Verb
+from zkprov.salvage.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, ReplayOutcome, Why
 from zkprov.storage.data_tree import sum_of
 from zkprov.system.file_locks import try_lock
 

@@ -21,11 +21,11 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.model.errors import BadInput
-from zkprov.model.repair.dead_letter import CutOff
 from zkprov.model.suggestion import Verb, manual_step
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import Cover, CoverRecorder, DataFiles, Flawed
-from zkprov.operations.salvage.divergence import (
+from zkprov.salvage.dead_letter import CutOff
+from zkprov.salvage.divergence import (
     Body,
     Divergence,
     best_of,

@@ -10,14 +10,14 @@ from collections.abc import Iterator, Sequence
 
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import Cover, DataFiles
-from zkprov.operations.salvage.divergence import (
+from zkprov.salvage.divergence import (
     Body,
     lacks_creation,
     nearest_ancestor,
     same_transaction,
     separate_parts,
 )
-from zkprov.operations.salvage.switched_history import AFTER_ALL_ZXIDS, cover_of, ignore_flaw, received_snapshots
+from zkprov.salvage.switched_history import AFTER_ALL_ZXIDS, cover_of, ignore_flaw, received_snapshots
 from zkprov.storage.data_tree import Tree, Znode
 from zkprov.storage.tree_diff import is_own_path
 

@@ -17,9 +17,8 @@ from zkprov.ensemble import acls
 from zkprov.ensemble.lock import lost_connection_errors
 from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
-from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, ReplayOutcome
 from zkprov.model.suggestion import STATUS, Verb
-from zkprov.operations.salvage.conflicts import (
+from zkprov.salvage.conflicts import (
     CREATING,
     LiveZnode,
     PathHistory,
@@ -28,7 +27,8 @@ from zkprov.operations.salvage.conflicts import (
     conflict,
     decide,
 )
-from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
+from zkprov.salvage.dead_letter import SETTLED, DeadLetter, Fate, Kind, ReplayOutcome
+from zkprov.salvage.dead_letter_file import DeadLetterFile
 from zkprov.storage.acls import acl_of, vector_of
 from zkprov.system.clock import Clock
 from zkprov.system.waiting import Deadline, attempts

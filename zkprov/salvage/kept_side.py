@@ -23,8 +23,8 @@ from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.observe.host.data_dir import LOG, DataFiles, find
 from zkprov.observe.live_tree import read_tree
-from zkprov.operations.salvage.extract import KeptSide, kept_of
-from zkprov.operations.salvage.salvage import HostDisk, fetch_disks
+from zkprov.salvage.extract import KeptSide, kept_of
+from zkprov.salvage.salvage import HostDisk, fetch_disks
 
 
 def kept_folder(folder: Path, *, logs: bool) -> KeptSide:

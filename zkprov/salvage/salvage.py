@@ -26,13 +26,13 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.acts.backup import DiskFile
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, InterruptedRun
-from zkprov.model.repair.dead_letter import SETTLED, Fate, Origin
 from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.data_dir import DataFiles, find
 from zkprov.observe.host.server_logs import cut_by_leaders
-from zkprov.operations.salvage.dead_letter_file import DeadLetterFile, write
-from zkprov.operations.salvage.extract import Extraction, KeptSide
-from zkprov.operations.salvage.replay import ReplayedLetter, Replayer, safe_to_write
+from zkprov.salvage.dead_letter import SETTLED, Fate, Origin
+from zkprov.salvage.dead_letter_file import DeadLetterFile, write
+from zkprov.salvage.extract import Extraction, KeptSide
+from zkprov.salvage.replay import ReplayedLetter, Replayer, safe_to_write
 
 MOST_SHOWN = 1000
 """Writes that the result of `apply` lists. The file has all of them."""

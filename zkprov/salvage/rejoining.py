@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from zkprov.observe.host.data_dir import DataFiles
-from zkprov.operations.salvage.divergence import Divergence
-from zkprov.operations.salvage.switched_history import (
+from zkprov.salvage.divergence import Divergence
+from zkprov.salvage.switched_history import (
     LosingDisk,
     SwitchedHistory,
     cover_of,

@@ -1,1 +1,0 @@
-"""Finds and replays acknowledged writes that only the losing side of a split has."""

@@ -185,7 +185,7 @@ ADMINS: dict[str, tuple[bytes, FactOutcome]] = {
     "4 GB announced": (HTTP + b"Content-Length: 4294967296\r\n\r\n{}", FactOutcome.TOO_LARGE),
     "ends within headers": (HTTP + b"Content-Le", FactOutcome.TRUNCATED),
     "ends within status": (b"HTTP/1.1 20", FactOutcome.TRUNCATED),
-    "endless header": (HTTP + b"X: " + b"y" * 200_000, FactOutcome.JUNK),
+    "endless header": (HTTP + b"X: " + b"y" * 200_000, FactOutcome.TOO_LARGE),
     "many headers": (HTTP + b"X: y\r\n" * 200_000, FactOutcome.TOO_LARGE),
     "200 headers": (HTTP + b"X: y\r\n" * 200 + b"\r\n{}", FactOutcome.JUNK),
     "a redirect": (b"HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\n\r\n", FactOutcome.JUNK),

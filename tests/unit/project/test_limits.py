@@ -24,7 +24,6 @@ NOT_FILES = re.compile(r"lab|self|files|.+\.layout|[A-Z_]\w+\(.*\)")
 ALLOWED = {
     ("zkprov/engine/journal/database.py", "sqlite3.connect"): "the one place that opens databases",
     ("zkprov/resources.py", "read_text"): "files that come with zkprov",
-    ("zkprov/observe/http_response.py", "readline"): "asyncio limits a line to 64 KiB",
     ("zkprov/hosts/local/processes.py", "readall"): "the kernel limits a command line",
     ("zkprov/inventory/render_values/action_plugins/zkprov_values.py", "read_text"): "zkprov has just written it",
     ("zkprov/inventory/render_values/known_connections.py", "json.load"): "zkprov itself sends it",

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import os
 import threading
 import time
 from collections.abc import Callable
@@ -21,6 +20,7 @@ from zkprov.debug_log import Exchange, Shown
 from zkprov.model.disclosure import public_url
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.limits import CHECKSUM_FILE, DOWNLOAD, TooLarge
+from zkprov.system.whole_files import replacing
 
 if TYPE_CHECKING:
     from jgo.maven import Artifact
@@ -36,6 +36,10 @@ class NoSuchFile(Exception):
 
 class _NotInRepository(Exception):
     """One repository has no such file. Another one may."""
+
+
+class _Damaged(NotHealthyError):
+    """A download does not have the published checksum."""
 
 
 class CheckedResolver(PythonResolver):
@@ -54,55 +58,42 @@ class CheckedResolver(PythonResolver):
         for repository in artifact.context.remote_repos.values():
             url = f"{repository}/{artifact.component.path_prefix.as_posix()}/{artifact.filename}"
             with contextlib.suppress(_NotInRepository):
-                return self._fetch_intact(url, artifact)
+                return self._fetch_patiently(url, artifact)
         raise NoSuchFile(f"there is no {artifact.filename}")
 
-    def _fetch_intact(self, url: str, artifact: Artifact) -> Path:
-        for _ in range(2):
-            if path := self._fetch_patiently(url, artifact):
-                return path
-        problem = f"{artifact.filename} was damaged in two downloads: its SHA-1 is wrong"
-        raise NotHealthyError(problem, remedy="run the command again; if that does not help, check your proxy")
-
-    def _fetch_patiently(self, url: str, artifact: Artifact) -> Path | None:
+    def _fetch_patiently(self, url: str, artifact: Artifact) -> Path:
+        # `urllib3.Retry` repeats neither a body that was cut off nor one with a wrong checksum
         for pause_s in PAUSES_S:
             try:
                 return self._fetch(url, artifact)
-            except requests.RequestException as error:
+            except (requests.RequestException, _Damaged) as error:
                 if not _may_pass(error):
                     raise
             time.sleep(pause_s)
         return self._fetch(url, artifact)
 
-    def _fetch(self, url: str, artifact: Artifact) -> Path | None:
-        """The downloaded file; None if it was damaged."""
-        timeout = artifact.context.timeout
-        session = self._session()
+    def _fetch(self, url: str, artifact: Artifact) -> Path:
         published = self._published_sha1(url, artifact)
         target = artifact.cached_path
         assert target is not None  # noqa: S101 — the context has a repo_cache
         target.parent.mkdir(parents=True, exist_ok=True)
-        unfinished = target.with_name(f".{target.name}.{os.getpid()}.{threading.get_ident()}")
         digest = hashlib.sha1(usedforsecurity=False)
-        try:
-            with (
-                Exchange(public_url(url), f"download {artifact.filename}", Shown.TWICE) as logged,
-                session.get(url, stream=True, timeout=timeout) as response,
-                unfinished.open("wb") as file,
-            ):
-                _check_status(response, logged)
-                for chunk in response.iter_content(chunk_size=_CHUNK_BYTES):
-                    file.write(chunk)
-                    if file.tell() > DOWNLOAD.most:
-                        raise TooLarge(DOWNLOAD, artifact.filename)
-                    digest.update(chunk)
-                    self._advance(artifact.filename, len(chunk))
+        with (
+            Exchange(public_url(url), f"download {artifact.filename}", Shown.TWICE) as logged,
+            self._session().get(url, stream=True, timeout=artifact.context.timeout) as response,
+            replacing(target) as file,
+        ):
+            _check_status(response, logged)
+            for chunk in response.iter_content(chunk_size=_CHUNK_BYTES):
+                file.write(chunk)
+                if file.tell() > DOWNLOAD.most:
+                    raise TooLarge(DOWNLOAD, artifact.filename)
+                digest.update(chunk)
+                self._advance(artifact.filename, len(chunk))
             if digest.hexdigest() != published:
-                return None
-            unfinished.replace(target)
-            return target
-        finally:
-            unfinished.unlink(missing_ok=True)
+                problem = f"{artifact.filename} was damaged in the download: its SHA-1 is wrong"
+                raise _Damaged(problem, remedy="run the command again; if that does not help, check your proxy")
+        return target
 
     def _published_sha1(self, url: str, artifact: Artifact) -> str:
         """The first word of the checksum file."""
@@ -127,8 +118,10 @@ class CheckedResolver(PythonResolver):
         return session
 
 
-def _may_pass(error: requests.RequestException) -> bool:
-    """Whether the server is busy, or has cut its answer. A machine without a network must learn that at once."""
+def _may_pass(error: requests.RequestException | _Damaged) -> bool:
+    """Whether the server is busy, or its answer was cut or damaged. A machine without a network must learn that at once."""
+    if isinstance(error, _Damaged):
+        return True
     if error.response is not None:
         return error.response.status_code in (408, 429, 500, 502, 503, 504)
     return isinstance(error, requests.exceptions.ChunkedEncodingError)

@@ -110,7 +110,7 @@ bench: $(STAMP) ## Run all benchmarks
 # Run this after a change of dependencies. Locked versions are kept where possible.
 lock: $(STAMP) ## Renew the lock files
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
-	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kubernetes --extra kafka --extra report --group dev pyproject.toml -o requirements/main.lock
+	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kubernetes --group dev pyproject.toml -o requirements/main.lock
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
 	  --no-emit-index-url --no-emit-find-links --group mutants -c requirements/main.lock -o requirements/mutants.lock
 	@grep -o 'gssapi>=[0-9.]*' pyproject.toml | $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes \

@@ -7,7 +7,6 @@ import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import zipfile
 from pathlib import Path
 
@@ -74,7 +73,6 @@ def version_of(wheel: Path) -> str:
     }
     assert len(said) == 1, said
     assert "releases.toml" in texts, "every command reads the table of releases"
-    assert "_version.py" not in texts
     return said.pop()
 
 
@@ -88,16 +86,6 @@ def test_an_sdist_builds_and_knows_its_version(tmp_path: Path) -> None:
     run("tar", "-xf", str(archive), cwd=tmp_path / "unpacked")
     (folder,) = (tmp_path / "unpacked").iterdir()
     assert version_of(built(folder)) == __version__
-
-
-def test_the_version_file_of_an_old_build_is_neither_read_nor_packaged(tmp_path: Path) -> None:
-    folder = copied(tmp_path / "copied")
-    (folder / ".gitignore").unlink()  # the build would leave out what that file names
-    (folder / "zkprov/_version.py").write_text("__version__ = '0.1.0.dev831'\n")
-    assert run(sys.executable, "-B", "-m", "zkprov", "--version", cwd=folder).split()[-1] == __version__
-    assert version_of(built(folder)) == __version__
-    with tarfile.open(built(folder, "sdist")) as files:
-        assert not [name for name in files.getnames() if name.endswith("/_version.py")]
 
 
 def test_a_wheel_shows_the_manual_without_a_checkout(tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ from zkprov.checks.start.own_files import CORRECT_FILES
 from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.ending import aborted, fences_left
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
@@ -31,8 +32,7 @@ class Abort(NamedTuple):
     """The step at which the run has ended."""
     live: Members
     """The configuration afterwards."""
-    undone: str | None
-    """What was undone, in words; None if the step could not be undone."""
+    undone: Undone | Remains
     unreached: Sequence[str]
     """The hosts that could not be reached, and so may still have the run's fence."""
 
@@ -67,7 +67,7 @@ def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> RunOutc
     commands += state.more
     return aborted(run.plan)._replace(
         exit_code=ExitCode.NOT_HEALTHY if state.needs else ExitCode.DONE,
-        undone=abort.undone or "",
+        undone=abort.undone.text,
         stands=now,
         next=tuple(commands),
     )

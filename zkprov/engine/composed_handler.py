@@ -9,6 +9,7 @@ from zkprov.engine.abort import Abort
 from zkprov.engine.handler import Handler, StepHandler, Summary, UndoCause
 from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestions
@@ -40,10 +41,10 @@ class ComposedHandler(Handler):
         commands = [command for summary in summaries for command in summary.next]
         return Summary("; ".join(texts), tuple(commands))
 
-    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
         return self.part_for(run.plan, step).undo(run, step, cause)
 
-    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
         return self.part_for(run.plan, step).restart_stopped_server(run, step)
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
@@ -55,7 +56,7 @@ class ComposedHandler(Handler):
     def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
         return self.part_for(run.plan, step).commands_skipping_failed_member(run, step)
 
-    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: Undone | Remains) -> Members:
         return self.part_for(run.plan, step).record_abort(run, step, undone)
 
     def aborted(self, run: ActiveRun, abort: Abort) -> RunOutcome:

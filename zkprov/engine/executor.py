@@ -47,6 +47,7 @@ from zkprov.engine.run.suggestions import (
     suggestions_for,
     suggestions_then,
 )
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.engine.step_helpers.dependents import DependentChecks
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
@@ -92,8 +93,7 @@ class _Failure(NamedTuple):
     step: Step
     error: RunError
     outcome: RunOutcome
-    undone: str | None = None
-    """What `Handler.undo` has returned; None while the effect of the step remains."""
+    undone: Undone | Remains = Remains()
     present_advice: Suggestions = ()
     """Replaces the suggestions of the error if the undo has made them obsolete."""
 
@@ -271,8 +271,8 @@ class Executor(ActiveRun):
         remedy = suggestions_then(error, ABORT, Verb.RESUME.suggest(purpose="continues it instead"))
         return self._interrupted(InterruptedRun(f"not aborted: {error}", remedy=remedy))
 
-    def undo(self, step: Step, cause: UndoCause = UndoCause.FAILURE) -> str | None:
-        """Undoes `step`. For the result, see `Handler.undo`.
+    def undo(self, step: Step, cause: UndoCause = UndoCause.FAILURE) -> Undone | Remains:
+        """Undoes `step`, and raises like `Handler.undo`.
 
         If `step` is the wait after a restart in an upgrade or downgrade, that restart is undone instead.
         """
@@ -298,7 +298,7 @@ class Executor(ActiveRun):
             self.leader_watch.cancel()
         if isinstance(error, NotRecorded) and not self._is_at_beginning:  # before `InterruptedRun`, its base class
             # the run cannot continue without its journal, but it must not leave a server stopped
-            return self._interrupted(error, undone=self.handler.restart_stopped_server(self, self.current_step))
+            return self._interrupted(error, undone=self.handler.restart_stopped_server(self, self.current_step).text)
         if isinstance(error, InterruptedRun):
             return self._interrupted(error)
         if isinstance(error, StaleError):
@@ -363,7 +363,7 @@ class Executor(ActiveRun):
             return self._stop_after_failed_undo(failure, error)
 
         failure = failure._replace(present_advice=self._advice_after_undo(failure.error))
-        if failure.undone is None or has_restarted_others(self.plan, step):
+        if isinstance(failure.undone, Remains) or has_restarted_others(self.plan, step):
             return self._stop_halfway(failure)
         return End(
             State.UNDONE, lambda _: self._undone(failure), instead=partial(self._stop_after_failed_undo, failure)
@@ -383,7 +383,7 @@ class Executor(ActiveRun):
                 return health.gate(Gate.MEMBERS_ANSWER).next or (STATUS,)
         return ()
 
-    def _undo_failed_step(self, step: Step) -> str | None:
+    def _undo_failed_step(self, step: Step) -> Undone | Remains:
         try:
             undone = self.undo(step)
             self.leader_watch.end()
@@ -409,7 +409,7 @@ class Executor(ActiveRun):
     def _stop_beside_lost_member(self, failure: _Failure) -> RunStop:
         """Keeps the work of earlier attempts, because that member may only be rebooting."""
         failure = failure._replace(undone=self.handler.restart_stopped_server(self, failure.step))
-        if failure.undone:
+        if isinstance(failure.undone, Undone):
             state = ""
         elif failure.step.kind is StepKind.RESTART:
             state = self.handler.state_after_failure(self, failure.step)
@@ -420,7 +420,7 @@ class Executor(ActiveRun):
     def _stop_halfway(self, failure: _Failure) -> RunStop:
         """Stops a run whose effects remain: those of the failed step, or of earlier restarts."""
         suggestions = self._suggestions_halfway(failure)
-        if failure.undone is not None:
+        if isinstance(failure.undone, Undone):
             self.forget_server_state()  # otherwise `state_after_failure` would describe the server as it was before the undo
         state = self.handler.state_after_failure(self, failure.step)
         return RunStop(self._describe(failure, state, suggestions), owning_step(self.plan, failure.step))
@@ -437,7 +437,8 @@ class Executor(ActiveRun):
         if way_out := self._without_lost_hosts():
             alternatives = (ABORT, *way_out)
         # `abort` ends a restart cleanly, but would leave a change of members half done
-        if not alternatives and (failure.undone is not None or failure.step.kind is StepKind.RESTART):
+        ends_cleanly = isinstance(failure.undone, Undone) or failure.step.kind is StepKind.RESTART
+        if not alternatives and (ends_cleanly or isinstance(failure.error, MemberLost)):
             alternatives = (ABORT,)
         gate = failure.error.gate if isinstance(failure.error, GateFailed) else None
         if gate is not None and gate.gate in OF_READINESS and gate.rule in (Rule.NONE, Rule.ASK_EVERY_SERVER):
@@ -471,16 +472,15 @@ class Executor(ActiveRun):
         """Stops the run after a second error, during the undo or after it."""
         step = self._first_step_to_repeat(failure.step)
         if isinstance(error, InterruptedRun):
-            outcome = self._interrupted(error, step, failure.undone or "").outcome
+            outcome = self._interrupted(error, step, failure.undone.text).outcome
             suggestions = self._with_longer_limit(outcome.next, failure.error)
             evidence = (f"the step had failed: {failure.error}", *failure.outcome.evidence)
             return RunStop(outcome._replace(evidence=evidence, next=suggestions), step)
 
-        problem = (
-            "the step could not be undone" if failure.undone is None else "the end of the run could not be recorded"
-        )
+        is_undone = isinstance(failure.undone, Undone)
+        problem = "the end of the run could not be recorded" if is_undone else "the step could not be undone"
         state = self.server_state or UNKNOWN_STATE
-        if failure.undone:
+        if failure.undone.text:
             state = ""  # the text of an undo says the state already
         advice = suggestions_for(error) or failure.advice
         outcome = self._describe(failure, state, self._ways_on(advice, (ABORT, *self._without_lost_hosts())))
@@ -490,7 +490,7 @@ class Executor(ActiveRun):
         """The outcome of a failed step, with the exit code of an unfinished run."""
         return failure.outcome._replace(
             exit_code=failure.exit_code_if_unfinished,
-            undone=failure.undone or "",
+            undone=failure.undone.text,
             stands=state,
             next=self._with_longer_limit(suggestions, failure.error),
         )

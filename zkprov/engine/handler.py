@@ -16,6 +16,7 @@ from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import server_name
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
@@ -40,14 +41,14 @@ class UndoCause(Enum):
     ABORT = auto()  # the operator ends the run
 
 
-def cannot_undo(run: ActiveRun, step: Step, cause: UndoCause) -> None:
-    """The undo of a step whose effect remains; `resume` continues from there. None says so: see `Handler.undo`."""
-    return None  # noqa: RET501 - None is the answer
+def cannot_undo(run: ActiveRun, step: Step, cause: UndoCause) -> Remains:
+    """The undo of a step whose effect remains."""
+    return Remains()
 
 
-def nothing_to_undo(run: ActiveRun, step: Step, cause: UndoCause) -> str:
-    """The undo of a step that changes no member. It succeeds, and has nothing to report."""
-    return ""
+def nothing_to_undo(run: ActiveRun, step: Step, cause: UndoCause) -> Undone:
+    """The undo of a step that changes no member."""
+    return Undone()
 
 
 def reject_quorumless_step(run: ActiveRun, step: Step) -> str:
@@ -63,8 +64,8 @@ class StepHandler(NamedTuple):
 
     act: Callable[[ActiveRun, Step], str]
     """Returns what was done, in words. After a crash at any moment, it is called again."""
-    undo: Callable[[ActiveRun, Step, UndoCause], str | None] = cannot_undo
-    """Returns what was undone, in words; None if the effect of the step remains. See `Handler.undo`."""
+    undo: Callable[[ActiveRun, Step, UndoCause], Undone | Remains] = cannot_undo
+    """See `Handler.undo`."""
     hooks: Literal["all", "local", "none"] = "all"
     """The hosts for which the engine itself runs the operator's hooks.
 
@@ -159,20 +160,16 @@ class Handler:
 
     # After a failure
 
-    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-        """Undoes a step. May be repeated. The result is one of three:
-
-            a text   the step is undone; the text says how, such as "zk4 votes again"
-            ""       the step is undone, because there was nothing to undo
-            None     the step is NOT undone: its effect remains
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+        """Undoes a step. May be repeated.
 
         Raises `NotHealthyError` if this is not possible now, and `InterruptedRun` after a signal or if the run was taken over.
         """
         return self.for_step(step).undo(run, step, cause)
 
-    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
-        """After the journal has failed, starts the server that `step` has stopped. Returns what was done, in words. Never raises."""
-        return ""
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
+        """After the journal has failed, starts the server that `step` has stopped. Never raises."""
+        return Remains()
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         """What remains of a failed step that was not undone, in words."""
@@ -192,10 +189,9 @@ class Handler:
 
     # When the operator aborts the run
 
-    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: Undone | Remains) -> Members:
         """Records what an aborted run leaves, and returns the configuration. `undone`: the result of `undo`."""
-        effect_remains = undone is None
-        if effect_remains:
+        if isinstance(undone, Remains):
             # a promoted voter that was not recorded yet becomes a newcomer now (R2)
             ensure_ledger(run.ensemble, run.ledger, run.plan)
         return run.ledger.live()
@@ -206,8 +202,7 @@ class Handler:
 
     def aborted(self, run: ActiveRun, abort: Abort) -> RunOutcome:
         """The outcome of an aborted run."""
-        is_undone = abort.undone is not None
-        if is_undone:
+        if isinstance(abort.undone, Undone):
             return aborted_outcome(run, abort, ServerState())
         step = owning_step(run.plan, abort.step)
         state = self.state_after_abort(run, step, abort.live)

@@ -10,9 +10,6 @@ from zkprov.plan.plan import Plan
 if TYPE_CHECKING:
     from zkprov.checks.topology.topology import Topology
 
-NOTHING_CHANGED = "this step changed nothing"
-"""What `undo` says for a step that had not acted yet."""
-
 
 def server_name(plan: Plan, server_id: int) -> str:
     """The host of a server that the plan is about; `server 4` if the inventory has no host for it."""

@@ -13,6 +13,7 @@ from zkprov.engine.run.gates import POLL_S
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -26,8 +27,8 @@ if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun
 
 
-def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -> str | None:
-    """Makes an observer a voter again. Returns that in words, or None if it remains an observer.
+def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -> Undone | Remains:
+    """Makes an observer a voter again.
 
     It must serve, and there must be no second quorum. ZooKeeper refuses this (-13) if there is only one other voter, because an observer
     does not count for the new quorum.
@@ -35,7 +36,7 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -
     health = _await_stable(run, step)
     if obstacle := _why_no_vote(run.plan, step, health, live, planned):
         run.report_not_undone(f"{step.host} does not get its vote back: {obstacle}")
-        return None
+        return Remains()
 
     seat = run.plan.base.seat(planned.id)
     run.record_head(step.number)
@@ -48,9 +49,9 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -
 
     run.record_head(step.number)  # after this write, the outcome of the reconfig is final
     if run.ledger.live().get(step.server) == planned:
-        return f"{step.host} votes again"
+        return Undone(f"{step.host} votes again")
     run.report_not_undone(f"{step.host} does not get its vote back: {outcome.why}")
-    return None
+    return Remains()
 
 
 def _why_no_vote(plan: Plan, step: Step, health: Health, live: Members, voter: Server) -> str:

@@ -7,7 +7,7 @@ from enum import Enum, auto
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.foreign_server import foreign_server_in_undo
 from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.hosts.host import Host
@@ -33,35 +33,35 @@ class _NotStopped(NotHealthyError):
     """The joiner's host answers and has taken the fence, but its server still runs after the stop."""
 
 
-def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Returns what was undone, in words; None if the joiner is a voter, and so remains."""
+def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Removes the joiner and clears its host. A joiner that is a voter remains."""
     if _remove_unless_voter(run, step) is _Membership.REMAINS_VOTER:
-        return None
+        return Remains()
 
     host = run.ensemble.host(step.host)
     try:
         if host.fence.held_by() != run.plan.id:
-            return _describe_foreign_host(run, step)
-        return _clear_host(run, host, step) or _describe_membership(run, step)
+            return _leave_foreign_host(run, step)
+        return _clear_host(run, host, step)
     except NotHealthyError as error:
         if cause is not UndoCause.ABORT or isinstance(error, _NotStopped):
             raise
         # the host may be off or broken for good, and the operator has asked to end the run
         run.uncleared_hosts.add(step.host)
         run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
-        return f"{step.host} is not a member; its server may still run, without a vote"
+        return Undone(f"{step.host} is not a member; its server may still run, without a vote")
 
 
-def _describe_foreign_host(run: ActiveRun, step: Step) -> str:
+def _leave_foreign_host(run: ActiveRun, step: Step) -> Undone:
     """What was undone if the host does not have this run's fence, and so is left as it is."""
-    text = _describe_membership(run, step)
+    undone = _undone_membership(run, step)
     if _may_have_joined(run, step) and run.ensemble.probes.ask(step.host).up:
-        text += f"; the server on {step.host} keeps running, because this run did not start it"
-    return text
+        return Undone(f"{undone.text}; the server on {step.host} keeps running, because this run did not start it")
+    return undone
 
 
-def _describe_membership(run: ActiveRun, step: Step) -> str:
-    return f"{step.host} is not a member" if _may_have_joined(run, step) else NOTHING_CHANGED
+def _undone_membership(run: ActiveRun, step: Step) -> Undone:
+    return Undone(f"{step.host} is not a member") if _may_have_joined(run, step) else NOTHING_CHANGED
 
 
 def _may_have_joined(run: ActiveRun, step: Step) -> bool:
@@ -100,8 +100,8 @@ def _request_removal(run: ActiveRun, server_id: int, live: Members) -> None:
         raise InterruptedRun("stopped by a signal", remedy=(ABORT, Verb.RESUME.suggest(purpose="continues it instead")))
 
 
-def _clear_host(run: ActiveRun, host: Host, step: Step) -> str:
-    """Stops the joiner, moves its data aside, and removes the fence. Returns that in words; empty if there were no files."""
+def _clear_host(run: ActiveRun, host: Host, step: Step) -> Undone:
+    """Stops the joiner, moves its data aside, and removes the fence."""
     host.fence.take(run.holder)
     undone = foreign_server_in_undo(run, step)
     if not undone and host.data.has_folders():
@@ -118,7 +118,7 @@ def _clear_host(run: ActiveRun, host: Host, step: Step) -> str:
         undone = f"{step.host} is stopped; its data was moved to {folder}"
         run.events.emit(Undoing(what=undone))
     host.fence.release(run.holder)
-    return undone
+    return Undone(undone) if undone else _undone_membership(run, step)
 
 
 def _set_aside_label(run: ActiveRun) -> str:

@@ -22,6 +22,7 @@ from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.engine.step_helpers.intent import take_fence
 from zkprov.engine.step_helpers.member_records import confirm_on_disks
 from zkprov.engine.step_helpers.reconfiguration import agreement_text, live_of
@@ -246,7 +247,7 @@ class AdoptHandler(RollingHandler):
             step = stuck_members_first(run, step)
         return super().prepare(run, step)
 
-    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
         return undo_adoption(run, step, cause)
 
     def advice_before_repair(self, run: ActiveRun) -> Suggestions:
@@ -260,7 +261,7 @@ class AdoptHandler(RollingHandler):
         hosts = {member.server.id: member.host for member in plan.restarted}
         return msgspec.structs.replace(plan, lacks=known_settings(plan.lacks, hosts, survey, inventory))
 
-    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: Undone | Remains) -> Members:
         live = super().record_abort(run, step, undone)
         for member in run.plan.restarted:
             with contextlib.suppress(ZkprovError):

@@ -12,7 +12,7 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.model.errors import UnreachableError
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.undo import restart_as_before
@@ -22,16 +22,16 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 
-def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Returns what was undone, in words; None if the new settings must stay."""
+def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Restores the former settings, unless the new ones must stay."""
     if step.kind is StepKind.BACKUP:
-        return ""
+        return Undone()
     if has_stopped_no_server(run.plan):
         return _put_back(run, run.plan.restarted, cause)
-    return _undo_restart(run, step, cause) if step.kind is StepKind.RESTART else None
+    return _undo_restart(run, step, cause) if step.kind is StepKind.RESTART else Remains()
 
 
-def _undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+def _undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
     was_static = not run.plan.base.version
     # as long as the configuration is static, a member may use its former settings
     restores_files = not was_static or _still_static(run)
@@ -40,27 +40,27 @@ def _undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         had_new_files = host.files.has_replaced(run.plan.id)
     except UnreachableError as error:
         run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
-        return None
+        return Remains()
     undone = restart_as_before(run, step, on_abort=cause is UndoCause.ABORT, restores_files=restores_files)
     if not was_static or _has_begun_others(run.plan, step):
         return undone
 
     # this was the first restart, so the other members can follow if it has its former zoo.cfg
-    has_former_files = undone is not None and had_new_files and not host.files.has_replaced(run.plan.id)
+    has_former_files = isinstance(undone, Undone) and had_new_files and not host.files.has_replaced(run.plan.id)
     if not has_former_files or not _still_static(run):
-        return None
+        return Remains()
     others = [member for member in run.plan.restarted if member.server.id != step.server]
-    return "; ".join(filter(None, (undone, _put_back(run, others, cause))))
+    return Undone("; ".join(filter(None, (undone.text, _put_back(run, others, cause).text))))
 
 
 def _has_begun_others(plan: Plan, step: Step) -> bool:
     return any(other.begun for other in plan.steps if other.number != step.number)
 
 
-def _put_back(run: ActiveRun, members: Sequence[Restarted], cause: UndoCause) -> str | None:
-    """Restore zoo.cfg of running members. Returns that in words; None if the configuration has become dynamic."""
+def _put_back(run: ActiveRun, members: Sequence[Restarted], cause: UndoCause) -> Undone | Remains:
+    """Restore zoo.cfg of running members, unless the configuration has become dynamic."""
     if not run.plan.base.version and not _still_static(run):
-        return None
+        return Remains()
     restored = []
     unreached = []
     restarted_hosts = _restarted_since(run, members)
@@ -77,7 +77,7 @@ def _put_back(run: ActiveRun, members: Sequence[Restarted], cause: UndoCause) ->
     parts = [_restored_text(restored, restarted=run.hosts_to_restart)] if restored else []
     if unreached:
         parts.append(f"the new lines may remain in the zoo.cfg of {', '.join(unreached)}")
-    return "; ".join(parts) or NOTHING_CHANGED
+    return Undone("; ".join(parts)) if parts else NOTHING_CHANGED
 
 
 def _restore_zoo_cfg(run: ActiveRun, name: str, *, was_restarted: bool) -> bool:
@@ -119,9 +119,9 @@ def _still_static(run: ActiveRun) -> bool:
     return bool(versions) and not any(versions)
 
 
-def unfinished_adoption(plan: Plan, step: Step, undone: str | None) -> str:
+def unfinished_adoption(plan: Plan, step: Step, undone: Undone | Remains) -> str:
     """The state of an adoption that was aborted at `step`, in words; empty if all of it was undone."""
-    only_restart_was_undone = undone is not None and not _has_begun_others(plan, step)
+    only_restart_was_undone = isinstance(undone, Undone) and not _has_begun_others(plan, step)
     if has_stopped_no_server(plan) or only_restart_was_undone:
         return ""
 

@@ -21,6 +21,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, suggestions_for, ways_on_after
+from zkprov.engine.run.undo_result import Remains
 from zkprov.engine.step_helpers.member_records import confirm_on_disks
 from zkprov.engine.step_helpers.reconfiguration import live_of
 from zkprov.ensemble.ledger.store import Ledger
@@ -217,8 +218,9 @@ STEPS = {
 class HealHandler(Handler):
     """For repairs that have one leader again."""
 
-    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> None:
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> Remains:
         """Nothing is undone: `resume` continues with the present servers."""
+        return Remains()
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return run.server_state or "the other side is fenced; the members of the kept side are not all back yet"

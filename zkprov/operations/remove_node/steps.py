@@ -24,6 +24,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.engine.step_helpers.client_moves import move_clients
 from zkprov.engine.step_helpers.effects import prove_on
 from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
@@ -427,16 +428,16 @@ class RemoveHandler(Handler):
             return Summary(next=switch_off)
         return Summary(next=(*switch_off, suggest_keeping_out(gone, inventory)))
 
-    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+    def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
         if cause is UndoCause.ABORT:
             finish_interrupted_try(run, step)
         return undo_demotions(run, step, cause, undone=super().undo(run, step, cause))
 
-    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
         with contextlib.suppress(ZkprovError, GateFailed):
             if step.server in run.plan.stopped_leaders and step.server in run.ledger.live().ids:
-                return start_again(run, step, UndoCause.FAILURE) or ""
-        return ""
+                return start_again(run, step, UndoCause.FAILURE)
+        return Remains()
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         name = server_name(run.plan, step.server)
@@ -466,8 +467,8 @@ class RemoveHandler(Handler):
             return ()
         return (Verb.ABORT.suggest(purpose="if its host stays broken; its disk remains recorded"),)
 
-    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        if undone is not None:
+    def record_abort(self, run: ActiveRun, step: Step, undone: Undone | Remains) -> Members:
+        if isinstance(undone, Undone):
             return super().record_abort(run, step, undone)
         if step.server not in run.ledger.live().ids:
             # its disk can still vote, so the ledger must know it

@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.undo import give_vote_back, planned_server_in_config
 from zkprov.operations.remove_node.election import as_restart
 from zkprov.operations.restart.undo import restart_as_before
@@ -15,19 +15,19 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 
-def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Give the server its vote back, if the operator aborts the run. None if it stays removed or an observer."""
+def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Give the server its vote back, if the operator aborts the run. A removed server stays removed."""
     run.flush_session(step)
     live = run.ledger.live()
     planned = run.plan.server(step.server)
     present = planned_server_in_config(run.plan, live, step.server)
     if present is None:
-        return None
+        return Remains()
     if step.server in run.plan.stopped_leaders:
         return start_again(run, step, cause)
     if present.role is planned.role:
         return NOTHING_CHANGED
-    return give_vote_back(run, step, live, planned) if cause is UndoCause.ABORT else None
+    return give_vote_back(run, step, live, planned) if cause is UndoCause.ABORT else Remains()
 
 
 def earlier_demotions(plan: Plan, step: Step) -> list[Step]:
@@ -41,23 +41,24 @@ def earlier_demotions(plan: Plan, step: Step) -> list[Step]:
     ]
 
 
-def undo_demotions(run: ActiveRun, step: Step, cause: UndoCause, undone: str | None) -> str | None:
+def undo_demotions(run: ActiveRun, step: Step, cause: UndoCause, undone: Undone | Remains) -> Undone | Remains:
     """Gives these votes back too, if the operator aborts the run. `undone`: what the undo of `step` itself has returned."""
     demotions = earlier_demotions(run.plan, step)
     if not demotions:
         return undone
     if cause is not UndoCause.ABORT:
-        return None
+        return Remains()
 
     results = {step.server: undone}
     for demotion in reversed(demotions):
         # the run's record stays at `step`
         results[demotion.server] = undo_leaver(run, msgspec.structs.replace(demotion, number=step.number), cause)
-    if results[step.server] is None:
-        return None
-    return "; ".join(text for text in results.values() if text and text != NOTHING_CHANGED) or NOTHING_CHANGED
+    if isinstance(results[step.server], Remains):
+        return Remains()
+    texts = [result.text for result in results.values() if result.text and result != NOTHING_CHANGED]
+    return Undone("; ".join(texts)) if texts else NOTHING_CHANGED
 
 
-def start_again(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Lets a leader that was stopped for an election serve and vote again. None if it does not."""
+def start_again(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Lets a leader that was stopped for an election serve and vote again."""
     return restart_as_before(run, as_restart(step), on_abort=cause is UndoCause.ABORT)

@@ -19,7 +19,7 @@ from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.member_start import StartBlocked, start_member
-from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.intent import take_fence
 from zkprov.engine.step_helpers.reconfiguration import live_of
 from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
@@ -123,13 +123,13 @@ def _obey(step: Step, blocker: Blocker | None) -> None:
         raise StartBlocked(step.host, blocker)
 
 
-def undo_refill(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Stops and moves nothing: the server either has no vote, or has the leader's data. None if it may still join."""
+def undo_refill(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Stops and moves nothing: the server either has no vote, or has the leader's data. The step remains if it may still join."""
     if not run.plan.begun_step(step.number):
         return NOTHING_CHANGED
     is_up = run.ensemble.probes.ask(step.host).up
     if is_up and cause is UndoCause.FAILURE:
-        return None
+        return Remains()
 
     host = run.ensemble.host(step.host)
     try:
@@ -145,10 +145,10 @@ def undo_refill(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         raise
     except ZkprovError as error:
         run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
-        return None
+        return Remains()
     if is_up:
-        return None
-    return f"{step.host} is still down; any data that was moved aside is in {host.host.data_dir}/{ASIDE}*"
+        return Remains()
+    return Undone(f"{step.host} is still down; any data that was moved aside is in {host.host.data_dir}/{ASIDE}*")
 
 
 STEPS = {StepKind.REFILL: StepHandler(refill, undo_refill)}

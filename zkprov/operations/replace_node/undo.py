@@ -7,7 +7,7 @@ from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.foreign_server import foreign_server_in_undo
 from zkprov.engine.step_helpers.member_stop import prepare_stop
 from zkprov.hosts.host import Host
@@ -26,8 +26,8 @@ def server_state(run: ActiveRun, step: Step) -> ServerState:
     return ServerState("still does not serve", needs=(manual_step(log_advice(host)), again))
 
 
-def undo_return(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Stop the member and move its new files aside. None if the others need it now, or if that fails."""
+def undo_return(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Stop the member and move its new files aside, unless the others need it now."""
     host = run.ensemble.host(step.host)
     try:
         return _stop_and_move_aside(run, host, step)
@@ -35,18 +35,18 @@ def undo_return(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         raise
     except ZkprovError as error:
         run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
-        return None
+        return Remains()
 
 
-def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> str | None:
+def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> Undone | Remains:
     if host.fence.held_by() != run.plan.id:
         return NOTHING_CHANGED
     host.fence.take(run.holder)
     if foreign := foreign_server_in_undo(run, step):
-        return foreign
+        return Undone(foreign)
     if host.service.is_active() and (obstacle := prepare_stop(run, host)):
         run.report_not_undone(f"{step.host} keeps running: {obstacle}")
-        return None
+        return Remains()
     if not host.data.has_folders():
         return NOTHING_CHANGED
 
@@ -56,7 +56,7 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> str | None:
     folder = host.data.set_aside(f"{set_aside_label(run)}.u")
     undone = f"{step.host} is stopped again; its files were moved to {folder}"
     run.events.emit(Undoing(what=undone))
-    return undone
+    return Undone(undone)
 
 
 def set_aside_label(run: ActiveRun) -> str:

@@ -9,6 +9,7 @@ from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import Inventory
@@ -42,19 +43,19 @@ class RollingHandler(Handler):
     def prepare(self, run: ActiveRun, step: Step) -> Step:
         return reorder_leader_last(run, step) if step.kind is StepKind.RESTART else step
 
-    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
         if step.kind is not StepKind.RESTART:
-            return ""
+            return Remains()
         try:
             if run.ensemble.host(step.host).service.is_active():
-                return ""
-            return restart_as_before(run, step, on_abort=False, restores_files=self.puts_files_back) or ""
+                return Remains()
+            return restart_as_before(run, step, on_abort=False, restores_files=self.puts_files_back)
         except (ZkprovError, GateFailed):
-            return ""
+            return Remains()
 
-    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: Undone | Remains) -> Members:
         restart_step = owning_step(run.plan, step)
-        if undone is None and restart_step.kind is StepKind.RESTART:
+        if isinstance(undone, Remains) and restart_step.kind is StepKind.RESTART:
             # its restart remains, but a former leader must not remain an observer
             return_vote(run, restart_step)
         return super().record_abort(run, step, undone)

@@ -13,8 +13,8 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Acting, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.step_helpers.member_stop import prepare_stop
 from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
@@ -94,8 +94,8 @@ def _check_release(health: Health, step: Step) -> None:
         raise GateFailed(failed_gate(Gate.RELEASE, summary, remedy="give it the members' image"))
 
 
-def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Stops the new server. Its container and its volumes remain. None if the members count it by now, and need it."""
+def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Stops the new server, unless the members count it by now, and need it. Its container and its volumes remain."""
     host = run.ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id:
         return NOTHING_CHANGED
@@ -103,9 +103,9 @@ def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     is_voter = step.server in topology_of(run.ensemble.survey(clients=False)).live_voters
     if is_voter and host.service.is_active() and (obstacle := prepare_stop(run, host)):
         run.report_not_undone(f"{step.host} keeps running: {obstacle}")
-        return None
+        return Remains()
     host.service.stop(STOP_S)
     host.fence.release(run.holder)
     undone = f"{step.host} is stopped"
     run.events.emit(Undoing(what=undone))
-    return undone
+    return Undone(undone)

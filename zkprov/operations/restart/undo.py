@@ -14,7 +14,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.member_start import StartBlocked, start_member
-from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.downtime import Downtime
 from zkprov.engine.step_helpers.former_files import blocker_of_former_files
 from zkprov.engine.step_helpers.former_release import next_start_differs, report_other_release, restore_former_start
@@ -34,14 +34,14 @@ from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step
 
 
-def undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Like `restart_as_before`, but None if the host was rebooted, unless the operator aborts the run."""
+def undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Like `restart_as_before`, but a reboot remains, unless the operator aborts the run."""
     on_abort = cause is UndoCause.ABORT
     if not on_abort and _only_starts(run, step):
         return _leave_as_it_is(run, step)
     undone = restart_as_before(run, step, on_abort=on_abort)
-    if undone and step.reboots and not on_abort and may_have_rebooted(run, step):
-        return None
+    if isinstance(undone, Undone) and step.reboots and not on_abort and may_have_rebooted(run, step):
+        return Remains()
     return undone
 
 
@@ -57,17 +57,17 @@ def _only_starts(run: ActiveRun, step: Step) -> bool:
     return _was_down(run, step) and has_stopped_none and not changes_host
 
 
-def _leave_as_it_is(run: ActiveRun, step: Step) -> str:
+def _leave_as_it_is(run: ActiveRun, step: Step) -> Undone:
     """After a failed start of a member that was down. Another start would only fail again."""
     if not run.plan.begun_step(step.number):
         return NOTHING_CHANGED
     if run.ensemble.probes.ask(step.host).serving:
-        return f"{step.host} serves"
-    return f"{step.host} does not serve, as before"
+        return Undone(f"{step.host} serves")
+    return Undone(f"{step.host} does not serve, as before")
 
 
-def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True) -> str | None:
-    """Let a server that this run has stopped serve as before. Returns what was done, or None if it does not serve as before.
+def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True) -> Undone | Remains:
+    """Let a server that this run has stopped serve as before. The step remains if it does not.
 
     This needs only the host's fence: the ensemble may be waiting for this server, and the journal may be read-only.
 
@@ -83,13 +83,13 @@ def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_fi
             raise
         except ZkprovError as error:
             _report_not_undone(run, step, error.problem)
-            return None
+            return Remains()
         if changes is None:
             return NOTHING_CHANGED
         return _undo_changes(run, step, changes, on_abort=on_abort, restores_files=restores_files)
 
 
-def _leave_new_container(run: ActiveRun, step: Step, *, on_abort: bool) -> str | None:
+def _leave_new_container(run: ActiveRun, step: Step, *, on_abort: bool) -> Undone | Remains:
     """A new container cannot be undone, because the operator's file defines it. But the server must not stay stopped."""
     recorded = run.plan.step_numbered(step.number)
     if not recorded.begun:
@@ -98,14 +98,14 @@ def _leave_new_container(run: ActiveRun, step: Step, *, on_abort: bool) -> str |
     host = run.ensemble.host(step.host)
     survey = run.ensemble.survey(clients=False)
     if was_recreated(run, recorded, process_of(survey, step.host)):
-        return None
+        return Remains()
     if host.service.is_active():
         facts = survey.by_name(step.host)
-        return NOTHING_CHANGED if facts is not None and facts.serving else None
+        return NOTHING_CHANGED if facts is not None and facts.serving else Remains()
 
     host.fence.take(run.holder)
     _try_start(run, host, step, survey, on_abort=on_abort)
-    return None
+    return Remains()
 
 
 class _HostChanges(NamedTuple):
@@ -154,7 +154,7 @@ def _read_changes(run: ActiveRun, step: Step) -> _HostChanges | None:
 
 def _undo_changes(
     run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool, restores_files: bool
-) -> str | None:
+) -> Undone | Remains:
     host = changes.host
     survey = run.ensemble.survey(clients=False)
     facts = survey.by_name(step.host)
@@ -170,7 +170,7 @@ def _undo_changes(
     if changes.files_written or changes.switched:
         if obstacle := _why_not_restored(run, step, changes, survey):
             _report_not_undone(run, step, obstacle)
-            return None
+            return Remains()
         restored = _stop_and_restore(run, step, changes, survey)
         # all hosts, because only the others know the address of a member whose own line has 0.0.0.0
         survey = run.ensemble.survey(clients=False)
@@ -179,7 +179,8 @@ def _undo_changes(
     runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
     if not runs or not _serves_again(run, host, step, since):
         is_as_before = _was_down(run, step) and not on_abort
-        return f"{step.host} " + " and ".join([*restored, "does not serve, as before"]) if is_as_before else None
+        done = f"{step.host} " + " and ".join([*restored, "does not serve, as before"])
+        return Undone(done) if is_as_before else Remains()
     done = f"{step.host} " + " and ".join([*restored, "serves again"])
     run.server_state = done
     with contextlib.suppress(ZkprovError):
@@ -190,12 +191,12 @@ def _undo_changes(
     return _with_its_vote(run, step, done)
 
 
-def _leave_serving(run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool) -> str | None:
+def _leave_serving(run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool) -> Undone | Remains:
     """A server that serves with its former release is not stopped, even if it has the new files."""
     if changes.files_written:
         if on_abort:
             changes.host.files.drop_replaced(run.holder)
-        return None
+        return Remains()
     if changes.former_release:
         return _with_its_vote(run, step, f"{step.host} serves with {changes.former_release}")
     return _with_its_vote(run, step, f"{step.host} serves")
@@ -300,13 +301,13 @@ def return_vote(run: ActiveRun, step: Step) -> None:
         give_vote_back(run, step, live, meant)
 
 
-def _with_its_vote(run: ActiveRun, step: Step, done: str) -> str | None:
-    """Make the server a voter again if it was handing over leadership. None if it stays an observer."""
+def _with_its_vote(run: ActiveRun, step: Step, done: str) -> Undone | Remains:
+    """Make the server a voter again if it was handing over leadership. The step remains if it stays an observer."""
     run.flush_session(step)
     live = run.ledger.live()
     meant = run.plan.server(step.server)
     present = planned_server_in_config(run.plan, live, step.server)
     if present is None or present.role is meant.role:
-        return done
+        return Undone(done)
     back = give_vote_back(run, step, live, meant)
-    return f"{done}; {back}" if back else None
+    return Undone(f"{done}; {back.text}") if isinstance(back, Undone) else back

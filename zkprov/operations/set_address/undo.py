@@ -7,8 +7,8 @@ from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.ensemble.surveys.reachability import listening_places
@@ -24,8 +24,8 @@ TRIES = 3
 """How often the former address is requested."""
 
 
-def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Move the member back to its former address. None if that fails, or if it does not serve there.
+def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
+    """Move the member back to its former address. The move remains if that fails, or if it does not serve there.
 
     A server that has exited with the new address on its disk keeps it, because it would start there. See also
     `can_move_back`.
@@ -35,7 +35,7 @@ def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         run.flush_session(step)
         present = run.ledger.live().get(step.server)
         is_unchanged = _is_same_line(present, moved.server) and not _is_same_line(present, moved.to)
-        return NOTHING_CHANGED if is_unchanged else None
+        return NOTHING_CHANGED if is_unchanged else Remains()
 
     for requests_sent in range(TRIES):
         run.flush_session(step)
@@ -44,23 +44,23 @@ def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         present = live.get(step.server)
         if _is_same_line(present, moved.server):
             if not _await_serving_at(run, step, moved.server):
-                return None
+                return Remains()
             return _describe_undone(step, moved, was_moved_back=requests_sent > 0)
         if not _is_same_line(present, moved.to) or _exited_after_move(run, moved):
-            return None
+            return Remains()
         _request_former_line(run, moved, live)
-    return None
+    return Remains()
 
 
 def _is_same_line(line: Server | None, other: Server) -> bool:
     return line is not None and line.canonical == other.canonical
 
 
-def _describe_undone(step: Step, moved: Moved, *, was_moved_back: bool) -> str:
-    undone = f"{step.host} is at {moved.server.place} again" if was_moved_back else NOTHING_CHANGED
+def _describe_undone(step: Step, moved: Moved, *, was_moved_back: bool) -> Undone:
+    undone = f"{step.host} is at {moved.server.place} again" if was_moved_back else NOTHING_CHANGED.text
     variables = former_variables(moved.server, moved.to)
     # zkprov looks for the member where the inventory has it
-    return f"{undone}; until it moves, the inventory must have the former address of {moved.host}: {variables}"
+    return Undone(f"{undone}; until it moves, the inventory must have the former address of {moved.host}: {variables}")
 
 
 def _request_former_line(run: ActiveRun, moved: Moved, live: Members) -> None:

@@ -61,7 +61,7 @@ class ConversionRun(ConversionSteps):
         return aborted(self.plan)._replace(stands=f"{self.name} leads an ensemble of one", next=(check,))
 
     def _roll_back_for_abort(self) -> RunOutcome:
-        outcome = aborted(self.plan)._replace(undone=self.roll_back(), stands=self._unchanged)
+        outcome = aborted(self.plan)._replace(undone=self.roll_back().text, stands=self._unchanged)
         if self.current_step.number == self.plan.last_number:
             # only the last step writes to the ledger, and zkprov changes no znode of a standalone server
             return outcome.with_evidence(*STAYS_IN_LEDGER)
@@ -105,7 +105,7 @@ class ConversionRun(ConversionSteps):
             return self._stop(failure.with_evidence(f"{problem}: {later_error}"), error)
 
         try:
-            undone = self.roll_back()
+            undone = self.roll_back().text
         except (GateFailed, ZkprovError) as rollback_error:
             return stop_after("the rollback failed", rollback_error)
         suggestions = each_once(*suggestions_for(error))

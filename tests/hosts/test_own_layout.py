@@ -148,7 +148,8 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     zkprov("status").expect(0, "SAFE", "3 voters")
     zkprov("check").expect(0, "same config pass", "in memory and on disk")
     zkprov("prove").expect(0, "SAFE")
-    notes = zkprov("plan", "add", "zk4", "--output", "json").expect(0).json["plan"]["notes"]
+    plan = zkprov("plan", "add-node", "zk4", "--output", "json").expect(0).json["plan"]
+    notes = [*plan["notes"], *plan["warnings"]]
     assert all("prefer an odd number" in note for note in notes), f"the inventory says what there is, but: {notes}"
     drift = zkprov("plan", "configure", "--output", "json", "--limit", "zk1,zk2,zk3").expect(0).json["drift"]
     for host in drift["hosts"]:

@@ -53,9 +53,9 @@ def test_the_plan_notes_that_a_release_has_no_digests_and_no_autocreate(make_lab
     with client(*lab.founders) as session:
         session.create("/app", b"")
     plan = zkprov("plan", "add", "zk3", "--output", "json").expect(0).json["plan"]
-    assert [note[:2] for note in plan["notes"][:2]] == ["R5", "R8"], "the missing protections are named"
-    (vulnerable,) = plan["notes"][2:]
-    assert vulnerable.startswith("warning: 3.5.10 has known vulnerabilities")
+    assert [note[:2] for note in plan["notes"]] == ["R5", "R8"], "the missing protections are named"
+    (vulnerable,) = plan["warnings"]
+    assert vulnerable.startswith("3.5.10 has known vulnerabilities")
     zkprov.add("zk3").expect(0, "has the members {1,2,3}", "no db.autocreate", "no digests")
     assert "db.autocreate" not in (Path(lab.host(3).config_dir) / "zoo.cfg").read_text()
     zkprov("status").expect(0, "SAFE", "3.5.10")

@@ -35,18 +35,16 @@ def with_setting_warnings(plan: Plan, inventory: Inventory) -> Plan:
     releases = _releases_afterwards(plan) or parse_releases(host.release for host in hosts if host.release)
     # zkprov writes its own settings for every release
     names = [name for host in hosts for name in host.settings if name not in OF_VOTERS]
-    set_twice = dict.fromkeys(warning for host in hosts for warning in set_twice_warnings(host))
-    warnings = (*setting_warnings(names, releases), *set_twice)
-    # a sync has those of its members already
-    return plan.with_warnings(*(new for new in warnings if not any(note.endswith(new) for note in plan.notes)))
+    set_twice = [warning for host in hosts for warning in set_twice_warnings(host)]
+    return plan.with_warnings(*setting_warnings(names, releases), *set_twice)
 
 
 def warnings_about(difference: Difference, plan: Plan) -> list[str]:
-    """The warnings among the plan's notes that are about the setting of this difference."""
+    """The plan's warnings that are about the setting of this difference."""
     if difference.sign == "-" or not difference.what.startswith(SETTING):
         return []
     warnings = setting_warnings([difference.what.removeprefix(SETTING)], _releases_afterwards(plan))
-    return [warning for warning in warnings if any(note.endswith(warning) for note in plan.notes)]
+    return [warning for warning in warnings if warning in plan.warnings]
 
 
 def with_even_voters_warning(plan: Plan) -> Plan:

@@ -82,7 +82,7 @@ def decision_of(outcome: CommandOutcome, stage: SimulatedStage, before: Members 
     answers = [value for value in outcome.shown if isinstance(value, LeaveDocument)]
     remarks = [
         *(f"{gate.gate}: {warning}" for gate in gates for warning in gate.warnings),
-        *((*plan.notes, *plan.unchecked) if plan else ()),
+        *((*plan.notes, *plan.warnings, *plan.unchecked) if plan else ()),
         *(note for answer in answers for note in answer.notes),
     ]
     causes = [

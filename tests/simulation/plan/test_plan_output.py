@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import pytest
-from msgspec.structs import replace
 
 from tests.simulation.support.scene import Scene
 from zkprov.plan.difference import Difference
 from zkprov.reports import text
-from zkprov.reports.plan.brief import show_brief_plan
 
 MARKDOWN = "--output markdown"
 
@@ -108,11 +106,3 @@ def test_the_notes_of_an_ensemble_in_sync_are_in_its_document() -> None:
     )
     assert outcome.plan is None
     assert "did you mean maxClientCnxns?" in outcome.shown[-1].notes[0]
-
-
-def test_the_warning_of_an_older_plan_is_shown_as_its_note(capsys) -> None:
-    plan = Scene("healthy 3", "spare zk4").play("zkprov plan add zk4").plan
-    for shown, label in ((plan, "warning"), (replace(plan, warnings=()), "note warning:")):
-        show_brief_plan(shown)
-        screen = " ".join(capsys.readouterr().out.split())
-        assert f"{label} 4 voters tolerate" in screen and screen.count("4 voters tolerate") == 1

@@ -10,7 +10,7 @@ from tests.simulation.explore.changes import CHANGES
 from tests.simulation.support.facts import lacking, words_of_markdown
 from tests.simulation.support.scene import Scene
 from zkprov.cli.runs import plan_output
-from zkprov.plan.plan import Plan, warning_note
+from zkprov.plan.plan import Plan
 from zkprov.reports.ci.account import CiAccount
 from zkprov.reports.ci.github import summary
 from zkprov.reports.plan.summary import difference_lines
@@ -27,9 +27,7 @@ def deny(*_: object, **__: object) -> None:
 
 
 def facts_of(plan: Plan) -> list[str]:
-    of_warnings = set(map(warning_note, plan.warnings))
-    notes = [note for note in plan.notes if note not in of_warnings]
-    return [*difference_lines(plan), *plan.warnings, *notes, *plan.unchecked, *plan.missing, *plan.watched]
+    return [*difference_lines(plan), *plan.warnings, *plan.notes, *plan.unchecked, *plan.missing, *plan.watched]
 
 
 def shown(scene: Scene, command: str, options: str) -> str:

@@ -56,8 +56,8 @@ def test_each_plan_keeps_its_steps_notes_and_unknowns(change):
         return  # such a command prints no plan of steps
     shown = words(outcome)
     assert shown.count("Summary for ") == len(re.findall(r"\bPlan \w{6} on ", shown)) > 0
-    for note in outcome.plan.notes:
-        assert "CVE" in note or " ".join(note.removeprefix("warning: ").split()) in shown
+    for note in (*outcome.plan.notes, *outcome.plan.warnings):
+        assert "CVE" in note or " ".join(note.split()) in shown
     for unknown in outcome.plan.unchecked:
         assert shown.count(unknown) == (unknown not in (NEVER_CHECKED, *outcome.plan.lasting))
     assert shown.count("log speed: ") <= 1

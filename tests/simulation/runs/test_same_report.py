@@ -38,7 +38,7 @@ def facts_of(report: RunReport) -> list[str]:
     warnings = [happening.what for happening in report.happenings if happening.kind == ClientWarning.kind()]
     people = [report.planned_by, *report.carried_out_by]
     plan = [report.title[1:], report.list_before, report.list_after, report.weakest, report.reason]
-    notes = [note.removeprefix("warning: ") for note in report.notes]
+    notes = [*report.notes, *report.warnings]
     return [report.verdict, *plan, *report.differences, *notes, *people, *warnings, *result]
 
 

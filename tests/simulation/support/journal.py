@@ -11,14 +11,14 @@ from typing import Any
 from tests.simulation.support.process import Process
 from zkprov.engine.journal import database
 from zkprov.engine.journal.process_lock import busy_with
-from zkprov.engine.journal.store import DOCUMENT_TABLE, SCHEMA, Journal
+from zkprov.engine.journal.store import SCHEMA, Journal
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 
 PATH = Path("/dev/null/journal.db")
 """For messages. No file can be created below it, so a stray write fails."""
 
-_EMPTY = database.in_memory(f"{SCHEMA};{DOCUMENT_TABLE}").serialize()
+_EMPTY = database.in_memory(SCHEMA).serialize()
 
 
 class JournalFile:

@@ -11,10 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from zkprov.cli import zkprov
-from zkprov.engine.journal.plan_file import load_plan
-from zkprov.engine.preconditions.staleness import same_own_files
 from zkprov.ensemble.ledger.store import RunDocument
-from zkprov.hosts.own_files import own_files_digest
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode
 from zkprov.remote.backup.folder import manifest
 
@@ -59,8 +56,6 @@ def test_an_old_plan_file_and_ledger_run_open() -> None:
     run = json.loads((STORED / "znode-run.json").read_bytes())
     kept = msgspec.json.decode((STORED / "znode-run.json").read_bytes(), type=RunDocument)
     assert (kept.run, kept.head, kept.plan.kind) == (run["run"], run["head"], "restart")
-    for plan in (load_plan(STORED / "plan.json"), kept.plan):
-        assert same_own_files(plan.templates_digest, own_files_digest(None, None))
 
 
 def test_old_members_in_the_ledger_are_read() -> None:

@@ -1,4 +1,4 @@
-"""The kinds of events. Scripts and old journals depend on their tags, and on the names and the order of their fields."""
+"""The kinds of events. Scripts and journals depend on their tags, and on the names and the order of their fields."""
 
 from __future__ import annotations
 
@@ -249,7 +249,6 @@ class GatesPassed(EventBody, frozen=True, kw_only=True, tag="gates"):
     """The gates let the run continue. `said`: gate → its summary, if that has changed.
 
     `leader`, `epoch`, `config`: the leader's id, its epoch and the config version (hex) in the survey; None if unknown.
-    Older releases did not record them.
     """
 
     passed: list[str]

@@ -94,7 +94,7 @@ class Events:
 def longest_write_pause_s(events: Iterable[Event]) -> float:
     """The longest write pause of a run with these events, in all its attempts; 0 if none was measured.
 
-    The result and the report both have this value. In older journals, the end of a run may have a pause that no step has.
+    The result and the report both have this value. The end of a run may have a pause that no step has.
     """
     lengths_s = [0.0]
     for event in events:

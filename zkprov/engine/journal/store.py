@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov import __version__
 from zkprov.engine.journal import database
 from zkprov.engine.journal.event_body import EventBody
 from zkprov.engine.journal.event_kinds import RunBegun, RunEnded, StepBegun, StepDone
@@ -25,6 +26,7 @@ from zkprov.model.suggestion import HISTORY
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import Step
+from zkprov.stored import migrations
 
 FORMAT = 1
 
@@ -35,10 +37,8 @@ CREATE TABLE IF NOT EXISTS run (
   attempt INTEGER NOT NULL DEFAULT 0);
 CREATE TABLE IF NOT EXISTS event (run TEXT NOT NULL, seq INTEGER PRIMARY KEY AUTOINCREMENT, event BLOB NOT NULL);
 CREATE INDEX IF NOT EXISTS event_of_run ON event (run, seq);
+CREATE TABLE IF NOT EXISTS document (kind TEXT NOT NULL, key TEXT NOT NULL, document BLOB NOT NULL, PRIMARY KEY (kind, key));
 """
-# added in a later release; older releases ignore this table
-DOCUMENT_TABLE = """
-CREATE TABLE IF NOT EXISTS document (kind TEXT NOT NULL, key TEXT NOT NULL, document BLOB NOT NULL, PRIMARY KEY (kind, key))"""
 LOCKED_S = 10.0
 """How long to wait for other zkprov processes that write to the journal. On a busy machine each write takes a second or more."""
 MEASURED_RUNS = 20
@@ -115,7 +115,7 @@ class Journal:
         if create:
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         elif not path.exists():
-            self._db = database.in_memory(f"{SCHEMA};{DOCUMENT_TABLE}")
+            self._db = database.in_memory(SCHEMA)
             return
         self._db = database.connect(path, "rwc", timeout=1, check_same_thread=False, factory=_Connection)
         file_format = self._format()
@@ -130,12 +130,11 @@ class Journal:
             raise BadInput(
                 "this file is not a zkprov journal", place=str(path), remedy="name another file with --journal"
             )
-        database.check_structure(self._db, f"{SCHEMA};{DOCUMENT_TABLE}")
+        database.check_structure(self._db, SCHEMA)
         self._db.execute("PRAGMA journal_mode=WAL")
         self._db.execute("PRAGMA synchronous=FULL")
-        if file_format == 0:
+        if file_format == 0 or "document" not in tables:
             self._create_tables()
-        self._db.execute(DOCUMENT_TABLE)
         self._check_columns()
         path.chmod(0o600)
         database.share_between_threads(self._db)
@@ -148,13 +147,12 @@ class Journal:
         return int(self._db.execute("PRAGMA user_version").fetchone()[0])
 
     def _create_tables(self) -> None:
-        """Creates the tables in one transaction, because two runs may find the file empty at the same time."""
+        """Creates the missing tables in one transaction, because two runs may find the file empty at the same time."""
         self._db.execute("BEGIN IMMEDIATE")
         try:
-            if self._format() == 0:
-                for statement in SCHEMA.split(";"):
-                    self._db.execute(statement)
-                self._db.execute(f"PRAGMA user_version={FORMAT}")
+            for statement in SCHEMA.split(";"):
+                self._db.execute(statement)
+            self._db.execute(f"PRAGMA user_version={FORMAT}")
             self._db.execute("COMMIT")
         finally:
             if self._db.in_transaction:
@@ -313,7 +311,8 @@ class Journal:
     def _decoded(self, row: tuple[Any, ...]) -> Run:
         try:
             fields = dict(zip(Run.__struct_fields__, row, strict=True))
-            fields["plan"] = msgspec.json.decode(fields["plan"], type=Plan)
+            plan = migrations.plan(msgspec.json.decode(fields["plan"], type=dict))
+            fields["plan"] = msgspec.convert(plan, Plan, str_keys=True)
             fields["state"] = State(fields["state"])
             return Run(**fields)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
@@ -380,14 +379,19 @@ class Journal:
         patterns = [f'%"kind":"{body.kind()}"%' for body in bodies]
         is_wanted = " OR ".join("CAST(event AS TEXT) LIKE ?" for _ in patterns) or "1"
         query = f"SELECT event FROM event WHERE run=? AND ({is_wanted}) ORDER BY seq"  # noqa: S608 — ours
-        rows = self._read(query, run_id, *patterns)
-        return tuple(self._decoded_event(run_id, encoded) for (encoded,) in rows)
+        return self._decoded_events(run_id, self._read(query, run_id, *patterns))
 
-    def _decoded_event(self, run_id: str, encoded: bytes) -> Event:
+    def _decoded_events(self, run_id: str, rows: Sequence[tuple[bytes]]) -> tuple[Event, ...]:
         try:
-            return msgspec.json.decode(encoded, type=Event)
+            events = [msgspec.json.decode(encoded, type=Event) for (encoded,) in rows]
         except (msgspec.MsgspecError, ValueError) as error:
             raise self._unreadable(f"an event of run {run_id}", error) from None
+        records = self._read("SELECT zkprov FROM run WHERE id=?", run_id)
+        version = str(records[0][0]) if records else __version__
+        return tuple(
+            msgspec.structs.replace(event, evidence=migrations.evidence(event.kind, event.evidence, version))
+            for event in events
+        )
 
     def was_begun(self, run_id: str, step: int) -> bool:
         """Whether the run may have begun this step. True if the journal has no events of the run."""
@@ -440,7 +444,7 @@ class Journal:
             'SELECT event FROM event WHERE run=? AND CAST(event AS TEXT) LIKE \'%"kind":"run.ended"%\' ORDER BY seq DESC LIMIT 1',
             run_id,
         )
-        ended = self._decoded_event(run_id, rows[0][0]).body if rows else None
+        ended = self._decoded_events(run_id, rows)[0].body if rows else None
         return ended.exit_code if isinstance(ended, RunEnded) else None
 
     def close(self) -> None:

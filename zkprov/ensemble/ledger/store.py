@@ -42,6 +42,7 @@ from zkprov.observe.znodes import (
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.plan import FORMAT, Plan
 from zkprov.plan.run_state import State
+from zkprov.stored import migrations
 from zkprov.system.clock import SYSTEM_CLOCK, Clock
 from zkprov.system.ids import SYSTEM_IDS, Ids
 
@@ -74,7 +75,6 @@ NO_ZNODE = -1
 class RunDocument(msgspec.Struct, frozen=True):
     """`/zkprov/run`: a run with its whole plan, so that another machine can continue it. It contains no secrets.
 
-    `format`: the format of the plan
     `holder`: the process that wrote it, which recognizes its own write after a lost connection
     `clients`: what `resume` and `abort` must know if a server that leaves cannot list its clients any more
     """
@@ -85,7 +85,7 @@ class RunDocument(msgspec.Struct, frozen=True):
     attempt: int
     who: str
     plan: Plan
-    format: int = 1
+    format: int = FORMAT
     zkprov: str = msgspec.field(default_factory=lambda: __version__)  # a factory keeps the version out of the schema
     holder: str = ""
     clients: LeaverClients = LeaverClients()
@@ -192,7 +192,7 @@ class Ledger:
         return self._requests.acl
 
     def restrict_acls(self, ours: Set[Identity]) -> tuple[str, ...]:
-        """Correct the open ACLs that an older release or another client has left. Returns the znodes that were open.
+        """Correct the open ACLs that a run without credentials or another client has left. Returns the znodes that were open.
 
         `ours`: the identities of this zkprov. Without any, nothing can be closed.
         """
@@ -362,9 +362,7 @@ class Ledger:
 
         "In the meantime" is since the last `read_run` or write of this ledger.
         """
-        data = msgspec.json.encode(
-            msgspec.structs.replace(document, holder=self._writer_token, format=document.plan.format)
-        )
+        data = msgspec.json.encode(msgspec.structs.replace(document, holder=self._writer_token, format=FORMAT))
         if len(data) > MAX_RUN_BYTES:
             problem = f"the plan needs {len(data)} bytes; a znode holds {MAX_RUN_BYTES}"
             raise ZkprovError(problem, remedy="plan fewer hosts at once")
@@ -483,7 +481,8 @@ def decode_run(data: bytes) -> RunDocument:
     """Any client may have written `data`, so the texts that zkprov prints are cut and made printable."""
     _check_format(msgspec.json.decode(data, type=_RunFormat))
 
-    document = msgspec.json.decode(data, type=RunDocument)
+    stored = msgspec.json.decode(data, type=dict)
+    document = msgspec.convert(migrations.with_plan(stored), RunDocument, str_keys=True)
     if not 0 <= document.attempt <= MOST_ATTEMPTS:
         raise ValueError("no run has so many attempts")
     sessions = {

@@ -9,13 +9,12 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger.store import RUN, RunDocument
+from zkprov.ensemble.ledger.store import RUN, decode_run
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.errors import Unsafe
+from zkprov.model.errors import Unsafe, ZkprovError
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.connect_string.plan import ChosenServers, LastRun, WantedServers, choose_servers, why_no_string
-from zkprov.plan.plan import FORMAT
 from zkprov.system.clock import sleep
 from zkprov.system.waiting import Deadline
 
@@ -97,11 +96,11 @@ def _last_run(ensemble: Ensemble, health: Health) -> _RunReading:
         return _unreadable_run(str(fact))
 
     try:
-        run = msgspec.json.decode(fact.value, type=RunDocument)
+        run = decode_run(fact.value)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
         return _unreadable_run(str(error))
-    if run.format > FORMAT:
-        return _unreadable_run(f"written by zkprov {run.zkprov[:20]!r}")
+    except ZkprovError as error:
+        return _unreadable_run(error.problem)
     return _RunReading(LastRun(run.plan, run.state, run.head))
 
 

@@ -18,6 +18,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
+from zkprov.stored import migrations
 
 
 def health_without_unrelated(recovery: Recovery, survey: Survey) -> Health:
@@ -129,7 +130,7 @@ def _why_other_disks(begun: UnfinishedRecovery, survey: Survey) -> str:
 
 def why_disk_changed(survivor: Survivor, now: DataExtent) -> str:
     """How the disk differs from the one that the recovery was planned with; empty if it does not."""
-    # the record of an older zkprov has no jumps
+    # a record need not have the jumps
     if msgspec.structs.replace(now, jumps=survivor.reached.jumps) == survivor.reached:
         return ""
     before = f"it was {survivor.reached.zxid:#x} when the recovery was planned"
@@ -157,16 +158,13 @@ def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
 
 
 def with_stages(begun: UnfinishedRecovery, survey: Survey) -> UnfinishedRecovery:
-    """The record in today's format.
-
-    A recovery of format 1 was recorded after its fences, and set `moving` only after all moves. The disks show the rest.
-    """
-    recovery = begun.recovery
-    if begun.format > 1 or recovery.restore:
-        return begun
-    moved = begun.restored or begun.moving or first_config(recovery, survey) is not None
-    moving = moved or bool(hosts_moved_aside(recovery, survey))
-    return msgspec.structs.replace(begun, format=2, fenced=True, moving=moving, moved=moved)
+    """The record with the stages that it lacks, and that the disks show."""
+    stored = migrations.recovery(
+        msgspec.to_builtins(begun),
+        has_first_config=first_config(begun.recovery, survey) is not None,
+        has_moved_data=bool(hosts_moved_aside(begun.recovery, survey)),
+    )
+    return msgspec.convert(stored, UnfinishedRecovery)
 
 
 def emptied_voters(survey: Survey, inventory: Inventory) -> list[str]:

@@ -11,13 +11,12 @@ from zkprov.model.survey.ledger_entries import RECOVERED
 
 
 class UnfinishedRecovery(msgspec.Struct, frozen=True):
-    """A recovery that has begun.
+    """A recovery that has begun. Call `with_stages` before you read `moving`, `moved` or `fenced`.
 
     `backup`: the name of the backup on each host with data
     `restored`: whether the first server has all its data
     `moving`, `moved`: whether it has begun to move the data of the hosts aside, and has ended that
     `fenced`: whether it has taken all its fences, so that a missing one was removed by an operator
-    `format`: a recovery of format 1 lacks these three stages; see `with_stages`
     `epoch`: the highest epoch that the run has seen, or has given to a first server
     """
 

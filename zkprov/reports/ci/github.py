@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from zkprov.checks.verdict import Verdict
 from zkprov.model.text.printable import printable
+from zkprov.plan.plan import warning_note
 from zkprov.reports.ci.account import MEANINGS, Case, CiAccount
 from zkprov.reports.markdown import MOST_LINES, fenced, inline, table
 from zkprov.reports.plan.markdown import summary_markdown
@@ -22,9 +23,7 @@ def annotated(account: CiAccount) -> list[str]:
     """The annotations, as lines for the step's log. Each must be on a line of its own."""
     title = f"{account.command} {account.ensemble}".strip()
     annotations = [_command("warning", f"{title}: clients", [text]) for text in _warnings(account)]
-    annotations += [
-        _command("warning", f"{title}: note", [note]) for note in (account.plan.notes if account.plan else ())
-    ]
+    annotations += [_command("warning", f"{title}: note", [note]) for note in _remarks(account)]
     annotations = annotations[:MOST_NOTES]
     if unchecked := _unchecked(account):
         annotations.append(_command("notice", f"{title}: not checked", unchecked))
@@ -41,6 +40,12 @@ def annotated(account: CiAccount) -> list[str]:
             _command("error", f"{title}: {meaning} (exit {account.code})", [failed.headline, *failed.lines])
         )
     return annotations
+
+
+def _remarks(account: CiAccount) -> list[str]:
+    """The plan's warnings, and then its notes."""
+    plan = account.plan
+    return [*map(warning_note, plan.warnings), *plan.notes] if plan else []
 
 
 def _warnings(account: CiAccount) -> tuple[str, ...]:
@@ -87,8 +92,7 @@ def summary(account: CiAccount) -> str:
     if account.gates:
         rows = [[g.gate, str(g.verdict), g.summary] for g in account.gates]
         parts.append(table(("gate", "verdict", "evidence"), rows))
-    if account.plan is not None and account.plan.notes:
-        parts.append("\n".join(f"- {inline(note)}" for note in account.plan.notes))
+    parts.append("\n".join(f"- {inline(note)}" for note in _remarks(account)))
     parts.append("\n".join(f"- warning: {inline(text)}" for text in _warnings(account)))
     parts.append("\n".join(f"- not checked: {inline(text)}" for text in _unchecked(account)))
     if (failed := account.failed) is not None and failed.lines:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Iterator, Set
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -85,22 +85,15 @@ def _remarks(plan: Plan) -> Iterator[tuple[str, str]]:
     if plan.split is not None or plan.kind == PlanKind.CONVERT:
         yield from (("note", sentence) for sentence in proof_sentences(plan))
 
-    of_warnings = set(map(warning_note, plan.warnings))
-    notes = [note for note in plan.notes if note not in of_warnings]
-    yield from (("note", text) for text in _not_yet_shown(plan, notes))
+    yield from (("note", with_counted_vulnerabilities(note)) for note in plan.notes)
     lasting = set(plan.lasting)
     if counts := lasting_text(len(lasting & set(plan.warnings)), len(lasting & set(plan.unchecked)), "--details"):
         yield "note", counts
     yield from (("unknown", text) for text in plan.unchecked if text != NEVER_CHECKED and text not in lasting)
-    warnings = [text for text in plan.warnings if text not in lasting]
-    yield from (("warning", text) for text in _not_yet_shown(plan, warnings))
+    beside_differences = {warning for difference in plan.differences for warning in warnings_about(difference, plan)}
+    warnings = [text for text in plan.warnings if text not in lasting and text not in beside_differences]
+    yield from (("warning", with_counted_vulnerabilities(text)) for text in warnings)
     yield from (("risk", text) for text in _risks(plan))
-
-
-def _not_yet_shown(plan: Plan, notes: Sequence[str]) -> list[str]:
-    """The notes that are not next to a difference, with their vulnerabilities counted."""
-    shown = tuple(warning for difference in plan.differences for warning in warnings_about(difference, plan))
-    return [with_counted_vulnerabilities(note) for note in notes if not note.endswith(shown)]
 
 
 def _risks(plan: Plan) -> Iterator[str]:

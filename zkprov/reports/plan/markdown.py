@@ -7,11 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from msgspec.structs import replace
-
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import suggestion_lines
-from zkprov.plan.plan import Plan, Refusal, warning_note
+from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.markdown import fenced, inline, table
 from zkprov.reports.plan.summary import NO_DIFFERENCE, difference_lines, forecast_rows
 from zkprov.reports.plan.text import data_rows, headline, note_rows, origin_text, proof_sentences, step_table
@@ -32,15 +30,13 @@ MOST_OPEN_STEPS = 15
 def plan_markdown(plan: Plan) -> str:
     """The whole comment: the plan's warnings, what it changes, its steps, and its notes."""
     sentences = [("proof", sentence) for sentence in proof_sentences(plan)]
-    of_warnings = set(map(warning_note, plan.warnings))
-    without_warnings = replace(plan, notes=tuple(note for note in plan.notes if note not in of_warnings))
     parts = [
         _heading(f"Plan for {plan.ensemble}: {headline(plan)}"),
         # the last warning is about the right to run the plan, so it must not be the one that is left out
         _bullets([("warning", text) for text in reversed(plan.warnings)], ROOM_FOR_WARNINGS),
         summary_markdown(plan),
         _steps(plan),
-        _bullets([*sentences, *note_rows(without_warnings), *data_rows(plan)], ROOM_FOR_DETAILS),
+        _bullets([*sentences, *note_rows(plan), *data_rows(plan)], ROOM_FOR_DETAILS),
         _host_changes(plan),
         "Plan " + inline(_cut(f"{plan.id}, {origin_text(plan)}.", LONGEST_TITLE)),
     ]

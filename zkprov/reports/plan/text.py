@@ -59,7 +59,7 @@ def show_plan(plan: Plan) -> None:
     for sentence in proof_sentences(plan):
         paragraph(out, sentence, "", "  ")
     changes = [("changes", text) for text in host_changes_text(plan)]
-    labelled(out, [*forecast_rows(plan), *data_rows(plan), *changes, *note_rows(plan)])
+    labelled(out, [*forecast_rows(plan), *data_rows(plan), *changes, *note_rows(plan), *_warning_rows(plan)])
 
 
 def show_differences(out: Console, lines: Iterable[str]) -> None:
@@ -95,6 +95,10 @@ def note_rows(plan: Plan) -> list[tuple[str, str]]:
         *(("unknown", text) for text in plan.unchecked),
         *(("note", note) for note in plan.notes),
     ]
+
+
+def _warning_rows(plan: Plan) -> list[tuple[str, str]]:
+    return [("warning", text) for text in plan.warnings]
 
 
 def step_table(plan: Plan) -> tuple[list[str], list[list[str]]]:
@@ -296,5 +300,6 @@ def plan_lines(plan: Plan) -> list[str]:
     """What the plan changes, how long it takes, its weakest moment, its steps and its notes."""
     steps = [f"{step.number:>2}  {plan.title_of(step)}" for step in plan.steps]
     changes = [("changes", text) for text in host_changes_text(plan)]
-    rows = [label.ljust(LABEL_WIDTH) + text for label, text in (*data_rows(plan), *changes, *note_rows(plan))]
+    remarks = (*data_rows(plan), *changes, *note_rows(plan), *_warning_rows(plan))
+    rows = [label.ljust(LABEL_WIDTH) + text for label, text in remarks]
     return [f"plan: {headline(plan)}", *summary_lines(plan), *steps, *rows]

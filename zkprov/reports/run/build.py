@@ -1,7 +1,4 @@
-"""Makes the report of a run from its record and its events. Pure.
-
-A journal of an older release lacks some events. The report then has what is there.
-"""
+"""Makes the report of a run from its record and its events. Pure."""
 
 from __future__ import annotations
 
@@ -37,8 +34,8 @@ UNFINISHED = (Ending.IN_HAND, Ending.CUT_OFF, Ending.FAILED)
 
 INCOMPLETE = "an attempt is in another journal: its operator, its time and its write pauses are missing here"
 
-MOVED = (" moved to ", " is at ")
-"""What events say of data that was moved aside; the second is in older journals."""
+MOVED = " moved to "
+"""What events say of data that was moved aside."""
 
 
 def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
@@ -84,6 +81,7 @@ def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
             *plan.notes,
             *(text if text == NEVER_CHECKED else f"not checked: {text}" for text in plan.unchecked),
         ],
+        warnings=list(plan.warnings),
         pause_s=pause_s,
         attempts=attempts,
         steps=steps,
@@ -212,4 +210,4 @@ def _artifacts(run: Run, reader: RunReader, journal: str) -> list[Artifact]:
 
 def _is_move(happening: Happening) -> bool:
     """Whether data was moved aside. Most stored events say that only in their text."""
-    return happening.kind in (Acting.kind(), Undoing.kind()) and any(words in happening.what for words in MOVED)
+    return happening.kind in (Acting.kind(), Undoing.kind()) and MOVED in happening.what

@@ -205,6 +205,7 @@ class RunReport(msgspec.Struct, frozen=True):
     differences: list[str] = []
     weakest: str = ""
     title: str = ""
+    warnings: list[str] = []
 
     def name_of(self, server_id: int | None) -> str:
         return "none" if server_id is None else self.names.get(server_id, f"server {server_id}")

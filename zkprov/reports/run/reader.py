@@ -138,11 +138,10 @@ class LeaderHistory:
     def __init__(self, plan: Plan | None) -> None:
         self.moments: list[Moment] = []
         self.is_from_surveys = False
-        """Whether surveys recorded the leader. In journals of older releases they did not."""
+        """Whether surveys recorded the leader."""
         leader = plan.leader if plan and plan.leader >= 0 else None
         config = plan.base.version_hex if plan else None
         self._now = Moment(time="", until="", leader=leader, epoch=None, config=config)
-        self._has_server_0 = plan is not None and 0 in plan.base.ids
 
     def take(self, time: str, body: EventBody | None) -> None:
         match body:
@@ -151,9 +150,7 @@ class LeaderHistory:
             case Acting() if body.from_config and not self.is_from_surveys:
                 self._record(time, config=body.from_config)
             case StepsReordered():
-                # stored runs may have 0 for an unknown leader
-                is_unknown = body.leader == 0 and not self._has_server_0
-                self._record(time, leader=None if is_unknown else body.leader)
+                self._record(time, leader=body.leader)
             case GatesPassed() | GateBlocking() | HealthyCheck() if body.leader is not UNSET:
                 self.is_from_surveys = True
                 leader = NO_LEADER if body.leader is None else body.leader
@@ -383,7 +380,8 @@ def _happening_text(body: EventBody | None) -> str:  # noqa: C901 - a table with
         case PlayTaskEnded() if body.has_failed:
             text = f"{body.host}: {body.play}, {body.task}: {body.outcome}"
         case StepsReordered():
-            reason = "; ".join(body.stuck) if body.stuck else f"server {body.leader} leads now"
+            leader = "another server" if body.leader is None else f"server {body.leader}"
+            reason = "; ".join(body.stuck) if body.stuck else f"{leader} leads now"
             text = f"{reason}: the order of the remaining steps changed"
         case WatchingClients():
             text = f"{body.systems} must stay complete"

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from zkprov.checks.gate_names import label_of
 from zkprov.engine.journal.event_kinds import Acting, ClientWarning
-from zkprov.plan.plan import warning_note
 from zkprov.reports.markdown import fenced, inline
 from zkprov.reports.markdown import table as markdown_table
 from zkprov.reports.run.document import Attempt, Ending, RunReport, StepRow, Tone
@@ -92,9 +91,8 @@ def extra_rows(report: RunReport) -> Iterator[LabelledText]:
         yield from (("attempt", _attempt_text(attempt)) for attempt in report.attempts)
     for stop in report.stops[-MOST_STOPS:]:
         yield "waited", f"step {stop.step}, gate `{label_of(stop.gate)}`: {stop.summary}"
-    for note in report.notes:
-        text = note.removeprefix(warning_note(""))
-        yield "note" if text == note else "warning", text
+    yield from (("note", note) for note in report.notes)
+    yield from (("warning", warning) for warning in report.warnings)
     yield from (("warning", one.what) for one in report.happenings if one.kind == ClientWarning.kind())
     if report.last is not None:
         yield from _result_rows(report.last)

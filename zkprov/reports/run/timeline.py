@@ -223,7 +223,7 @@ def _sightings(value: Callable[[Moment], str], report: RunReport, axis: Axis) ->
     moments = report.moments
     thin = axis.length * THIN / 100
     for number, moment in enumerate(moments):
-        # an older journal does not say when a value was last seen: it is valid until the next one
+        # without surveys, it is unknown when a value was last seen: it is valid until the next one
         next_time = moments[number + 1].time if number + 1 < len(moments) else report.ended
         begin = axis.place(timestamp_of(moment.time))
         until = axis.place(timestamp_of(moment.until if report.moments_told else next_time))

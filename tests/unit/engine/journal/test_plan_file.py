@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 from pathlib import Path
@@ -12,7 +11,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.support.plans import plan
-from zkprov.engine.journal import plan_file
 from zkprov.engine.journal.plan_file import load_plan, save_plan
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import PLAN_FILE
@@ -78,43 +76,27 @@ def test_reformatted_file_is_the_same_plan(path: Path) -> None:
     assert load_plan(path) == plan()
 
 
-def as_jq_writes(text: str) -> str:
-    content = json.loads(text, parse_float=lambda word: int(float(word)) if float(word).is_integer() else float(word))
-    return json.dumps(content, sort_keys=True, indent=3)
-
-
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_sorted_keys_and_other_spellings_are_the_same_plan(path: Path, encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_a_byte_order_mark_and_windows_line_ends_are_the_same_plan(path: Path, encoding: str) -> None:
     options = Options(overrides={"R4": "später", "R2": "now"}, step_timeout_s=61)
     made = plan(options=options, names={10: "zk10", 2: "zk2"})
     save_plan(made, path)
-    path.write_text(as_jq_writes(path.read_text()), encoding=encoding)
+    path.write_text(path.read_text("utf-8"), encoding=encoding, newline="\r\n")
     assert load_plan(path) == made
 
-    path.write_text(path.read_text(encoding).replace("zk10", "zk11"))
-    refused(path, "edited")
 
-
-def test_a_sorted_plan_of_the_first_release_is_read(path: Path) -> None:
-    stored = Path(__file__).parents[3] / "stored/0.1.0.dev831/plan.json"
-    path.write_text(as_jq_writes(stored.read_text()))
-    assert load_plan(path) == load_plan(stored)
+def test_utf_16_and_sorted_keys_are_refused_with_their_cause(path: Path) -> None:
+    text = path.read_text()
+    path.write_text(text, encoding="utf-16")
+    refused(path, "UTF-8")
+    path.write_text(json.dumps(json.loads(text), sort_keys=True))
+    refused(path, "reformatted")
 
 
 def test_a_newer_format_names_the_zkprov_that_is_needed(path: Path) -> None:
     document = json.loads(path.read_text())
     path.write_text(json.dumps({**document, "format": FORMAT + 1, "plan": {**document["plan"], "zkprov": "9.9.9"}}))
     refused(path, f"format {FORMAT + 1}", "zkprov 9.9.9")
-
-
-def test_older_zkprov_refuses_a_plan_with_newer_options(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Reboots came with format 2; plans without are what they were."""
-    assert json.loads(path.read_text())["format"] == 13
-    rebooting = plan(format=2, options=Options(reboot=True))
-    save_plan(rebooting, path)
-    assert load_plan(path) == rebooting
-    monkeypatch.setattr(plan_file, "FORMAT", 1)
-    refused(path, "format 2; this zkprov reads formats up to 1", "zkprov 9.9.9")
 
 
 @pytest.mark.parametrize("text", ["", "null", "[]", "{}", '{"plan": 1}', "[" * 100_000, "\x00\xff", '{"format": "x"}'])
@@ -137,13 +119,3 @@ def test_folder_and_missing_file_are_refused(path: Path) -> None:
 def test_saving_to_a_missing_folder_is_refused(tmp_path: Path) -> None:
     with pytest.raises(BadInput, match=r"cannot be written: No such file"):
         save_plan(plan(), tmp_path / "none" / "plan.json")
-
-
-def test_plan_of_an_older_release_is_read(path: Path) -> None:
-    """It has no fields for those that leave; its digest is of what it has."""
-    document = json.loads(path.read_text())
-    del document["plan"]["leavers"], document["plan"]["options"]["drain_s"]
-    text = json.dumps(document["plan"], separators=(",", ":"), ensure_ascii=False)
-    document["sha256"] = hashlib.sha256(text.encode()).hexdigest()
-    path.write_text(json.dumps(document, indent=1, ensure_ascii=False))
-    assert load_plan(path) == plan()

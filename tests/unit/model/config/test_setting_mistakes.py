@@ -68,4 +68,4 @@ def test_a_plan_that_writes_the_setting_warns_once() -> None:
     inventory = Inventory("zk", "hosts.yml", hosts, "")
     warned = with_setting_warnings(with_setting_warnings(made, inventory), inventory)
     assert list(warned.warnings) == warnings("maxClientCnxn")
-    assert warned.notes == (*made.notes, f"warning: {warned.warnings[0]}")
+    assert warned.notes == made.notes

@@ -1,0 +1,1 @@
+"""What earlier releases have stored. No other folder knows an old format."""

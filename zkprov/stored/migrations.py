@@ -7,6 +7,7 @@ A key that was only added needs nothing here, because its field has a default.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import Any
 
 from zkprov.model.suggestion import GAP
@@ -97,6 +98,28 @@ def recovery(stored: Json, *, has_first_config: bool, has_moved_data: bool) -> J
         return stored
     moved = stored["restored"] or stored["moving"] or has_first_config
     return stored | {"format": 2, "fenced": True, "moving": moved or has_moved_data, "moved": moved}
+
+
+def runbook_record(stored: Json) -> Json:
+    """The run of a runbook. Before 1.13.5, only the text of `why` named the step that made it fail."""
+    match stored:
+        case {"state": "failed", "why": str(why), "steps": list(steps)} if "failed_step" not in stored:
+            for number, step in enumerate(steps, start=1):
+                if (
+                    isinstance(step, dict)
+                    and step.get("outcome") == "failed"
+                    and why.startswith(f"{step.get('name')}: ")
+                ):
+                    return stored | {"failed_step": number}
+    return stored
+
+
+def with_sealed_receiver(stored: Json, seal: Callable[[Json], str]) -> Json:
+    """An unsent notification, or what a timer knows of its runbook. Before 1.0, both had their receiver in clear."""
+    for key in ("to", "notify"):
+        if stored.get(key):
+            return stored | {key: None, "sealed": seal(stored[key])}
+    return stored
 
 
 def _is_texts(value: object) -> bool:

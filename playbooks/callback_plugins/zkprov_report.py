@@ -34,6 +34,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         self.disabled = not self._file
         self._facts: dict[str, Any] = {}
         self._problem_kind = ""
+        self._commands: list[Any] = []
 
     def v2_runner_on_ok(self, result: Any) -> None:
         values = _unmasked(result)
@@ -45,11 +46,13 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         if not ignore_errors:
             problem = _unmasked(result).get("zkprov_problem")
-            self._problem_kind = str(problem.get("kind", "")) if isinstance(problem, Mapping) else ""
+            problem = problem if isinstance(problem, Mapping) else {}
+            self._problem_kind = str(problem.get("kind", ""))
+            self._commands = [command for command in problem.get("commands", []) if not _has_secret(command)]
             self._write()
 
     def _write(self) -> None:
-        report = {"facts": self._facts, "problem_kind": self._problem_kind}
+        report = {"facts": self._facts, "problem_kind": self._problem_kind, "commands": self._commands}
         Path(self._file).write_text(json.dumps(report, default=str))
 
 

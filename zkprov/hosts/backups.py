@@ -14,10 +14,11 @@ import msgspec
 from zkprov.hosts.acts import backup as acts
 from zkprov.hosts.acts.backup import DataHistory, Saved
 from zkprov.hosts.host import Host
-from zkprov.model.errors import NotHealthyError, UnusableDataError
+from zkprov.hosts.transport import problem_of
+from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.host.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
 from zkprov.model.host.data_settings import DataProperties
-from zkprov.model.suggestion import Verb, parse_suggestions
+from zkprov.model.suggestion import Verb
 from zkprov.remote.backup.actions import unusable_data
 
 PIECE = 2_000_000
@@ -37,9 +38,8 @@ def copy(host: Host, name: str, run: str, *, data: bool, keep_damaged: bool = Fa
     return saved
 
 
-def unusable_data_error(host: Host, reason: str) -> UnusableDataError:
-    problem = unusable_data(reason)
-    return UnusableDataError(problem.text, place=host.name, remedy=parse_suggestions(problem.remedy))
+def unusable_data_error(host: Host, reason: str) -> ZkprovError:
+    return problem_of(unusable_data(reason), host.name)
 
 
 def data_size(host: Host) -> int:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, cast, get_args
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, TypeVar, cast, get_args
 
 import msgspec
 
@@ -18,7 +18,10 @@ from zkprov.model.errors import (
     ZooCfgChanged,
 )
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import parse_suggestions
+from zkprov.model.suggestion import Suggestion, Verb, as_suggestions
+
+if TYPE_CHECKING:
+    from zkprov.remote.problem import Problem
 
 Result = TypeVar("Result")
 
@@ -70,7 +73,7 @@ class Act(msgspec.Struct, Generic[Result], frozen=True, tag_field="act"):
         try:
             answer = msgspec.convert(reply, _ProgramAnswer)
             if answer.problem:
-                raise problem_of(answer.problem, answer.text, answer.remedy, place)
+                raise answer.error(place)
             # Ansible's modules share some functions, which therefore return whether they have changed anything
             result = None if self.result_type is type(None) else answer.ok
             return cast("Result", msgspec.convert(result, self.result_type))
@@ -129,6 +132,18 @@ class Transport(ABC):
         return places | act.arguments()
 
 
+class HostCommand(msgspec.Struct, frozen=True):
+    """A `remote.problem.Command`, as a host sends it."""
+
+    verb: Verb
+    purpose: str
+    options: dict[Literal["data_of", "to"], str]
+
+    def suggestion(self) -> Suggestion:
+        options = {str(name): value for name, value in self.options.items()}
+        return self.verb.suggest(purpose=self.purpose, **options)
+
+
 class _ProgramAnswer(msgspec.Struct):
     """See `remote.problem.result_of`."""
 
@@ -136,6 +151,12 @@ class _ProgramAnswer(msgspec.Struct):
     problem: str = ""
     text: str = ""
     remedy: str = ""
+    commands: tuple[HostCommand, ...] = ()
+
+    def error(self, place: str) -> ZkprovError:
+        error_class = _ERRORS.get(self.problem, NotHealthyError)
+        steps = [*as_suggestions(self.remedy), *(command.suggestion() for command in self.commands)]
+        return error_class(self.text, place=place, remedy=steps)
 
 
 # This prepares the type at import, because msgspec crashes if two threads use a type for the first time at once.
@@ -151,7 +172,6 @@ _ERRORS: dict[str, type[ZkprovError]] = {
 }
 
 
-def problem_of(kind: str, text: str, remedy: str, place: str) -> ZkprovError:
-    """The exception for a problem that a program of `zkprov.remote` reported. `place`: the host's name."""
-    error_class = _ERRORS.get(kind, NotHealthyError)
-    return error_class(text, place=place, remedy=parse_suggestions(remedy))
+def problem_of(problem: Problem, place: str) -> ZkprovError:
+    """The exception for a problem that a function of `zkprov.remote` has raised in this process. `place`: the host's name."""
+    return msgspec.convert(problem.as_reply(), _ProgramAnswer).error(place)

@@ -10,7 +10,7 @@ from tests.simulation.world.compose import BROKEN, COMPOSE_FILE, ComposeService
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import FenceHolder
-from zkprov.remote.problem import Problem
+from zkprov.remote.problem import Command, Problem
 
 # -- images: see `remote/container/image_choice.py`
 
@@ -42,7 +42,7 @@ def prepare(machine: Machine, holder: FenceHolder, tag: str, release: str) -> No
         _check_release(machine, tag, release)
     elif is_other_image and present.release != wanted.release:
         text = f"{wanted.image} in {COMPOSE_FILE} has ZooKeeper {wanted.release}, but the server has {present.release}"
-        raise Problem("unhealthy", text, f"zkprov upgrade --to {wanted.release}")
+        raise Problem("unhealthy", text, commands=[Command("upgrade", to=str(wanted.release))])
     if is_other_image:
         machine.compose.former_tag = present.tag
 

@@ -21,8 +21,9 @@ from tests.simulation.world.world import World
 from zkprov.ensemble.ledger.store import RETIRED
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.remote.backup.disk_files import REMEDY
+from zkprov.remote.backup.files import BACK_UP_ANOTHER
 from zkprov.remote.backup.folder import MANIFEST, RECEIVED
-from zkprov.remote.problem import Problem
+from zkprov.remote.problem import Command, Problem
 
 SNAPSHOT_BYTES = 1000
 
@@ -50,7 +51,9 @@ def data_size(machine: Machine) -> int:
 def seal(machine: Machine, name: str, about: dict[str, Any]) -> dict[str, Any]:
     backup = machine.backups.get(name)
     if backup is None:
-        raise Problem("unhealthy", f"{_folder(machine, name)} is missing or incomplete", "zkprov backup create")
+        raise Problem(
+            "unhealthy", f"{_folder(machine, name)} is missing or incomplete", commands=[Command("backup create")]
+        )
     numbers = {other: b.manifest["number"] for other, b in machine.backups.items() if b.manifest is not None}
     if backup.manifest is None:
         number = max(numbers.values(), default=0) + 1
@@ -74,7 +77,7 @@ def drop(machine: Machine, name: str) -> None:
 def restore(machine: Machine, name: str, epoch: int = 0) -> None:
     data = _whole(machine, name).data
     if data is None:
-        raise Problem("unhealthy", f"{_folder(machine, name)} has no data", "zkprov backup list")
+        raise Problem("unhealthy", f"{_folder(machine, name)} has no data", commands=[Command("backup list")])
     if machine.data is not None:
         text = f"{machine.host.data_log_dir}/version-2 is not empty"
         raise Problem("unhealthy", text, "move it away; zkprov overwrites nothing")
@@ -213,7 +216,9 @@ def _remove_unsealed(machine: Machine, name: str) -> None:
 def _whole(machine: Machine, name: str) -> StoredBackup:
     backup = _stored(machine, name)
     if backup is None or backup.manifest is None:
-        raise Problem("unhealthy", f"{_folder(machine, name)} is not a complete backup", "zkprov backup list")
+        raise Problem(
+            "unhealthy", f"{_folder(machine, name)} is not a complete backup", commands=[Command("backup list")]
+        )
     return backup
 
 
@@ -224,8 +229,9 @@ def _complete_data(machine: Machine) -> Data:
 
 
 def _no_snapshot(machine: Machine) -> Problem:
-    remedy = "check the server\nzkprov backup create --data-of SERVER    backs up the data of another one"
-    return Problem("unusable", f"no complete snapshot in {machine.host.data_dir}/version-2", remedy)
+    return Problem(
+        "unusable", f"no complete snapshot in {machine.host.data_dir}/version-2", "check the server", [BACK_UP_ANOTHER]
+    )
 
 
 def _folder(machine: Machine, name: str) -> str:

@@ -69,7 +69,7 @@ class HostConnection:
         try:
             return program(machine, *arguments)
         except Problem as problem:
-            raise problem_of(problem.kind, problem.text, problem.remedy, self._name) from None
+            raise problem_of(problem, self._name) from None
 
     def act(self, what: str, program: Callable[..., T], *arguments: object, takes_s: float = PROGRAM_S) -> T:
         """Runs a program that changes the machine, between the points `before WHAT HOST` and `after WHAT HOST`."""

@@ -15,7 +15,7 @@ from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.remote.files.start_paths import drop_in_path
-from zkprov.remote.problem import Problem
+from zkprov.remote.problem import Command, Problem
 
 
 def has_drop_in(machine: Machine) -> bool:
@@ -37,8 +37,8 @@ def check_switchable(machine: Machine) -> None:
         unit = machine.host.unit
         folder = machine.host.install_dir
         text = f"{unit}.service does not start the release in {folder}/current, so zkprov cannot switch it"
-        remedy = "correct zkprov_unit or zkprov_install_dir; otherwise zkprov adopt changes the unit"
-        raise Problem("fixed", text, remedy)
+        remedy = "correct zkprov_unit or zkprov_install_dir"
+        raise Problem("fixed", text, remedy, [Command("adopt", "changes the unit instead")])
 
 
 def linked_release(machine: Machine) -> str:
@@ -136,7 +136,7 @@ def take_layout(machine: Machine, holder: FenceHolder, release: str) -> None:
     check_fence(machine, holder)
     check_stopped(machine)
     if _record_path(machine) not in machine.files:
-        raise Problem("unhealthy", "it is not recorded how the server was started", "zkprov abort")
+        raise Problem("unhealthy", "it is not recorded how the server was started", commands=[Command("abort")])
     _check_installed(machine, release)
     machine.files[drop_in_path(machine.host.unit)] = f"# {OURS}\n"
     machine.release = release

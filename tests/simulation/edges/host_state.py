@@ -11,15 +11,14 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.boot import Boot
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.remote.problem import Problem
-from zkprov.remote.process.fence import fence_lost
+from zkprov.remote.process.fence import fence_lost, unfinished
 from zkprov.remote.server import disabled_marker
 from zkprov.remote.server.boot import DELAY_S
 
 
 def check_free(machine: Machine, run: str) -> None:
     if machine.fence is not None and machine.fence[0] != run:
-        remedy = "zkprov resume    continues it\nzkprov abort    ends it instead"
-        raise Problem("busy", f"run {machine.fence[0]} is unfinished", remedy)
+        raise unfinished(machine.fence[0])
 
 
 def check_fence(machine: Machine, holder: FenceHolder) -> None:

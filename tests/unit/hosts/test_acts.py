@@ -15,10 +15,12 @@ from zkprov import resources
 from zkprov.hosts.acts import backup, container, files, server
 from zkprov.hosts.container.transport import ContainerTransport
 from zkprov.hosts.ssh.transport import SshTransport
-from zkprov.hosts.transport import Act, FenceHolder
+from zkprov.hosts.transport import Act, FenceHolder, HostCommand
 from zkprov.model.container.spec import ContainerSpec, Mount
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import Verb, manual_step
+from zkprov.remote.problem import Command, Problem
 from zkprov.remote.server.host_actions import FENCED
 
 HOLDER = FenceHolder("r1", 2)
@@ -143,3 +145,20 @@ def test_a_result_of_another_type_is_an_error_of_the_host(reply: object) -> None
 def test_a_problem_becomes_the_error_of_its_kind() -> None:
     with pytest.raises(BusyError, match="run r0 is unfinished"):
         files.TakeFence(HOLDER).result_in({"problem": "busy", "text": "run r0 is unfinished"}, "zk1")
+
+
+def test_the_commands_of_a_problem_become_suggestions() -> None:
+    problem = Problem("unhealthy", "too old", "mv 'a  b' c", [Command("upgrade", "does it", to="3.9; reboot")])
+    with pytest.raises(NotHealthyError) as caught:
+        files.HasData().result_in(problem.as_reply(), "zk1")
+    assert caught.value.next == (manual_step("mv 'a  b' c"), Verb.UPGRADE.suggest(to="3.9; reboot", purpose="does it"))
+
+
+def test_each_command_that_a_host_suggests_exists() -> None:
+    sources = (file.read_text() for file in (resources.PACKAGE / "remote").rglob("*.py"))
+    calls = [node for source in sources for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
+    commands = [call for call in calls if ast.unparse(call.func) == "Command"]
+    assert commands
+    for call in commands:
+        options = {keyword.arg: "value" for keyword in call.keywords}
+        msgspec.convert(vars(Command(ast.literal_eval(call.args[0]), **options)), HostCommand)

@@ -161,7 +161,6 @@ def disk_of(host: InventoryHost, but: type[OSError] | tuple[()] = ()) -> Iterato
     except OSError as error:
         error.filename = error.filename or f"{host.config_dir}.zkprov"
         # Ansible's `become` is no remedy here, because zkprov acts as the user that runs it
-        problem = disk_problem(error, denied="")
-        raise problem_of(problem.kind, problem.text, problem.remedy, host.name) from None
+        raise problem_of(disk_problem(error, denied=""), host.name) from None
     except Problem as problem:
-        raise problem_of(problem.kind, problem.text, problem.remedy, host.name) from None
+        raise problem_of(problem, host.name) from None

@@ -8,7 +8,6 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host.boot import Boot
 from zkprov.model.host.volatile import VolatilePlace, places_to_check
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import parse_suggestions
 
 
 class HostMachine:
@@ -47,7 +46,7 @@ def boot_here() -> Boot:
     try:
         return Boot(boot.boot())
     except Problem as problem:
-        raise NotHealthyError(problem.text, place="this machine", remedy=parse_suggestions(problem.remedy)) from None
+        raise NotHealthyError(problem.text, place="this machine", remedy=problem.remedy) from None
 
 
 def this_machine(host: InventoryHost) -> BadInput:

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from zkprov.hosts.transport import HostCommand
 from zkprov.model.config.line_diff import line_diff
 from zkprov.model.disclosure import HIDDEN, public_text
 from zkprov.model.security.ansible_mask import MASK
@@ -48,11 +49,12 @@ class HookPlay(msgspec.Struct, frozen=True):
 class PlayReport(msgspec.Struct, frozen=True):
     """What `callback_plugins/zkprov_report.py` writes. Decide on this, because Ansible may mask any part of an event's result.
 
-    `facts`: see `PlayResult`. `problem_kind`: see `PlayFailed`.
+    `facts`: see `PlayResult`. `problem_kind`: see `PlayFailed`. `commands`: those that the problem suggests.
     """
 
     facts: dict[str, Any] = {}
     problem_kind: str = ""
+    commands: tuple[HostCommand, ...] = ()
 
 
 def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | None:

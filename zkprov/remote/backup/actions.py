@@ -29,8 +29,9 @@ from ..files.file_changes import (
     write_file,
 )
 from ..files.safe_files import Refused, follow_no_links_in, is_folder, is_there, list_folder, status_of
-from ..problem import BECOME_ROOT, Problem, refusal, result_of
+from ..problem import BECOME_ROOT, Command, Problem, refusal, result_of
 from .files import (
+    BACK_UP_ANOTHER,
     LOG,
     SNAPSHOT,
     ZEROS,
@@ -47,6 +48,7 @@ from .files import (
 )
 from .folder import (
     FOLDERS,
+    LIST_BACKUPS,
     MANIFEST,
     UNSEALED,
     backup_names,
@@ -123,8 +125,7 @@ def copy_with_retries(request: Dict[str, Any], target: str) -> Dict[str, Any]:
 
 
 def unusable_data(reason: str) -> Problem:
-    remedy = "zkprov backup create --data-of SERVER    backs up the data of another server"
-    return Problem("unusable", f"cannot back up: {reason}", remedy)
+    return Problem("unusable", f"cannot back up: {reason}", commands=[BACK_UP_ANOTHER])
 
 
 def data_size(request: Dict[str, Any]) -> int:
@@ -242,7 +243,7 @@ def seal(request: Dict[str, Any]) -> Dict[str, Any]:
             # `verify` reads the manifest with the same function
             saved = manifest(target, UNSEALED)
             if saved is None or not all(has_file(target, entry) for entry in saved["files"]):
-                raise Problem("unhealthy", f"{target} is missing or incomplete", "zkprov backup create")
+                raise Problem("unhealthy", f"{target} is missing or incomplete", commands=[Command("backup create")])
             earlier = [number for place in for_each_folder(request) for number, _ in numbered_backups(place)]
             number = 1 + max(earlier, default=0)
             content = {**request["about"], **saved, "name": request["name"], "format": 1, "number": number}
@@ -310,7 +311,7 @@ def restore(request: Dict[str, Any]) -> Dict[str, Any]:
     """
     files = data_entries(complete_manifest(request))
     if not any(SNAPSHOT.fullmatch(os.path.basename(entry["path"])) for entry in files):
-        raise Problem("unhealthy", f"{folder_of_backup(request)} has no data", "zkprov backup list")
+        raise Problem("unhealthy", f"{folder_of_backup(request)} has no data", commands=[LIST_BACKUPS])
 
     # data_dir comes last: without its version-2, a server takes its disk for an empty one
     folders = list(dict.fromkeys((request["data_log_dir"], request["data_dir"])))
@@ -423,7 +424,7 @@ def complete_manifest(request: Dict[str, Any]) -> Dict[str, Any]:
         check_private(request["dir"])
     content = manifest(folder_of_backup(request))
     if content is None:
-        raise Problem("unhealthy", f"{folder_of_backup(request)} is not a complete backup", "zkprov backup list")
+        raise Problem("unhealthy", f"{folder_of_backup(request)} is not a complete backup", commands=[LIST_BACKUPS])
     return content
 
 
@@ -462,7 +463,8 @@ def identify_history(request: Dict[str, Any]) -> Dict[str, Any]:
         return read_history(request)
     except (ValueError, EOFError) as error:
         text = f"cannot read which history the data belongs to: {error}"
-        raise Problem("unhealthy", text, "see zkprov check; if the disk is damaged, start its server first") from None
+        remedy = "if the disk is damaged, start its server first"
+        raise Problem("unhealthy", text, remedy, [Command("check")]) from None
 
 
 def ttl_properties(request: Dict[str, Any]) -> Dict[str, Any]:
@@ -517,7 +519,7 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
         try:
             return ACTS[request["act"]](in_right_folder(request))
         except ValueError as error:
-            raise Problem("unhealthy", f"invalid path in the backup: {error}", "zkprov backup list") from None
+            raise Problem("unhealthy", f"invalid path in the backup: {error}", commands=[LIST_BACKUPS]) from None
 
     follow_no_links_in(request.get("mounted_folders", []))
     return result_of(act, lambda error: backup_problem(error, request))

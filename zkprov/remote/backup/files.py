@@ -23,7 +23,7 @@ from ..files.safe_files import Refused, entries, is_same_place, is_there, may_re
 from ..files.snapshots import NO_OWNER, UNREADABLE, SnapshotReader
 from ..files.vote_barrier import without_barrier
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
-from ..problem import Problem, refusal
+from ..problem import Command, Problem, refusal
 
 # No key stores and no jaas.conf: keys and passwords stay where they are.
 CONFIG = re.compile(r"zoo\.cfg(\..*)?|jvm_flags|logback\.xml|log4j\.properties|java\.env|zookeeper-env\.sh")
@@ -35,6 +35,7 @@ LONGEST_NAME = 240
 """Leaves space for a number within the 255 bytes of a file name."""
 ZEROS = 16
 """How many zeros a copied log keeps at its end. ZooKeeper writes zeros ahead in a log; one without any was cut off (TRUNC)."""
+BACK_UP_ANOTHER = Command("backup create", "backs up the data of another server", data_of="SERVER")
 
 
 class DataFiles(NamedTuple):
@@ -171,8 +172,7 @@ def data_files(request: Dict[str, Any]) -> DataFiles:
             if not compressed or len(snapshots) == 2:
                 break
     if not snapshots:
-        remedy = "check the server\nzkprov backup create --data-of SERVER    backs up the data of another one"
-        raise Problem("unusable", f"no complete snapshot in {folder}", remedy)
+        raise Problem("unusable", f"no complete snapshot in {folder}", "check the server", [BACK_UP_ANOTHER])
 
     snapshot_zxid, _ = snapshots[-1]
     logs = with_zxids(LOG, os.path.join(request["data_log_dir"], "version-2"))

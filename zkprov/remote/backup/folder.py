@@ -25,7 +25,7 @@ from ..files.file_changes import (
 from ..files.locks import try_lock
 from ..files.safe_files import Refused, entries, is_same_place, is_there, open_file, status_of
 from ..files.volatile import lasting_folder
-from ..problem import Problem
+from ..problem import Command, Problem
 from ..waiting import wait_until
 
 LARGEST_MANIFEST = 50_000_000
@@ -40,6 +40,7 @@ RECEIVED = ".received"
 """Folder with the copy of a backup that was made elsewhere, while it is restored here."""
 BY_HAND = "by-hand"
 WAIT_S = 30.0
+LIST_BACKUPS = Command("backup list")
 
 
 @contextlib.contextmanager
@@ -86,7 +87,7 @@ def folder_of_backup(request: Dict[str, Any]) -> str:
     if request.get("folder"):
         return str(request["folder"])
     if not NAME.fullmatch(request["name"]):
-        raise Problem("unhealthy", f"invalid name for a backup: {request['name']!r}", "zkprov backup list")
+        raise Problem("unhealthy", f"invalid name for a backup: {request['name']!r}", commands=[LIST_BACKUPS])
     return "{dir}/{name}".format(**request)
 
 
@@ -138,7 +139,7 @@ def make_target(target: str) -> None:
         make_folder(target)
     except FileExistsError:
         text = f"{target} exists and is incomplete: it is being written, or was interrupted"
-        raise Problem("busy", text, "use another name\nzkprov backup list    shows the state") from None
+        raise Problem("busy", text, "use another name", [Command("backup list", "shows the state")]) from None
 
 
 def give_up(request: Dict[str, Any]) -> None:

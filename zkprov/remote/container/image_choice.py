@@ -8,7 +8,7 @@ import json
 import os
 
 from ..files.records import record_in, write
-from ..problem import Problem
+from ..problem import Command, Problem
 from ..process.fence import holder
 from .images import content_of, id_of, pull_if_missing
 from .runtime import inspect_container
@@ -70,7 +70,7 @@ class ImageChoice(object):
         after = self.release_in(image)
         if before and before != after:
             text = f"{image} in {self._source} has ZooKeeper {after}, but the server has {before}"
-            raise Problem("unhealthy", text, f"zkprov upgrade --to {after}")
+            raise Problem("unhealthy", text, commands=[Command("upgrade", to=after)])
 
     def available(self, image: str) -> "List[str]":
         """The releases that `switch` can choose. `image`: that of the definition."""

@@ -11,7 +11,7 @@ from ..files.file_changes import make_folders, open_to_append, remove_file, sync
 from ..files.locks import await_unlock, lock
 from ..files.records import text_in, write
 from ..files.safe_files import open_file
-from ..problem import Problem
+from ..problem import Command, Problem
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,12 +28,17 @@ def check_free(control: str, run: str) -> None:
     """Raises `Problem` if another run has the fence."""
     holding_run, _ = holder(control)
     if holding_run and holding_run != run:
-        remedy = "zkprov resume    continues it\nzkprov abort    ends it instead"
-        raise Problem("busy", f"run {holding_run} is unfinished", remedy)
+        raise unfinished(holding_run)
+
+
+def unfinished(run: str) -> Problem:
+    commands = [Command("resume", "continues it"), Command("abort", "ends it instead")]
+    return Problem("busy", f"run {run} is unfinished", commands=commands)
 
 
 def fence_lost(run: str) -> Problem:
-    return Problem("interrupted", f"run {run} was taken over by another zkprov, so this one stops", "zkprov history")
+    text = f"run {run} was taken over by another zkprov, so this one stops"
+    return Problem("interrupted", text, commands=[Command("history")])
 
 
 def check_fence(control: str, run: str, attempt: int) -> None:

@@ -28,14 +28,14 @@ from ..files.start_paths import drop_in_path, parked_drop_in_path, plain_drop_in
 from ..files.volatile import lasting_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..links.ports import listeners_beside
-from ..problem import Problem, disk_problem, result_of
+from ..problem import Command, Problem, disk_problem, result_of
 from ..process.fence import check_fence
 from ..process.java import java_of
 from ..process.proc import descriptors_of, executable_of, open_by, owner_of
 from ..process.server_owner import may_write
 from ..process.server_processes import full_path, list_server_commands, unit_of
 from ..process.service import at_rest, expect_server, servers
-from ..process.shared_unit import is_general_unit, why_not_stopped, why_shared
+from ..process.shared_unit import why_not_stopped, why_shared
 from ..process.systemd import systemctl
 from ..secrets.disclosure import passes_password
 from ..software.jar_places import jars_in_folder
@@ -176,9 +176,6 @@ def new_record(arguments: Dict[str, Any], pid: int) -> Dict[str, Any]:
 def check_own_unit(arguments: Dict[str, Any], pid: int, *, adopted: bool) -> None:
     """Raises `Problem` unless the unit runs this server, and nothing else."""
     name = arguments["unit"] + ".service"
-    if adopted and is_general_unit(arguments["unit"]):
-        text = f"an earlier zkprov has replaced the command of {name}, so its other programs do not run"
-        raise Problem("unhealthy", text, "run zkprov adopt --revert, then zkprov discover")
     if why_shared(arguments["unit"], pid):
         raise Problem("unhealthy", why_shared(arguments["unit"], pid), "give ZooKeeper a unit of its own")
     if not pid and not adopted:
@@ -237,7 +234,7 @@ def take_layout(arguments: Dict[str, Any]) -> None:
     noted = record_in(os.path.join(arguments["control"], NOTED))
     record = noted if noted.get("run") == arguments["run"] else layout_record(arguments["control"])
     if not record:
-        raise Problem("unhealthy", "it is not recorded how the server was started", "zkprov abort")
+        raise Problem("unhealthy", "it is not recorded how the server was started", commands=[Command("abort")])
     if not has_release(arguments["install_dir"], arguments["release"]):
         text = f"ZooKeeper {arguments['release']} is not in {arguments['install_dir']}"
         raise Problem("unhealthy", text, "install it first: release.yml")

@@ -25,7 +25,7 @@ from ..files.start_paths import (
     start_folder,
 )
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..problem import Problem, disk_problem, result_of
+from ..problem import Command, Problem, disk_problem, result_of
 from ..process.fence import check_fence
 from ..process.programs import run_program
 from ..process.service import expect_server
@@ -133,7 +133,7 @@ def park_plain_drop_in(arguments: Dict[str, Any]) -> bool:
         return False
     record = layout_record(arguments["control"])
     if not record:
-        raise Problem("unhealthy", "it is not recorded how the server was started", "zkprov adopt")
+        raise Problem("unhealthy", "it is not recorded how the server was started", commands=[Command("adopt")])
 
     plain = plain_folder(unit)
     remove_tree(plain)

@@ -10,7 +10,7 @@ import stat
 from ..files.file_changes import replace_link
 from ..files.safe_files import entries, is_there, status_of
 from ..files.start_paths import links_folder, start_folder
-from ..problem import Problem
+from ..problem import Command, Problem
 from ..process.java import java_of
 from ..process.proc import executable_of
 from ..process.service import at_rest, servers
@@ -98,8 +98,8 @@ def check_starts_current(install_dir: str, unit: str) -> None:
     """Raises `Problem` if the unit does not start the release in `current`. Then zkprov cannot switch it."""
     if not starts_current(install_dir, unit):
         text = f"{unit}.service does not start the release in {install_dir}/current, so zkprov cannot switch it"
-        remedy = "correct zkprov_unit or zkprov_install_dir; otherwise zkprov adopt changes the unit"
-        raise Problem("fixed", text, remedy)
+        remedy = "correct zkprov_unit or zkprov_install_dir"
+        raise Problem("fixed", text, remedy, [Command("adopt", "changes the unit instead")])
 
 
 def point_current_to(install_dir: str, release: str) -> None:

@@ -21,6 +21,7 @@ from zkprov.hosts.ssh import playbooks as plays_module
 from zkprov.hosts.ssh.playbooks import PlayFailed, Plays
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
 from zkprov.model.limits import OWN_FOLDER, TooLarge
+from zkprov.model.suggestion import Verb
 
 pytestmark = [pytest.mark.matrix(keep=8, of="plays"), pytest.mark.programs]
 
@@ -115,6 +116,15 @@ def test_a_failed_task_is_named_with_its_reason(plays: Plays, folder: Path, even
     assert (failed.value.place, failed.value.task, failed.value.exit_code) == (HOST, "Cannot be", 4)
     assert "ansible-playbook -i" in failed.value.remedy
     assert events[-1]["message"].startswith("first second")
+
+
+def test_a_module_suggests_commands_as_values(plays: Plays, folder: Path, tmp_path: Path) -> None:
+    (tmp_path / "run").write_text("r0 0")
+    task = f"- zkprov_service: {{state: stopped, unit: '', config_dir: {tmp_path}, control: {tmp_path}, run: r1}}"
+    playbook(folder, "fenced", task)
+    with pytest.raises(PlayFailed, match="run r0 is unfinished") as failed:
+        plays.play("fenced", HOST)
+    assert (failed.value.kind, [step.verb for step in failed.value.next]) == ("busy", [Verb.RESUME, Verb.ABORT])
 
 
 def test_a_failure_that_the_playbook_handles_is_no_error(plays: Plays, folder: Path) -> None:

@@ -121,7 +121,9 @@ def test_an_image_that_cannot_be_pulled_is_named(host: Host) -> None:
 def test_an_image_with_another_release_is_refused(host: Host) -> None:
     host.docker.defined = "zk:new"
     assert host.answer("prepare", release="3.9.4")["text"] == "zk:new has ZooKeeper 3.9.5, not 3.9.4"
-    assert host.answer("prepare", release="")["remedy"] == "zkprov upgrade --to 3.9.5"
+    assert host.answer("prepare", release="")["commands"] == [
+        {"verb": "upgrade", "purpose": "", "options": {"to": "3.9.5"}}
+    ]
     assert host.docker.changes == ["pull -- zk:new"]
 
 

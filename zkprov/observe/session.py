@@ -11,7 +11,7 @@ import contextlib
 import itertools
 import ssl
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -85,6 +85,8 @@ class Session:
         self.id = ""
         self._key = 0, bytes(16)
         """The id and the password, which continue the session on another server."""
+        self._last_zxid = 0
+        """A server that is behind this zxid refuses the session."""
         self.was_closed = False
         self.kept = False
         """Whether an earlier survey opened it. It may have died since then without a sign."""
@@ -93,7 +95,7 @@ class Session:
         self.is_logged_in = False
         """Whether the server has accepted a login by SASL."""
         self._timeout_s = timeout_s
-        self._xids = map(own_xid, itertools.count())
+        self._xids: Iterator[int] = map(own_xid, itertools.count())
         self._waiting: dict[int, list[asyncio.Future[bytes]]] = {}
         """The unanswered requests by xid, also cancelled ones. Numbers repeat, and a server answers in order."""
         self._tasks: list[asyncio.Task[None]] = []
@@ -170,7 +172,7 @@ class Session:
         session_id, password = self._key
         hello = wire.Connect(
             protocol_version=0,
-            last_zxid_seen=0,
+            last_zxid_seen=self._last_zxid,
             time_out=int(self._timeout_s * 1000),
             session_id=session_id,
             passwd=password,

@@ -10,17 +10,8 @@ from typing import Any
 
 from kazoo.protocol import serialization as wire
 
-from zkprov.lab.busy.client import (
-    EPHEMERAL,
-    NO_NODE,
-    SEQUENTIAL,
-    SESSION_TIMEOUT_S,
-    Client,
-    LoadSession,
-    Rejected,
-    SessionExpired,
-    create,
-)
+from zkprov.connect.dial import QuestionFailed
+from zkprov.lab.busy.client import EPHEMERAL, SEQUENTIAL, SESSION_TIMEOUT_S, Client, LoadSession, create
 from zkprov.lab.busy.fill import app_path
 from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.record import (
@@ -35,6 +26,8 @@ from zkprov.lab.busy.record import (
     lost_writes,
     sequence_of,
 )
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.observe.session import NO_NODE, ZooKeeperError
 
 _MOST_ITEMS = 3
 _DATA_BYTES = 100
@@ -87,7 +80,7 @@ async def read_znode(client: Client, path: str) -> ObservedZnode:
     """What the server of `client` has at `path`."""
     try:
         children, stat = await client.ask(wire.GetChildren2(path, None))
-    except Rejected as error:
+    except ZooKeeperError as error:
         if error.code == NO_NODE:
             return ObservedZnode()
         raise
@@ -109,7 +102,7 @@ class Application:
 
     @property
     def is_connected(self) -> bool:
-        return self.client is not None and self.client.connected
+        return self.client is not None and self.client.alive
 
     def wake(self) -> None:
         self._woken.set()
@@ -123,16 +116,17 @@ class Application:
             await asyncio.sleep(_chance.uniform(0, longest_delay_s))
             try:
                 self.client = await self._connect()
-            except OSError as error:
+            except QuestionFailed as error:
                 timed_out = time.monotonic() - last_connected > SESSION_TIMEOUT_S
-                if self._session.id and (timed_out or isinstance(error, SessionExpired)):
+                has_expired = timed_out or error.outcome is FactOutcome.ABSENT
+                if self._session.id and has_expired:
                     self._record.sessions_expired += 1
                     self._forget_session()
                 continue
             try:
                 await self._work(self.client)
-            except (ConnectionError, Rejected):
-                self.client.drop()
+            except QuestionFailed:
+                self.client.cut()
             last_connected = time.monotonic()
 
     async def _connect(self) -> Client:
@@ -140,7 +134,7 @@ class Application:
         client = await self._shared.members.connect(self._session)
         if is_new:
             self._record.sessions_opened += 1
-        client.on_lost = self.wake
+        client.when_ended(self.wake)
         client.on_watch = lambda: self._watch_again(client)
         return client
 
@@ -150,11 +144,11 @@ class Application:
 
     def _watch_again(self, client: Client) -> None:
         self._record.watches_fired += 1
-        client.send(wire.Exists(self._watched, watcher=True))
+        client.watch(self._watched)
 
     async def _work(self, client: Client) -> None:
         await self._compare(client)
-        client.send(wire.Exists(self._watched, watcher=True))
+        client.watch(self._watched)
         percent_of_write = {
             self._set_state: 45,
             self._multi: 20,
@@ -162,9 +156,9 @@ class Application:
             self._use_lock: 18,
             self._close_session: 2,
         }
-        while client.connected and not self._shared.ending:
+        while client.alive and not self._shared.ending:
             await self._await_turn()
-            if client.connected and not self._shared.ending:
+            if client.alive and not self._shared.ending:
                 (write,) = _chance.choices(list(percent_of_write), weights=list(percent_of_write.values()))
                 await write(client)
         await client.close()
@@ -182,7 +176,7 @@ class Application:
         await client.ask(wire.Sync(ours.path))
         znode = await read_znode(client, ours.path)
         if lost := lost_writes(ours, znode):
-            self._record.losses.append(LostWrites(ours.path, client.server_address, lost))
+            self._record.losses.append(LostWrites(ours.path, str(client.at), lost))
         ours.version = znode.version
         ours.creates = znode.creates
         ours.items = znode.items
@@ -195,8 +189,9 @@ class Application:
     async def _write(self, client: Client, request: Any) -> Any:
         try:
             result = await client.ask(request)
-        except ConnectionError:
-            self._record.unanswered += 1
+        except QuestionFailed as error:
+            if not isinstance(error, ZooKeeperError):
+                self._record.unanswered += 1
             raise
         self._shared.count_acknowledgement()
         return result

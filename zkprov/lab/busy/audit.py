@@ -7,8 +7,9 @@ import asyncio
 import msgspec
 from kazoo.protocol import serialization as wire
 
+from zkprov.connect.dial import QuestionFailed
 from zkprov.lab.busy.application import read_znode
-from zkprov.lab.busy.client import Endpoint, LoadAccess, Rejected
+from zkprov.lab.busy.client import Endpoint, LoadAccess
 from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.record import LostWrites, Record, lost_writes
 from zkprov.model.errors import NotHealthyError
@@ -27,7 +28,7 @@ def audit(access: LoadAccess, record: Record, timeout_s: float = 15.0) -> Audit:
     """Look for the acknowledged writes on every member. Raises `NotHealthyError` if no member can be read."""
     try:
         result = asyncio.run(_audit(MemberEndpoints(access), record, timeout_s))
-    except (OSError, Rejected):
+    except QuestionFailed:
         result = None
     if result is None or not result.compared:
         raise NotHealthyError(
@@ -65,7 +66,7 @@ async def _losses_on(
     """The writes that one member lacks; None if it cannot be read."""
     try:
         client = await members.connect_within(timeout_s, endpoint)
-    except OSError:
+    except QuestionFailed:
         return None
     losses = []
     try:
@@ -73,8 +74,8 @@ async def _losses_on(
         for acknowledged in record.clients:
             znode = await read_znode(client, acknowledged.path)
             if lost := lost_writes(acknowledged, znode, still_writing=not record.complete):
-                losses.append(LostWrites(acknowledged.path, client.server_address, lost))
-    except (ConnectionError, Rejected):
+                losses.append(LostWrites(acknowledged.path, str(client.at), lost))
+    except QuestionFailed:
         return None
     finally:
         await client.close()

@@ -9,12 +9,13 @@ import asyncio
 import random
 from collections import deque
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 from kazoo.protocol import serialization as wire
 
-from zkprov.lab.busy.client import Client, LoadAccess, Rejected, create, reply_to
+from zkprov.connect.dial import QuestionFailed
+from zkprov.lab.busy.client import Client, LoadAccess, create
 from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.sizes import Data
 from zkprov.model.errors import NotHealthyError
@@ -71,26 +72,17 @@ def fill(access: LoadAccess, data: Data, progress: Callable[[int], None] = lambd
         attempts_left -= 1
         try:
             return asyncio.run(_fill(access, data, progress))
-        except (ConnectionError, Rejected) as error:
-            if isinstance(error, _NoSession) or not attempts_left:
+        except QuestionFailed as error:
+            if not attempts_left:
                 raise NotHealthyError(f"cannot fill the lab: {error}", remedy=STATUS) from None
-
-
-class _SentMulti(NamedTuple):
-    request: Any
-    reply: asyncio.Future[bytes | None]
-    znodes_after: int
-
-
-class _NoSession(ConnectionError):
-    """No server opened a session in time."""
 
 
 async def _fill(access: LoadAccess, data: Data, progress: Callable[[int], None]) -> Filled:
     try:
         client = await MemberEndpoints(access).connect_within(_CONNECT_S)
-    except OSError:
-        raise _NoSession(f"no server opened a session within {_CONNECT_S:.0f} s") from None
+    except QuestionFailed:
+        problem = f"cannot fill the lab: no server opened a session within {_CONNECT_S:.0f} s"
+        raise NotHealthyError(problem, remedy=STATUS) from None
     try:
         return await _fill_through(client, data, progress)
     finally:
@@ -102,22 +94,26 @@ async def _fill_through(client: Client, data: Data, progress: Callable[[int], No
         await client.ensure(f"{app_path(app)}/topics")
     stored, stat = await client.ask(wire.GetData(ROOT, None))
     total = msgspec.json.decode(stored, type=Filled) if stored else Filled()
-    in_flight: deque[_SentMulti] = deque()
+    in_flight: deque[asyncio.Task[None]] = deque()
 
-    async def await_oldest() -> None:
-        oldest = in_flight.popleft()
-        await reply_to(oldest.request, oldest.reply)
-        progress(oldest.znodes_after)
+    async def commit(multi: Any, znodes_after: int) -> None:
+        await client.ask(multi)
+        progress(znodes_after)
 
-    for version, creates in enumerate(_batches(total.znodes, data), start=stat.version):
-        total.znodes += len(creates)
-        total.data_bytes += sum(len(request.data) for request in creates)
-        multi = wire.Transaction([wire.SetData(ROOT, msgspec.json.encode(total), version), *creates])
-        in_flight.append(_SentMulti(multi, client.send(multi), znodes_after=total.znodes))
-        if len(in_flight) >= _MULTIS_IN_FLIGHT:
-            await await_oldest()
-    while in_flight:
-        await await_oldest()
+    try:
+        for version, creates in enumerate(_batches(total.znodes, data), start=stat.version):
+            total.znodes += len(creates)
+            total.data_bytes += sum(len(request.data) for request in creates)
+            multi = wire.Transaction([wire.SetData(ROOT, msgspec.json.encode(total), version), *creates])
+            # tasks begin in the order of their creation, and a server keeps the order of a session's requests
+            in_flight.append(asyncio.create_task(commit(multi, total.znodes)))
+            if len(in_flight) >= _MULTIS_IN_FLIGHT:
+                await in_flight.popleft()
+        while in_flight:
+            await in_flight.popleft()
+    finally:
+        for task in in_flight:
+            task.cancel()
     return total
 
 

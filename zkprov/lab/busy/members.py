@@ -8,10 +8,17 @@ import re
 
 from kazoo.protocol import serialization as wire
 
+from zkprov.connect.dial import Dialer, Limits, QuestionFailed
+from zkprov.connect.keyring import Credentials, Keyring
+from zkprov.connect.tls import Tls, context_of
 from zkprov.lab.busy.client import Client, Endpoint, LoadAccess, LoadSession
+from zkprov.lab.busy.sizes import MOST_SESSIONS
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.waiting import Deadline
 
 CONFIG = "/zookeeper/config"
+_CONNECT_S = 5.0
 _SERVER = re.compile(r"^server\.(\d+)=(?:([^:;\n]+):[^;\n]*;(?:([^:;\n]+):)?(\d+)$)?", re.MULTILINE)
 _ANY_ADDRESS = (None, "0.0.0.0")  # noqa: S104
 
@@ -21,21 +28,30 @@ class MemberEndpoints:
 
     def __init__(self, access: LoadAccess) -> None:
         self._access = access
-        self._tls = access.tls_context()
+        self._tls = context_of(access.tls) if access.tls else None
+        self._limits = Limits(sockets=2 * MOST_SESSIONS)
         self.endpoints = {server: access.endpoints[server] for server in access.members}
 
     async def connect(self, session: LoadSession, endpoint: Endpoint | None = None) -> Client:
-        """Connect to `endpoint`, or to a random member. Raises `OSError`."""
+        """Connect to `endpoint`, or to a random member. Raises `QuestionFailed`."""
         endpoint = endpoint or random.choice(list(self.endpoints.values()))  # noqa: S311
-        return await Client.open(endpoint, session, self._tls, self._access.sasl)
+        at = HostPort(*endpoint)
+        client = Client(endpoint, session, Keyring.for_addresses([at], Credentials(sasl=self._access.sasl)))
+        tls = Tls(self._tls, frozenset([at])) if self._tls else None
+        try:
+            async with asyncio.timeout(_CONNECT_S):
+                await client.open(Dialer(_CONNECT_S, tls, limits=self._limits))
+        except TimeoutError:
+            raise QuestionFailed(FactOutcome.TIMEOUT, f"{at} opened no session in time") from None
+        return client
 
     async def connect_within(self, timeout_s: float, endpoint: Endpoint | None = None) -> Client:
-        """Open a new session, with as many attempts as fit into `timeout_s`. Raises the last `OSError`."""
+        """Open a new session, with as many attempts as fit into `timeout_s`. Raises the last `QuestionFailed`."""
         deadline = Deadline(timeout_s)
         while True:
             try:
                 return await self.connect(LoadSession(), endpoint)
-            except OSError:
+            except QuestionFailed:
                 if deadline.is_over:
                     raise
             await asyncio.sleep(0.1)

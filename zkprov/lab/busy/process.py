@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import resource
 import signal
 import sys
 import time
@@ -15,8 +14,9 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.connect.dial import QuestionFailed
 from zkprov.lab.busy.application import Application, Shared
-from zkprov.lab.busy.client import LoadAccess, LoadSession, Rejected
+from zkprov.lab.busy.client import LoadAccess, LoadSession
 from zkprov.lab.busy.members import MemberEndpoints
 from zkprov.lab.busy.record import Record
 from zkprov.lab.busy.sizes import Load
@@ -61,12 +61,13 @@ async def _follow_members(members: MemberEndpoints, applications: list[Applicati
     while True:
         try:
             client = await members.connect(LoadSession())
-        except OSError:
+        except QuestionFailed:
             await asyncio.sleep(0.2)
             continue
-        client.on_watch = client.on_lost = changed.set
+        client.on_watch = changed.set
+        client.when_ended(changed.set)
         try:
-            with contextlib.suppress(ConnectionError, Rejected):
+            with contextlib.suppress(QuestionFailed):
                 while client.endpoint in members.endpoints.values():
                     changed.clear()
                     await members.read(client, watch=True)
@@ -80,7 +81,7 @@ async def _follow_members(members: MemberEndpoints, applications: list[Applicati
 def _leave_former_members(members: MemberEndpoints, applications: list[Application]) -> None:
     for application in applications:
         if application.client and application.client.endpoint not in members.endpoints.values():
-            application.client.drop()
+            application.client.cut()
 
 
 def _save(folder: Path, shared: Shared, applications: list[Application]) -> None:
@@ -126,9 +127,6 @@ async def _run(folder: Path, request: LoadRequest) -> None:
 def main() -> None:
     folder = Path(sys.argv[1])
     request = msgspec.json.decode(read_bytes(folder / REQUEST_FILE, STATE_FILE), type=LoadRequest)
-    # each session needs a socket
-    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     asyncio.run(_run(folder, request))
 
 

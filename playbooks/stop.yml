@@ -1,4 +1,4 @@
-# Stops the server, by force after zkprov_stop_timeout seconds. A reboot starts it again; use retire.yml to prevent that.
+# Stops the server, by force after zkprov_stop_timeout seconds. A reboot starts it again.
 #   ansible-playbook -i INVENTORY -l HOST stop.yml
 # Run `zkprov ok-to-stop` first. This playbook does not check the quorum.
 # Variables: roles/zkprov/defaults/main.yml.

@@ -1,11 +1,9 @@
 #!/usr/bin/python
-# ruff: noqa: PTH113
-"""Starts, stops or retires the server: its systemd unit, or any process that runs on its zoo.cfg.
+"""Starts or stops the server: its systemd unit, or any process that runs on its zoo.cfg.
 
 The function for each state returns whether anything has changed, or would change with `check`.
 """
 
-import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -13,9 +11,7 @@ from ansible.module_utils.zkprov.files.zoo_cfg import zoo_cfg_in_use
 from ansible.module_utils.zkprov.process.command_user import ServerFiles
 from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
-from ansible.module_utils.zkprov.server.data_folders import content_of_folder, set_aside
-from ansible.module_utils.zkprov.server.disabled_marker import check_enabled, is_disabled, is_disabled_by_repair
-from ansible.module_utils.zkprov.server.host_actions import disable
+from ansible.module_utils.zkprov.server.disabled_marker import check_enabled
 from ansible.module_utils.zkprov.server.operator_commands import OperatorCommands
 from ansible.module_utils.zkprov.server.unit_start import start_unit
 from ansible.module_utils.zkprov.server.unit_stop import stop_unit
@@ -45,35 +41,6 @@ def stop(params: "dict[str, Any]", check: bool) -> bool:
     return bool(stop_unit(zoo_cfg_in_use(params), params["unit"], params["timeout"]))
 
 
-def retire(params: "dict[str, Any]", check: bool) -> bool:
-    """Disables the server before it stops it, so that it does not start again whatever happens in between."""
-    paths = outermost_paths(params)
-    if check:
-        is_retired = is_disabled(params["control"]) and not is_disabled_by_repair(params["control"])
-        return stop(params, check=True) or not is_retired or any(map(needs_move, paths))
-
-    changed = disable(params["control"], params["unit"])
-    changed |= stop(params, check=False)
-    to_move = [path for path in paths if needs_move(path)]
-    set_aside(to_move, params["label"])
-    return changed or bool(to_move)
-
-
-def outermost_paths(params: "dict[str, Any]") -> "list[str]":
-    """The files and folders of the server, without those within another."""
-    zoo_cfg = params["zoo_cfg"]
-    files = [zoo_cfg, zoo_cfg + ".dynamic.next"] if os.path.isfile(zoo_cfg) else []
-    paths = list(dict.fromkeys(files + params["folders"]))
-    return [path for path in paths if not any(path.startswith(other + "/") for other in paths)]
-
-
-def needs_move(path: str) -> bool:
-    """A mount point stays, and only its content is moved."""
-    if os.path.ismount(path) and not os.path.isfile(path):
-        return bool(content_of_folder(path))
-    return os.path.lexists(path)
-
-
 def runs_by_command(params: "dict[str, Any]") -> bool:
     return not params["is_active_command"] or bool(commands(params).is_active(params["is_active_command"]))
 
@@ -83,16 +50,15 @@ def commands(params: "dict[str, Any]") -> Any:
 
 
 def main() -> None:
-    optional = ("start_command", "stop_command", "is_active_command", "run", "label", "address", "user", "zoo_cfg")
+    optional = ("start_command", "stop_command", "is_active_command", "run", "address", "user", "zoo_cfg")
     module = AnsibleModule(
         argument_spec={
-            "state": {"type": "str", "required": True, "choices": ["started", "stopped", "retired"]},
+            "state": {"type": "str", "required": True, "choices": ["started", "stopped"]},
             **{name: {"type": "str", "required": True} for name in ("unit", "config_dir", "control")},
             **{name: {"type": "str", "default": ""} for name in optional},
             "container": {"type": "str", "default": ""},
             "attempt": {"type": "int", "default": 0},
             "timeout": {"type": "float", "default": 30.0},
-            "folders": {"type": "list", "elements": "str", "default": []},
             "data_folders": {"type": "list", "elements": "str", "default": []},
             "ports": {"type": "dict"},
         },
@@ -101,11 +67,11 @@ def main() -> None:
     )
     params = module.params
     expect_server(params["user"], ())
-    acts = {"started": start, "stopped": stop, "retired": retire}
+    acts = {"started": start, "stopped": stop}
     with failing_on_problem(module):
         check_no_container(params)
         # an operator may start and stop a server manually, even if a run has the fence
-        if params["run"] or params["state"] == "retired":
+        if params["run"]:
             check_fence(params["control"], params["run"], params["attempt"])
         changed = acts[params["state"]](params, module.check_mode)
     module.exit_json(changed=changed)

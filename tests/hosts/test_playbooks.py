@@ -59,7 +59,7 @@ def serves(machine: Machine) -> bool:
         return False
 
 
-def test_the_playbooks_install_start_and_retire_a_server(
+def test_the_playbooks_install_start_and_stop_a_server(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp_path: Path
 ) -> None:
     archive, sha512 = zookeeper_archive
@@ -109,30 +109,11 @@ def test_the_playbooks_install_start_and_retire_a_server(
     until(lambda: serves(machine), "it serves again after a reboot")
     assert plays.play("stop", "zk1").changed == 1
     assert plays.play("stop", "zk1").changed == 0
-    # its data on a disk of its own from now on: the folder is a mount point, and cannot be moved
-    machine.shell("""
-        mkdir /run/disk && mount -t tmpfs disk /run/disk && cp -a /var/lib/zookeeper/. /run/disk/
-        chown --reference=/var/lib/zookeeper /run/disk && chmod 750 /run/disk && mount --bind /run/disk /var/lib/zookeeper
-        systemctl start zookeeper
-    """)
 
-    gone = {"zkprov_label": "gone"}
-    assert plays.play("retire", "zk1", gone, check=True).changed == 1
-    assert serves(machine) or machine.shell("systemctl is-active zookeeper")
-    assert plays.play("retire", "zk1", gone).changed == 1
-    assert plays.play("retire", "zk1", gone).changed == 0
-    assert machine.shell("ls -d /etc/zookeeper* /var/lib/zookeeper*").split() == [
-        "/etc/zookeeper.gone",
-        "/var/lib/zookeeper",
-    ]
-    assert machine.shell("ls -A /var/lib/zookeeper").split() == ["zkprov-aside.gone"]
-    assert "snapshot.0" in machine.shell("ls /var/lib/zookeeper/zkprov-aside.gone/version-2")
+    machine.shell("mkdir -p /var/lib/zkprov/zk1; touch /var/lib/zkprov/zk1/disabled")
     with pytest.raises(PlayFailed, match="this server was disabled when it was removed"):
         plays.play("start", "zk1")
-    # even with all its files back, and asked for by name, it stays down
-    machine.shell(
-        "cp -a /etc/zookeeper.gone /etc/zookeeper; umount /var/lib/zookeeper; test -e /var/lib/zookeeper/myid"
-    )
+    # even if it is asked for by name, it stays down
     machine.shell("systemctl enable --quiet zookeeper; systemctl start zookeeper")
     machine.reboot()
     until(lambda: "running" in machine.shell("systemctl is-system-running || true"), "it is up")

@@ -9,7 +9,6 @@ from tests.simulation.world.unit import control_dir, unit_path
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.boot import Boot
-from zkprov.model.host.disk_facts import CONTROL
 from zkprov.remote.problem import Problem
 from zkprov.remote.process.fence import fence_lost, unfinished
 from zkprov.remote.server import disabled_marker
@@ -69,9 +68,7 @@ def check_enabled(machine: Machine, holder: FenceHolder) -> None:
     if machine.disabled_by_repair:
         raise disabled_marker.disabled_by_repair()
     if machine.disabled:
-        host = machine.host
-        control = f"{host.config_dir}.zkprov" if host.is_local else f"{CONTROL}/{host.name}"
-        raise disabled_marker.disabled_by_removal(disabled_marker.marker_in(control))
+        raise disabled_marker.disabled_by_removal()
 
 
 def disable(machine: Machine, for_repair: bool) -> None:

@@ -1,8 +1,5 @@
 """Whether a systemd unit runs other programs besides a ZooKeeper server. zkprov does not change such a unit."""
 
-import os
-
-from ..files.start_paths import drop_in_path
 from .proc import ProcessStatus, list_pids
 from .server_processes import unit_of
 
@@ -46,8 +43,7 @@ def describe_other_programs(unit: str, server: int, counted: "Optional[FrozenSet
     """`counted`: the names of the programs that count; None for all."""
     name = unit if unit.endswith(".service") else unit + ".service"
     stem = name[: -len(".service")]
-    # the drop-in of an earlier zkprov has replaced the unit's command, and it must be possible to undo that
-    if is_general_unit(stem) and not os.path.exists(drop_in_path(stem)):
+    if is_general_unit(stem):
         return name + " also starts other programs"
     others = other_programs(processes_of_unit(name), server) if server else []
     others = [other for other in others if counted is None or other in counted]

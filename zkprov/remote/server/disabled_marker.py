@@ -1,12 +1,11 @@
 """The file `disabled` in a host's control folder. While it exists, the server does not start.
 
-Its text says why. It is empty for a server that was removed or fenced, and earlier releases of zkprov wrote only that.
+Its text says why. It is empty for a server that was removed or fenced.
 A repair by `adopt` disables a member only until a run has checked that it may start. So only its marker is ever lifted by a start.
 """
 
 import contextlib
 import os
-import shlex
 
 from ..files.file_changes import make_folders, remove_file, sync_folder
 from ..files.records import text_in, write
@@ -71,7 +70,7 @@ def check_enabled(control: str) -> None:
     if is_disabled_by_repair(control):
         raise disabled_by_repair()
     if is_disabled(control):
-        raise disabled_by_removal(marker_in(control))
+        raise disabled_by_removal()
 
 
 def disabled_by_repair() -> Problem:
@@ -82,9 +81,6 @@ def disabled_by_repair() -> Problem:
     )
 
 
-def disabled_by_removal(marker: str) -> Problem:
-    remedy = (
-        "to use this host again, add it as a new server; only if an aborted repair by an earlier zkprov has disabled it, "
-        f"and zoo.cfg is repaired on all members, run there: rm {shlex.quote(marker)}"
-    )
+def disabled_by_removal() -> Problem:
+    remedy = "to use this host again, add it as a new server"
     return Problem("unhealthy", "this server was disabled when it was removed", remedy)

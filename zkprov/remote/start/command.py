@@ -208,7 +208,7 @@ class StartCommand:
         elif has_mounts:
             apply_plain_drop_in(start, unit, self.settings)
         elif is_adopted:
-            # an earlier zkprov wrote it, with a command line
+            # the drop-in has Java's command line in place of the mounts
             self.facts["outdated_drop_in"] = True
         if self.wanted["release"] and start.classpath:
             self.switch_release(start, unit)

@@ -69,8 +69,6 @@ zkprov_run: ""
 zkprov_attempt: 0
 # configure: a folder on this machine with the files, as `zkprov render` writes them.
 zkprov_files: ""
-# retire: the ending that the folders get when they are moved aside.
-zkprov_label: "retired-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"
 # reboot: the seconds within which the host must answer again, and the boot in which it must still be.
 zkprov_reboot_timeout: 600
 zkprov_boot: ""

@@ -39,13 +39,11 @@ def test_a_long_banner_does_not_hide_why_ssh_has_failed() -> None:
 def test_our_playbooks_are_valid() -> None:
     ours = sorted(resource_folder("playbooks").glob("*.yml"))
     assert {p.stem for p in ours} == {
-        "preflight",
         "install",
         "configure",
         "configure_and_start",
         "start",
         "stop",
-        "retire",
         "reboot",
         "backup",
         "release",

@@ -433,26 +433,3 @@ def test_a_play_does_not_remove_the_folder_of_a_running_play(inventory: Path, tm
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(work, range(6)))
     assert not list((tmp_path / "artifacts").iterdir())
-
-
-def test_a_module_of_the_operator_replaces_our_package_of_the_same_name(plays: Plays, folder: Path) -> None:
-    """A copy of earlier playbooks has `module_utils/zkprov/backup.py`, where ours have the folder `backup/`."""
-    (folder / "module_utils/zkprov").mkdir(parents=True)
-    (folder / "module_utils/zkprov/backup.py").write_text("ORIGIN = 'operator'\n")
-    (folder / "library").mkdir()
-    (folder / "library/earlier.py").write_text(
-        "#!/usr/bin/python\n"
-        "from ansible.module_utils.basic import AnsibleModule\n"
-        "from ansible.module_utils.zkprov.backup import ORIGIN\n"
-        "AnsibleModule({}).exit_json(zkprov_result={'origin': ORIGIN})\n"
-    )
-    playbook(folder, "earlier", "- earlier: {}")
-    assert plays.play("earlier", HOST).facts == {"origin": "operator"}
-
-
-def test_a_replacement_that_no_module_would_import_is_refused(plays: Plays, folder: Path) -> None:
-    (folder / "module_utils/zkprov").mkdir(parents=True)
-    (folder / "module_utils/zkprov/unit_stop.py").write_text("")
-    playbook(folder, "own", "- debug: {}")
-    with pytest.raises(BadInput, match=r"unit_stop\.py: zkprov's Ansible modules do not use this file"):
-        plays.play("own", HOST)

@@ -1,1 +1,0 @@
-../../../../zkprov/remote/server/host_actions.py

@@ -1,1 +1,0 @@
-../../../../zkprov/remote/server/outdated_epoch.py

@@ -1,1 +1,0 @@
-../../../../zkprov/remote/server/repair_files.py

@@ -138,43 +138,32 @@ def _redirect_target(url: str, location: str) -> str:
 
 
 class _AbortableAdapter(MachineAdapter):
-    """Lets another thread end a request. Otherwise each attempt at a slow receiver would leave a thread and a socket."""
+    """Lets another thread end one request. Otherwise each attempt at a slow receiver would leave a thread and a socket."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._connections: list[Any] = []
-        self._is_aborted = False
-        self.has_connected = False
+    has_connected = False
+    """Tells a receiver that is slow from one that is unreachable."""
+    _connection: Any = None
+    _is_aborted = False
 
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
-        """The pool of requests, changed so that each of its new connections is recorded for `abort`.
-
-        Each connection also sets `has_connected`. That tells a receiver that is slow from one that is unreachable.
-        """
+        """The pool of requests, changed so that its connection is recorded for `abort`."""
         pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
-        connection_class = pool.ConnectionCls
+        adapter = self
 
-        def create_and_record(**options: Any) -> Any:
-            connection = connection_class(**options)
-            connect = connection.connect
-
-            def connect_and_note() -> None:
-                connect()
-                self.has_connected = True
+        class RecordedConnection(pool.ConnectionCls):  # type: ignore[misc]
+            def connect(self) -> None:
+                adapter._connection = self
+                super().connect()
+                adapter.has_connected = True
                 # `abort` could not end a connection that did not exist yet, and the notification will be sent again
-                if self._is_aborted:
+                if adapter._is_aborted:
                     raise ConnectionAbortedError
 
-            connection.connect = connect_and_note
-            self._connections.append(connection)
-            return connection
-
-        pool.ConnectionCls = create_and_record
+        pool.ConnectionCls = RecordedConnection
         return pool
 
     def abort(self) -> None:
         self._is_aborted = True
-        for connection in self._connections:
-            # it has no socket before it is connected, and after it is closed
-            with contextlib.suppress(OSError, AttributeError):
-                connection.sock.shutdown(socket.SHUT_RDWR)
+        # there is no socket before the request is connected, and after it is closed
+        with contextlib.suppress(OSError, AttributeError):
+            self._connection.sock.shutdown(socket.SHUT_RDWR)

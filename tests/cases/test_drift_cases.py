@@ -13,13 +13,14 @@ import pytest
 from tests.cases.cases import check
 from tests.cases.surveys import WORDS, survey_of
 from tests.support.surveys import host
+from zkprov.checks.blocker import Blocker
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.installed import Installed, InstalledUnit
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.configure.diff import WantedFiles
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import ComparedHost, configure_plan, files_to_write, remaining_differences
-from zkprov.plan.plan import Refusal
+from zkprov.plan.refusal import refusal_of
 from zkprov.reports.plan.configure import drift_document, show
 from zkprov.reports.plan.summary import difference_line
 
@@ -123,7 +124,7 @@ def compared(lines: tuple[str, ...]) -> str:
         return restarted(files_to_write(drift), remaining_differences(drift))
     if words == ["differences"]:
         files = files_to_write(drift)
-        assert not isinstance(files, Refusal), files
+        assert not isinstance(files, Blocker), files
         differences = differences_in(drift, files)
         assert "c4nary" not in repr(differences)
         return "\n".join(map(difference_line, differences))
@@ -134,10 +135,10 @@ def compared(lines: tuple[str, ...]) -> str:
     return "\n".join(x.rstrip() for x in out.getvalue().splitlines() if x.strip())
 
 
-def restarted(found: dict[str, tuple[str, ...]] | Refusal, remaining: tuple[str, ...]) -> str:
-    if isinstance(found, Refusal):
+def restarted(found: dict[str, tuple[str, ...]] | Blocker, remaining: tuple[str, ...]) -> str:
+    if isinstance(found, Blocker):
         steps = [" - ".join(filter(None, way)) for way in found.next]
-        return "\n".join([f"{found.exit_code} {found}", *found.evidence, *steps])
+        return "\n".join([f"{found.exit_code} {refusal_of(found)}", *found.evidence, *steps])
     lines = [f"{host}: {', '.join(files) or 'only a restart'}" for host, files in found.items()]
     return "\n".join([*lines, *(f"remains: {line}" for line in remaining)]) or "nothing"
 

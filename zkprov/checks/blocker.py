@@ -10,7 +10,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestions
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 
 
 class BlockerKind(Enum):
@@ -20,7 +20,9 @@ class BlockerKind(Enum):
     LAST_VOTER = auto()
     """No voter would be left. No override changes that."""
     DANGER = auto()
-    """The ensemble is unsafe already, whatever is stopped or removed."""
+    """The ensemble is unsafe already, whatever is stopped or removed; or a manifest makes it so."""
+    TOO_MANY_AT_ONCE = auto()
+    """A danger that a change by one server at a time may avoid."""
     UNANSWERED = auto()
     """A check gave no result."""
     BUSY = auto()
@@ -28,14 +30,15 @@ class BlockerKind(Enum):
 
 
 class Blocker(NamedTuple):
-    """Says why an act is forbidden. A plan reports it with `refusal_for`, and a run with `as_gate`.
+    """Says why an act is forbidden. A command shows it as a `Refusal`, and a run as a failed gate (`as_gate`).
 
     `evidence`: one line for each value, the most important one first
     `next`: what corrects it, unless the general advice for its rule does
     `gate`: the gate under which a run reports it, if that does not depend on the act
     `accepted_by`: the word for `--accept` that waives it, if that is not the usual one of its rule
     `causes`: each a host and the kind of its obstacle, as in `Plan.waived`
-    `exit_code`: of a refused plan, if that is not the usual one of its rule
+    `workaround`: steps that carry the act out in spite of this blocker; they are shown only if no other one forbids them
+    `code`: the exit code of a refused plan, if that is not the usual one of its rule
     """
 
     rule: Rule
@@ -46,10 +49,19 @@ class Blocker(NamedTuple):
     kind: BlockerKind = BlockerKind.OTHER
     accepted_by: str = ""
     causes: frozenset[tuple[str, str]] = frozenset()
-    exit_code: ExitCode | None = None
+    workaround: Suggestions = ()
+    code: ExitCode | None = None
 
     def __str__(self) -> str:
         return f"{self.what} ({self.rule})" if self.rule else self.what
+
+    @property
+    def headline(self) -> str:
+        return f"{self.what}."
+
+    @property
+    def exit_code(self) -> ExitCode:
+        return self.code or (ExitCode.NOT_HEALTHY if self.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE)
 
     @property
     def line(self) -> str:
@@ -64,6 +76,9 @@ class Blocker(NamedTuple):
     @property
     def is_unanswered(self) -> bool:
         return self.kind is BlockerKind.UNANSWERED
+
+    def with_workaround(self, *steps: Suggestion) -> Blocker:
+        return self._replace(workaround=steps)
 
     def caused_by(self, causes: Iterable[tuple[str, str]]) -> Blocker:
         return self._replace(causes=self.causes.union(causes))

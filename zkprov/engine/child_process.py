@@ -21,7 +21,8 @@ from zkprov.limited_read import read_bytes, read_tail
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal
 from zkprov.system.environment import for_zkprov
 from zkprov.system.parent import as_parent
 from zkprov.system.this_zkprov import this_zkprov

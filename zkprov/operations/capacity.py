@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import partial
 
-import msgspec
-
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
@@ -15,7 +14,7 @@ from zkprov.ensemble.surveys.observation import Observation
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.configure.request import render_files
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.capacity import Resources, is_small, started_hosts, with_capacity
 from zkprov.plan.rules.next_start import next_start
 from zkprov.plan.rules.space_for_data import Space
@@ -25,7 +24,7 @@ GROWN = 1.1
 """A saved plan is judged again if the data has grown by this factor."""
 
 
-def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Plan | Refusal:
+def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Plan | Blocker:
     """The plan with the size of the data, or why it is refused. A repair of a split is never refused for the size."""
     is_new_ensemble = not plan.base.servers
     if plan.split is not None or is_new_ensemble:
@@ -37,7 +36,7 @@ def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan, tra
     return with_capacity(plan, size, health.topology, resources, traits.command(plan))
 
 
-def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Refusal | None:
+def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Blocker | None:
     """Why a saved plan is refused after all, because the data has grown since it was made."""
     if plan.data is None:
         return None
@@ -57,9 +56,9 @@ def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan, tr
         for name in empty_hosts:
             inherit_settings_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
     judged = check_capacity(ensemble, observation, plan, traits)
-    if not isinstance(judged, Refusal):
+    if not isinstance(judged, Blocker):
         return None
-    return msgspec.structs.replace(judged, evidence=(f"the plan was made for {plan.data}", *judged.evidence))
+    return judged._replace(evidence=(f"the plan was made for {plan.data}", *judged.evidence))
 
 
 def size_for_drift(ensemble: Ensemble, health: Health, drift: Drift) -> tuple[DataSize | None, list[str]]:

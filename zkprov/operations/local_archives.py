@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from functools import cache, partial
 from typing import NamedTuple
 
+from zkprov.checks.blocker import Blocker
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import installed_on
 from zkprov.model.disclosure import public_url
@@ -14,7 +15,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.step_kinds import INSTALLING, StepKind
 
 
@@ -27,17 +28,17 @@ class _Installation(NamedTuple):
     """Empty for the release that the inventory gives the host."""
 
 
-def check_archives(ensemble: Ensemble, survey: Survey, plan: Plan) -> Plan | Refusal:
+def check_archives(ensemble: Ensemble, survey: Survey, plan: Plan) -> Plan | Blocker:
     """The plan, unless it would install a wrong archive."""
     return _refuse_wrong_archive(ensemble, survey, _installations(plan)) or plan
 
 
-def check_new_hosts(ensemble: Ensemble, survey: Survey, names: Iterable[str]) -> Refusal | None:
+def check_new_hosts(ensemble: Ensemble, survey: Survey, names: Iterable[str]) -> Blocker | None:
     """Refuse new servers on these hosts, if one would get a wrong archive."""
     return _refuse_wrong_archive(ensemble, survey, (_Installation(name, StepKind.START) for name in names))
 
 
-def _refuse_wrong_archive(ensemble: Ensemble, survey: Survey, installations: Iterable[_Installation]) -> Refusal | None:
+def _refuse_wrong_archive(ensemble: Ensemble, survey: Survey, installations: Iterable[_Installation]) -> Blocker | None:
     check = cache(partial(_check_archive, ensemble))
     for installation in installations:
         host = ensemble.inventory.host(installation.host)
@@ -51,30 +52,30 @@ def _refuse_wrong_archive(ensemble: Ensemble, survey: Survey, installations: Ite
     return None
 
 
-def _check_archive(ensemble: Ensemble, release: str, archive: str, sha512: str) -> Refusal | None:
+def _check_archive(ensemble: Ensemble, release: str, archive: str, sha512: str) -> Blocker | None:
     """The content of a URL or of a missing file is left to the run, which may be on another machine."""
     is_url = "://" in archive
     name = f"apache-zookeeper-{release}"
     # a binary archive may have been saved under the name of the source, but not in the folders of Apache's mirrors
     is_at_apache = is_url and archive.endswith(f"/zookeeper/zookeeper-{release}/{name}.tar.gz")
     if is_at_apache or (not is_url and ensemble.machines.archive_folder(archive) == name):
-        return Refusal(
+        return Blocker(
             rule=Rule.NONE,
-            headline=f"the archive of {release} has ZooKeeper's source code, and no jars.",
+            what=f"the archive of {release} has ZooKeeper's source code, and no jars",
             evidence=(public_url(archive),),
             next=(manual_step(f"name {name}-bin.tar.gz and its sha512 in {ensemble.inventory.path}"),),
-            exit_code=ExitCode.WRONG_USAGE,
+            code=ExitCode.WRONG_USAGE,
         )
 
     actual = None if is_url or not sha512 else ensemble.machines.archive_sha512(archive)
     if actual in (None, sha512):
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline=f"the archive of {release} does not match its sha512.",
+        what=f"the archive of {release} does not match its sha512",
         evidence=(archive, f"the file has       {actual:.16}…", f"the inventory has  {sha512:.16}…"),
         next=(manual_step(f"download the archive again, or correct its sha512 in {ensemble.inventory.path}"),),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 

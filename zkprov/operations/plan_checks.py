@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.client_ports import mixed_lines_warning
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unlike_members import listeners_of
@@ -51,7 +52,7 @@ from zkprov.operations.start_checks import judge_planned_starts
 from zkprov.plan.difference import Difference
 from zkprov.plan.gate_requirements import excused_ids
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.release_notes import with_even_voters_warning, with_release_notes, with_setting_warnings
 from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.backup import refuse_backup
@@ -72,7 +73,7 @@ from zkprov.plan.summary.implied_differences import Present
 from zkprov.plan.summary.watching import stops_servers, unchecked_gates, with_watching
 
 
-def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
+def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Blocker:
     """Passes a plan through each check in turn. A check may add to the plan, and the first refusal ends the checks."""
     if not plan.steps:
         return plan
@@ -92,7 +93,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
     )
 
 
-def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
+def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Blocker:
     """The trial starts take longest, so the other measurements are made meanwhile."""
     topology = observation.topology
     with ensemble.tasks.pool(2) as pool:
@@ -113,16 +114,16 @@ def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) ->
     )
 
 
-def _in_turn(plan: Plan, *checks: Callable[[Plan], Plan | Refusal]) -> Plan | Refusal:
+def _in_turn(plan: Plan, *checks: Callable[[Plan], Plan | Blocker]) -> Plan | Blocker:
     for check in checks:
         checked = check(plan)
-        if isinstance(checked, Refusal):
+        if isinstance(checked, Blocker):
             return checked
         plan = checked
     return plan
 
 
-def _check_silence(topology: Topology, plan: Plan) -> Plan | Refusal:
+def _check_silence(topology: Topology, plan: Plan) -> Plan | Blocker:
     """The repair of a split lets the operator confirm a silent server instead. A start stops no server."""
     if plan.split is not None:
         return plan
@@ -131,7 +132,7 @@ def _check_silence(topology: Topology, plan: Plan) -> Plan | Refusal:
     return refuse_silence(topology, plan.options.accepted, traits_of(plan).command(plan)) or plan
 
 
-def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Refusal:
+def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Blocker:
     """The planners refuse most such plans earlier, before they advise anything else."""
     changes_members = any(step.kind in RECONFIGURING for step in plan.steps)
     if not changes_members and plan.kind not in (PlanKind.ADOPT, PlanKind.CONVERT, PlanKind.REPAIR):
@@ -140,7 +141,7 @@ def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Refusal:
     return refuse_forgetful_members(topology, traits_of(plan).command(plan), leavers) or plan
 
 
-def _check_removable(topology: Topology, plan: Plan) -> Plan | Refusal:
+def _check_removable(topology: Topology, plan: Plan) -> Plan | Blocker:
     command = traits_of(plan).command(plan)
     refusal = refuse_unremovable(plan, topology.survey, command)
     if refusal is None and any(step.kind is StepKind.REMOVE for step in plan.steps):
@@ -148,11 +149,11 @@ def _check_removable(topology: Topology, plan: Plan) -> Plan | Refusal:
     return refusal or plan
 
 
-def _check_backup(topology: Topology, plan: Plan) -> Plan | Refusal:
+def _check_backup(topology: Topology, plan: Plan) -> Plan | Blocker:
     return refuse_backup(plan, topology, traits_of(plan).command(plan)) or plan
 
 
-def _check_new_folders(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def _check_new_folders(ensemble: Ensemble, plan: Plan) -> Plan | Blocker:
     try:
         places = read_new_folders(ensemble, dict.fromkeys(step.host for step in plan.steps if step.kind in INSTALLING))
     except NotHealthyError as error:
@@ -162,7 +163,7 @@ def _check_new_folders(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     return with_new_folders(plan, places, traits_of(plan).command(plan)) if places else plan
 
 
-def _check_protection(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
+def _check_protection(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Blocker:
     """This is the last check, so that the command in its refusal gets a plan."""
     topology = observation.topology
     command = traits_of(plan).command(plan)
@@ -187,7 +188,7 @@ def _measure_readiness(ensemble: Ensemble, topology: Topology, plan: Plan) -> Re
     return Readiness(why_unmeasured=why_not) if why_not else measure_for_steps(ensemble, topology, plan, plan.steps)
 
 
-def _check_readiness(topology: Topology, readiness: Readiness | None, plan: Plan) -> Plan | Refusal:
+def _check_readiness(topology: Topology, readiness: Readiness | None, plan: Plan) -> Plan | Blocker:
     return plan if readiness is None else with_readiness(plan, topology, readiness, traits_of(plan).command(plan))
 
 
@@ -203,7 +204,7 @@ def _with_waived(
     return msgspec.structs.replace(plan, waived=tuple(sorted(causes)))
 
 
-def _check_server_settings(topology: Topology, plan: Plan) -> Plan | Refusal:
+def _check_server_settings(topology: Topology, plan: Plan) -> Plan | Blocker:
     return with_server_settings(plan, topology, traits_of(plan).command(plan))
 
 
@@ -335,7 +336,7 @@ def _read_clients(ensemble: Ensemble, topology: Topology, plan: Plan) -> _Client
     return _Clients(ensemble.servers.look_at_clients(ensemble, topology, to_watch.systems), to_watch.gaps)
 
 
-def _check_clients(observation: Observation, clients: _Clients | None, plan: Plan) -> Plan | Refusal:
+def _check_clients(observation: Observation, clients: _Clients | None, plan: Plan) -> Plan | Blocker:
     """The plan with `watched`, `waits` and `unchecked`."""
     if clients is None:
         return plan

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Set
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.rules import Rule
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.quorum_groups import advice_for_weights
 from zkprov.plan.rules.refusals import SHOW_QUORUMS
 from zkprov.plan.step import Proof, Step
@@ -57,13 +57,13 @@ def unproved(proofs: Iterable[Proof]) -> tuple[str, ...]:
     return tuple(f"{proof.state}: {proof.verdict}" for proof in proofs if not proof.is_safe)
 
 
-def refuse_two_quorums(steps: Iterable[Step]) -> Refusal | None:
+def refuse_two_quorums(steps: Iterable[Step]) -> Blocker | None:
     """Refuse the steps unless one quorum is proved in all their states (R1)."""
     for step in steps:
         if states := unproved(step.proofs):
-            return Refusal(
+            return Blocker(
                 rule=Rule.ONE_QUORUM,
-                headline=f"two quorums could exist in step {step.number} ({step.title}).",
+                what=f"two quorums could exist in step {step.number} ({step.title})",
                 evidence=(*states, *_weight_removed(step)),
                 next=(*advice_for_weights(step), SHOW_QUORUMS),
             )

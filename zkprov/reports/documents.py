@@ -5,7 +5,8 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.engine.journal.result import Result
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal
 
 
 class ChangeDocument(msgspec.Struct, frozen=True):

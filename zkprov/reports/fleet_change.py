@@ -18,7 +18,8 @@ from zkprov.model.survey.clients import Clients, client_lines
 from zkprov.operations.fleet.change import NOT_BEGUN, NOTHING_TO_DO, EnsembleResult, Planned
 from zkprov.plan.difference import merged
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal
 from zkprov.reports.ci.account import MEANINGS
 from zkprov.reports.plan.summary import about, difference_line
 from zkprov.reports.run.activities import RunActivity

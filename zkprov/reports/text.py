@@ -13,7 +13,7 @@ from zkprov.model.errors import BadInputs
 from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.survey.clients import client_lines
 from zkprov.model.text.printable import printable
-from zkprov.plan.plan import Refusal
+from zkprov.plan.refusal import Refusal
 from zkprov.reports.terminal import coloured
 from zkprov.reports.words import COMMAND, LEAST, command_lines, once_for_all, wrapped
 from zkprov.reports.writes import account_text, milliseconds

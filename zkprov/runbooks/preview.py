@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 import msgspec
 
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.rules import Rule
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal, refusal_of_failure
 from zkprov.runbooks.change_step import PENDING
 from zkprov.runbooks.commands import change_output, last_line
 from zkprov.runbooks.document import Runbook
@@ -74,6 +74,4 @@ def _change_of(name: str, planning: ProgramResult, summarize: Callable[[Plan], S
         return PlannedChange(name, refusal=output.refusal)
     headline = last_line(planning.messages).removeprefix("error: ")
     # a killed command has a negative exit code, which means nothing here
-    return PlannedChange(
-        name, refusal=Refusal(rule=Rule.NONE, headline=headline, exit_code=max(planning.exit_code, ExitCode.FAILED))
-    )
+    return PlannedChange(name, refusal=refusal_of_failure(headline, max(planning.exit_code, ExitCode.FAILED)))

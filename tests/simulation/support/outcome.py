@@ -13,7 +13,8 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import ZkprovError
 from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestion
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal
 from zkprov.reports.documents import ChangeDocument
 from zkprov.reports.status.document import StatusDocument
 

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from tests.support.printed_edit import with_printed_edit
 from tests.support.surveys import NAMES, NOW_MS, disk_of, facts, found, serving
 from tests.unit.operations.restart.test_plan import PROVENANCE
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, check_health
 from zkprov.checks.topology.topology import topology_of
@@ -34,7 +35,7 @@ from zkprov.operations.restart.new_member import host_to_create
 from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
 from zkprov.operations.restart.recreation_steps import check_definitions
 from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
-from zkprov.plan.plan import Options, Refusal
+from zkprov.plan.plan import Options
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_static_removal
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.summary.weakest_moment import weakest_moment
@@ -143,7 +144,7 @@ class Site:
         names = members_to_restart(topology, list(self.started))
         request = RestartRequest(PROVENANCE, Options(settle_s=0.0), names, every=True, recreates=True, new=new)
         outcome = plan_restart(check_health(survey, Purpose.CHANGE, may_change=True), self.inventory, request)
-        return with_unlisted_server(outcome, topology, "zkprov restart") if isinstance(outcome, Refusal) else outcome
+        return with_unlisted_server(outcome, topology, "zkprov restart") if isinstance(outcome, Blocker) else outcome
 
 
 def found_in(defined):

@@ -9,13 +9,13 @@ import pytest
 from tests.support.fake_ensemble import FixedServers, inventory_of
 from tests.support.plans import plan
 from tests.support.surveys import healthy
+from zkprov.checks.blocker import Blocker
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.real_machines import RealMachines
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations import local_archives
-from zkprov.plan.plan import Refusal
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -57,7 +57,7 @@ def test_only_a_wrong_archive_that_is_needed_is_refused(tmp_path, step, file, sh
 
     found = local_archives.check_archives(ensemble, healthy(3).survey, msgspec.structs.replace(plan(), steps=(step,)))
 
-    assert isinstance(found, Refusal) is refused
+    assert isinstance(found, Blocker) is refused
     if step is START:
         assert local_archives.check_new_hosts(ensemble, healthy(3).survey, ["zk1"]) == found
 
@@ -88,6 +88,6 @@ def test_the_source_archive_is_refused_but_not_a_renamed_binary_one(tmp_path, st
 
     found = local_archives.check_archives(ensemble, healthy(3).survey, msgspec.structs.replace(plan(), steps=(step,)))
 
-    assert isinstance(found, Refusal) is refused
+    assert isinstance(found, Blocker) is refused
     if refused:
         assert f"{SOURCE}-bin.tar.gz" in str(found.next) and "c4nary" not in str(found)

@@ -21,9 +21,9 @@ def test_each_refusal_says_what_to_do_next() -> None:
     refusals = [
         (name, node)
         for name, text in texts.items()
-        if "Refusal(" in text
+        if "Blocker(" in text
         for node in ast.walk(ast.parse(text))
-        if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "Refusal"
+        if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "Blocker"
     ]
     assert len(refusals) > 100
     without_next = {

@@ -21,7 +21,8 @@ from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal, Restarted
+from zkprov.plan.plan import Plan, Restarted
+from zkprov.plan.refusal import Refusal
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -315,7 +316,7 @@ def test_status_says_what_a_recovery_has_retired(screen: Screen) -> None:
 
 def test_a_refusal_has_one_line_for_all_servers_with_the_same_fact(screen: Screen) -> None:
     evidence = ("zk1: no route", "zk1: no name", "zk2: no route", "all else is fine")
-    shown = screen(lambda: text.show_refusal(Refusal(Rule.NONE, "no.", evidence)))
+    shown = screen(lambda: text.show_refusal(Refusal(Rule.NONE, "no", evidence)))
     assert shown.splitlines()[1:] == ["  zk1, zk2: no route", "  zk1: no name", "  all else is fine"]
 
 

@@ -39,11 +39,11 @@ def bootstrap(args: FoundingArguments) -> None:
 
     It starts one server, then adds the others one at a time. If it is interrupted, run the same command again.
     """
+    from zkprov.checks.blocker import Blocker
     from zkprov.checks.start.commands import OLDER_DATA
     from zkprov.operations.bootstrap.request import request_bootstrap
     from zkprov.operations.bootstrap.steps import bootstrap as carry_out
     from zkprov.operations.local_archives import check_new_hosts
-    from zkprov.plan.plan import Refusal
     from zkprov.terminal.line import working
 
     with ensemble_of(args.target) as ensemble:
@@ -55,7 +55,7 @@ def bootstrap(args: FoundingArguments) -> None:
                 ensemble, patient=interrupted_run is None, gives_up_data=gives_up_data
             )
 
-        if isinstance(plan, Refusal) and interrupted_run is not None:
+        if isinstance(plan, Blocker) and interrupted_run is not None:
             _confirm_and_resume(ensemble, interrupted_run, args.run)
             plan, observation = request_bootstrap(ensemble)
             # the operator has confirmed the remaining servers too
@@ -67,7 +67,7 @@ def bootstrap(args: FoundingArguments) -> None:
             hosts = "host" if inventory.present_hosts == inventory.hosts else "present host"
             click.echo(f"{inventory.ensemble}: every {hosts} is a member; nothing to do")
             exit_with(ExitCode.DONE)
-        if isinstance(plan, Refusal):
+        if isinstance(plan, Blocker):
             exit_refused(yield_to_unfinished_run(ensemble, observation.survey, plan), "text")
         if refusal := check_new_hosts(ensemble, observation.survey, (plan.host, *plan.others)):
             exit_refused(refusal, "text")

@@ -9,7 +9,6 @@ from itertools import pairwise
 
 import click
 
-from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions
 from zkprov.reports.terminal import Guarded
 
@@ -31,21 +30,21 @@ def print_error_document(words: Sequence[str], problem: str, next_steps: Suggest
 
 
 def _print_markdown(problem: str, next_steps: Suggestions, exit_code: int) -> None:
-    from zkprov.plan.plan import Refusal
+    from zkprov.plan.refusal import refusal_of_failure
     from zkprov.reports.plan.markdown import refusal_markdown
 
     headline, _, details = problem.partition("\n")
-    refusal = Refusal(Rule.NONE, headline, evidence=tuple(details.splitlines()), next=next_steps, exit_code=exit_code)
+    refusal = refusal_of_failure(headline, exit_code, tuple(details.splitlines()), next_steps)
     click.echo(refusal_markdown(refusal))
 
 
 def _print_json(problem: str, next_steps: Suggestions, exit_code: int) -> None:
     from zkprov.cli.common.output import print_json
-    from zkprov.plan.plan import Refusal
+    from zkprov.plan.refusal import refusal_of_failure
     from zkprov.reports.documents import ChangeDocument
 
     headline = "; ".join(line.strip() for line in problem.splitlines() if line.strip())
-    print_json(ChangeDocument(refusal=Refusal(Rule.NONE, headline, next=next_steps, exit_code=exit_code)))
+    print_json(ChangeDocument(refusal=refusal_of_failure(headline, exit_code, next=next_steps)))
 
 
 def wants_json(words: Sequence[str]) -> bool:

@@ -21,7 +21,7 @@ from zkprov.model.text.shell import option_words
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.result import Result
-    from zkprov.plan.plan import Refusal
+    from zkprov.plan.refusal import Refusal
     from zkprov.reports.status.document import StatusDocument
 
 F = TypeVar("F", bound=Callable[..., Any])

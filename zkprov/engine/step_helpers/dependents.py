@@ -153,7 +153,7 @@ def _ask_brokers(run: ActiveRun, step: Step) -> None:
             return
 
         # brokers that are being restarted are soon complete again
-        waiting_helps = blocker.exit_code == ExitCode.NOT_HEALTHY
+        waiting_helps = blocker.code == ExitCode.NOT_HEALTHY
         if not waiting_helps or limit.is_over:
             raise InterruptedRun(blocker.full_line, remedy=(*without_commands(blocker.next), RESUME))
         meter.report("waiting for the Kafka brokers")

@@ -19,7 +19,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.dependents import VARIABLE, Dependent
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.brokers import HOOK, RULE, brokers_blocker, takes_members, unknown_connect_strings, with_brokers
 from zkprov.plan.step import Step
 
@@ -27,7 +27,7 @@ MIGRATION = "/migration"
 """A KRaft controller creates this znode when it first connects, before any broker is changed. It is never deleted by itself."""
 
 
-def check_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Refusal:
+def check_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Blocker:
     """The plan with what each broker keeps, or why it is refused. A repair of a split does not wait for brokers.
 
     Raises `BadInput` if `tls` or `sasl` of the inventory cannot be used.
@@ -37,7 +37,7 @@ def check_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | 
         return plan
     clusters = ask_clusters(ensemble, _configurations(plan))
     judged = with_brokers(plan, clusters, ensemble.inventory, has_hook=ensemble.hosts.has_hook(HOOK))
-    if isinstance(judged, Refusal) or not takes_members(judged):
+    if isinstance(judged, Blocker) or not takes_members(judged):
         return judged
     return msgspec.structs.replace(judged, unchecked=(*judged.unchecked, *_unasked(ensemble, topology, clusters)))
 

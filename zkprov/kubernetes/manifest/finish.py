@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import OTHER_RELEASE
@@ -14,7 +15,7 @@ from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.security.weakening import WEAKER_SECURITY
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.kubernetes.manifest.checks.advice import advice_before_apply
-from zkprov.kubernetes.manifest.checks.finding import Finding, weakness
+from zkprov.kubernetes.manifest.checks.blockers import weakness
 from zkprov.kubernetes.manifest.checks.servers import Outlook
 from zkprov.kubernetes.manifest.survey_after import survey_after
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -22,7 +23,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, Verb, manual_step, suggest_override, without_commands
 from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
 from zkprov.operations.restart.request import judge_for_restart
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.rules.readiness import with_readiness
 from zkprov.plan.rules.server_settings import with_server_settings
@@ -35,7 +36,7 @@ class Finish(NamedTuple):
     """`command`: the restart that finishes the change. `obstacle`: why it would be refused."""
 
     command: str = Verb.RESTART.command()
-    obstacle: Finding | None = None
+    obstacle: Blocker | None = None
 
 
 def foresee_restart(outlook: Outlook) -> Finish:
@@ -45,10 +46,10 @@ def foresee_restart(outlook: Outlook) -> Finish:
         return Finish()
     planner = _Planner(outlook)
     finish = planner.finish(overrides={})
-    if not isinstance(finish, Refusal):
+    if not isinstance(finish, Blocker):
         return Finish(finish)
 
-    reasons = (finish.headline.removesuffix("."), *finish.evidence)
+    reasons = (finish.what, *finish.evidence)
     first_steps = tuple(advice_before_apply(outlook))
     remedy = first_steps or without_commands(finish.next) or (_KEEP_PODS,)
     obstacle = weakness("zkprov restart could not finish the change", reasons, *remedy)
@@ -57,7 +58,7 @@ def foresee_restart(outlook: Outlook) -> Finish:
 
 def _with_outage(planner: _Planner) -> Suggestions:
     command = planner.finish(overrides={Rule.SPARE_VOTER: "foreseen"})
-    if isinstance(command, Refusal):
+    if isinstance(command, Blocker):
         return ()
     return (
         manual_step("or, if writes may stop while a pod is replaced, apply the manifest anyway"),
@@ -74,18 +75,18 @@ class _Planner:
         hosts = tuple(InventoryHost(facts.name, facts.name) for facts in self._observation.survey.servers)
         self._inventory = Inventory(str(name), name.path, hosts, digest="")
 
-    def finish(self, overrides: dict[str, str]) -> str | Refusal:
+    def finish(self, overrides: dict[str, str]) -> str | Blocker:
         """The command that gets a plan with these overrides, or why none does."""
         accepted: list[str] = []
         plan = self._plan(Options(overrides=overrides))
-        if isinstance(plan, Refusal):
+        if isinstance(plan, Blocker):
             accepted = [OTHER_RELEASE]
             plan = self._plan(Options(overrides=overrides, accepted=(OTHER_RELEASE,)))
-        if isinstance(plan, Refusal):
+        if isinstance(plan, Blocker):
             return plan
         return Verb.RESTART.command(accept=[*accepted, WEAKER_SECURITY] if plan.weakens else accepted)
 
-    def _plan(self, options: Options) -> Plan | Refusal:
+    def _plan(self, options: Options) -> Plan | Blocker:
         """As `request_restart` does, followed by those parts of `check_plan` that measure nothing."""
         topology = self._observation.topology
         names = members_to_restart(topology, [topology.name_of(server.id) for server in topology.live_servers])

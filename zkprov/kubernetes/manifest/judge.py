@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.manifest_sequence import SequenceStep
 from zkprov.checks.health import Health
 from zkprov.checks.overall import Condition
 from zkprov.kubernetes.manifest.checks.acceptance import check_acceptance
 from zkprov.kubernetes.manifest.checks.advice import advice_on_findings, advice_on_safe, safe_sequence
 from zkprov.kubernetes.manifest.checks.availability import check_availability
+from zkprov.kubernetes.manifest.checks.blockers import condition_of, is_about_members
 from zkprov.kubernetes.manifest.checks.budgets import check_budgets
 from zkprov.kubernetes.manifest.checks.connections import check_connections
 from zkprov.kubernetes.manifest.checks.data import check_claims, check_data, check_data_settings, check_releases
-from zkprov.kubernetes.manifest.checks.finding import Finding
 from zkprov.kubernetes.manifest.checks.members import check_members, check_votes, prove_rollout
 from zkprov.kubernetes.manifest.checks.notes import changes_of, notes_on
 from zkprov.kubernetes.manifest.checks.present import check_present
@@ -35,7 +36,7 @@ _NOT_IN_SYNC = (
 class ManifestVerdict(msgspec.Struct, frozen=True):
     """`findings`: the worst first. `witness`: the two sets of pods that could each elect a leader."""
 
-    findings: tuple[Finding, ...]
+    findings: tuple[Blocker, ...]
     witness: Witness | None
     changes: tuple[str, ...]
     notes: tuple[str, ...]
@@ -45,7 +46,7 @@ class ManifestVerdict(msgspec.Struct, frozen=True):
 
     @property
     def condition(self) -> Condition:
-        return self.findings[0].condition if self.findings else Condition.SAFE
+        return condition_of(self.findings[0]) if self.findings else Condition.SAFE
 
     @property
     def exit_code(self) -> ExitCode:
@@ -72,17 +73,17 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
         *check_present(outlook),
     ]
     # Where a danger of the new members is proved, the rule that prevents such dangers adds nothing.
-    if not any(finding.is_about_members for finding in findings):
+    if not any(is_about_members(finding) for finding in findings):
         findings += check_votes(outlook)
     # A workaround carries the manifest out too. Beside any other finding, a refusal would only repeat it.
     finish = foresee_restart(outlook) if all(finding.workaround for finding in findings) else Finish()
     if finish.obstacle:
         findings.append(finish.obstacle)
-    findings.sort(key=lambda finding: _WORST_FIRST.index(finding.condition))
+    findings.sort(key=lambda finding: _WORST_FIRST.index(condition_of(finding)))
 
     notes = list(notes_on(outlook))
     sequence: tuple[SequenceStep, ...] = ()
-    if any(finding.is_about_members for finding in findings):
+    if any(is_about_members(finding) for finding in findings):
         sequence = safe_sequence(outlook)
     advice = list(advice_on_findings(outlook, findings))
     if not findings:

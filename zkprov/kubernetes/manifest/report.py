@@ -8,6 +8,7 @@ import msgspec
 
 from zkprov.checks.changes.manifest_sequence import SequenceStep
 from zkprov.checks.overall import Condition
+from zkprov.kubernetes.manifest.checks.blockers import condition_of
 from zkprov.kubernetes.manifest.checks.rollout import Basis
 from zkprov.kubernetes.manifest.judge import ManifestVerdict
 from zkprov.model.rules import Rule
@@ -66,7 +67,9 @@ def manifest_document(statefulset: str, verdict: ManifestVerdict) -> ManifestDoc
         verdict=verdict.condition,
         headline=str(verdict.findings[0]) if verdict.findings else headline,
         changes=verdict.changes,
-        findings=tuple(FindingRow(each.condition, each.rule, each.what, each.evidence) for each in verdict.findings),
+        findings=tuple(
+            FindingRow(condition_of(each), each.rule, each.what, each.evidence) for each in verdict.findings
+        ),
         witness=verdict.witness,
         sequence=verdict.sequence,
         notes=verdict.notes,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
@@ -19,15 +20,15 @@ from zkprov.operations.add_node.service_draft import ServiceDraft
 from zkprov.operations.member_arguments import live_members
 from zkprov.operations.restart.new_member import creation_blocker, unready_definitions
 from zkprov.operations.restart.request import request_restart
-from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
+from zkprov.plan.plan import Options, Plan, Unchanged
 from zkprov.plan.rules.kept_config import refuse_unfit_container
 from zkprov.plan.rules.new_service import Model, NewContainer, next_line
-from zkprov.plan.rules.refusals import refusal_for
+from zkprov.plan.rules.refusals import with_advice
 
 
 def request_in_containers(
     ensemble: Ensemble, survey: Survey, names: Sequence[str], options: Options, made_by: str | None
-) -> Decision[Plan | Refusal | Unchanged | None] | None:
+) -> Decision[Plan | Blocker | Unchanged | None] | None:
     """Static members get a plan of restarts, or a refusal with the lines to add. None if a `reconfig` must add the hosts."""
     topology = topology_of(survey)
     model = _model_in(ensemble, topology)
@@ -79,13 +80,13 @@ def _wanted_line(topology: Topology, name: str, model: Model, role: Role) -> Ser
 
 def _refuse_container(  # noqa: PLR0913, PLR0917 - as `_refuse_missing_service`, with the container
     ensemble: Ensemble, topology: Topology, new: NewContainer, model: Model, role: Role, command: str
-) -> Refusal | None:
+) -> Blocker | None:
     host, recreation = new
     if _has_members_in_definition(topology, model) and (recreation.config is None or not recreation.keeps_config):
         server = _wanted_line(topology, host.address, model, role)
         if topology.change is None and host.id is not None and topology.live_server(host.id) is None:
             server = Server(host.id, host.server_addresses, role, server.client)
-        return refusal_for(creation_blocker(topology, new, server, command), command)
+        return with_advice(creation_blocker(topology, new, server, command), command)
     if ensemble.inventory.host(host.name) is None:
         addresses = [server.address.host for server in topology.live_servers]
         return refuse_unfit_container(new, addresses, command)
@@ -94,7 +95,7 @@ def _refuse_container(  # noqa: PLR0913, PLR0917 - as `_refuse_missing_service`,
 
 def _refuse_missing_service(  # noqa: PLR0913, PLR0917 - the ensemble, and the parts of the command
     ensemble: Ensemble, topology: Topology, name: str, model: Model, role: Role, command: str
-) -> Refusal | None:
+) -> Blocker | None:
     """None unless the members are services of one project, and no other host awaits `add-node`."""
     project = model.recreation.project
     inventory = ensemble.inventory
@@ -106,4 +107,4 @@ def _refuse_missing_service(  # noqa: PLR0913, PLR0917 - the ensemble, and the p
     if _has_members_in_definition(topology, model):
         missing += tuple(draft.objections(topology))
     blocker = unready_definitions(name, model.recreation.source, missing, command)
-    return refusal_for(blocker._replace(exit_code=ExitCode.WRONG_USAGE), command)
+    return with_advice(blocker._replace(code=ExitCode.WRONG_USAGE), command)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import installed_on
@@ -12,7 +13,6 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.admission import with_members_release
 from zkprov.plan.rules.refusals import AGAIN
 
@@ -37,7 +37,7 @@ def replace_host(ensemble: Ensemble, host: InventoryHost) -> None:
     ensemble.inventory = msgspec.structs.replace(ensemble.inventory, hosts=hosts)
 
 
-def refuse_without_archive(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Refusal | None:
+def refuse_without_archive(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Blocker | None:
     """Refuses a host that lacks its release, if the inventory has no archive of it. `command`: what to type again."""
     host = ensemble.inventory_host(name)
     # a playbook or hook of the operator may install the release
@@ -52,10 +52,10 @@ def refuse_without_archive(ensemble: Ensemble, survey: Survey, name: str, comman
         return None  # its unit may start files of its own
 
     set_archive = f"set archive and sha512 of {host.release} in zkprov_releases ({ensemble.inventory.path})"
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline=f"no archive of {host.release} is known.",
+        what=f"no archive of {host.release} is known",
         evidence=(f"the members run {host.release}, and {name} does not have it in {host.install_dir}",),
         next=(manual_step(set_archive), Suggestion(command, AGAIN)),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import partial
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
 from zkprov.checks.gates.preflight import preflight
 from zkprov.checks.security.certificates import founders_certificates
@@ -29,7 +30,7 @@ from zkprov.operations.add_node.logins import check_planned_logins
 from zkprov.operations.add_node.members_release import inherit_release_from_members, refuse_without_archive
 from zkprov.operations.start_checks import try_new_server
 from zkprov.plan.parts import each_part
-from zkprov.plan.plan import Moved, Plan, Refusal
+from zkprov.plan.plan import Moved, Plan
 from zkprov.plan.restarts import switches_release, target_release
 from zkprov.plan.rules.kept_config import note_on_other_id, refuse_unfit_container
 from zkprov.plan.rules.new_service import NewContainer
@@ -42,7 +43,7 @@ from zkprov.plan.step_kinds import StepKind
 
 def check_new_places(
     ensemble: Ensemble, topology: Topology, plan: Plan, command: str, *, changes_security: bool = False
-) -> Plan | Refusal:
+) -> Plan | Blocker:
     """The plan with notes on what could not be checked, or the refusal for the first host that is not ready.
 
     This changes `ensemble.inventory`: a new server gets the members' release and, except in a sync, their settings.
@@ -58,7 +59,7 @@ def check_new_places(
     return plan.with_notes(*distinct_notes)
 
 
-def refuse_future_servers(ensemble: Ensemble, expected: Topology, plan: Plan, command: str) -> Refusal | None:
+def refuse_future_servers(ensemble: Ensemble, expected: Topology, plan: Plan, command: str) -> Blocker | None:
     """`check_new_places` for the additions of a rebuild, while all hosts still have their former servers."""
     return _BeforeRebuild(ensemble, expected, plan, command, changes_security=False).first_refusal()
 
@@ -74,7 +75,7 @@ class _Checker:
         self._changes_security = changes_security
         self.notes: list[str] = []
 
-    def first_refusal(self) -> Refusal | None:
+    def first_refusal(self) -> Blocker | None:
         for moved in self._plan.moved:
             if refusal := self._check_move(moved):
                 return refusal
@@ -84,19 +85,18 @@ class _Checker:
                     return refusal
         return None
 
-    def _check_move(self, moved: Moved) -> Refusal | None:
+    def _check_move(self, moved: Moved) -> Blocker | None:
         failed = self._first_failure(self._gates(moved.host, moved.to))
         if failed is None:
             return None
-        return Refusal(
+        return Blocker(
             rule=Rule.ASK_EVERY_SERVER,
-            headline=f"{moved.host} and the members cannot use its new address yet.",
+            what=f"{moved.host} and the members cannot use its new address yet",
             evidence=tuple(map(str, failed.evidence)),
             next=(*failed.next, Suggestion(self._command, AGAIN)),
-            exit_code=ExitCode.NOT_HEALTHY,
         )
 
-    def _check_new_server(self, part: Plan, step: Step) -> Refusal | None:
+    def _check_new_server(self, part: Plan, step: Step) -> Blocker | None:
         """Refuses a new server that could not start or join. `step`: the one that starts the server with an empty disk."""
         ensemble = self._ensemble
         name = step.host
@@ -114,12 +114,11 @@ class _Checker:
             trial = pool.submit(self._refuse_start, name, files)
             gates = self._gates_of_new_server(step, server, files)
         if failed := self._first_failure(gates):
-            return Refusal(
+            return Blocker(
                 rule=Rule.ASK_EVERY_SERVER,
-                headline=f"{name} and the members are not ready for each other.",
+                what=f"{name} and the members are not ready for each other",
                 evidence=tuple(map(str, failed.evidence)),
                 next=(*failed.next, Suggestion(self._command, AGAIN)),
-                exit_code=ExitCode.NOT_HEALTHY,
             )
         if refusal := trial.result():
             return refusal
@@ -128,7 +127,7 @@ class _Checker:
         self.notes += notes_on_files
         return None
 
-    def _refuse_start(self, name: str, files: Mapping[str, str]) -> Refusal | None:
+    def _refuse_start(self, name: str, files: Mapping[str, str]) -> Blocker | None:
         """A host over SSH gets its Java, its release and its unit only in the run, so its trial must wait for that."""
         if not self._ensemble.inventory_host(name).is_local:
             return self._refuse_install(name)
@@ -136,9 +135,9 @@ class _Checker:
             return None
         start, verdict = try_new_server(self._ensemble, name, files)
         checked = with_start_checks(self._plan, {start: verdict})
-        return checked if isinstance(checked, Refusal) else None
+        return checked if isinstance(checked, Blocker) else None
 
-    def _refuse_install(self, name: str) -> Refusal | None:
+    def _refuse_install(self, name: str) -> Blocker | None:
         if self._ensemble.playbooks is not None:
             return None  # the operator's playbook or hook may install what is missing
         try:
@@ -146,12 +145,12 @@ class _Checker:
         except (UnreachableError, NoAnswerError) as error:
             self.notes.append(f"{name}: Java and disk space are checked only in the run: {error.problem}")
         except NotHealthyError as error:
-            return Refusal(
+            return Blocker(
                 rule=Rule.NONE,
-                headline=f"{name} is not ready for a server.",
+                what=f"{name} is not ready for a server",
                 evidence=(error.problem,),
                 next=(*error.next, Suggestion(self._command, AGAIN)),
-                exit_code=ExitCode.NOT_HEALTHY,
+                code=ExitCode.NOT_HEALTHY,
             )
         return None
 
@@ -170,7 +169,7 @@ class _Checker:
             )
         return (*gates.result(), logins, properties.result())
 
-    def _check_container(self, name: str, server: Server) -> Refusal | None:
+    def _check_container(self, name: str, server: Server) -> Blocker | None:
         recreation = next_container(self._ensemble, name)
         if recreation is None:
             return None
@@ -228,7 +227,7 @@ class _Checker:
 class _BeforeRebuild(_Checker):
     """A rebuild tests the start and the network itself, because they must not delay its first server in an outage."""
 
-    def _refuse_start(self, name: str, files: Mapping[str, str]) -> Refusal | None:
+    def _refuse_start(self, name: str, files: Mapping[str, str]) -> Blocker | None:
         return None
 
     def _gates(self, name: str, server: Server) -> tuple[GateResult, ...]:

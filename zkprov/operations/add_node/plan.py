@@ -17,6 +17,7 @@ from typing import ClassVar
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import (
     SEASON_S,
     lasting_newcomers,
@@ -53,7 +54,7 @@ from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.commands import joiner_names, season_words
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Joiner, Plan, Refusal
+from zkprov.plan.plan import Joiner, Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.rules.admission import joiner_of, refuse_id_seen_elsewhere
@@ -65,7 +66,7 @@ from zkprov.plan.rules.quorum_groups import (
     refuse_lone_quorum,
     seat_for,
 )
-from zkprov.plan.rules.refusals import refusal_for, start_members
+from zkprov.plan.rules.refusals import start_members, with_advice
 from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -92,7 +93,7 @@ class AddRequest(Request, frozen=True):
         return command
 
 
-def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan | Refusal:
+def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan | Blocker:
     """Plans to add servers one at a time.
 
     `health` must be checked for a change, by a survey that includes every new host. `new_places.py` then tests the
@@ -104,14 +105,14 @@ def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan 
 
 def append_new_hosts(
     draft: Draft, hosts: Sequence[InventoryHost], role: Role, seat: Seat | None = None
-) -> Refusal | None:
+) -> Blocker | None:
     """Appends the steps that add these hosts, or returns why they cannot join.
 
     `seat`: the quorum group and weight of the server that they replace
     """
     health = draft.health
     joiners = _joiners_of(draft, hosts, role, seat)
-    if isinstance(joiners, Refusal):
+    if isinstance(joiners, Blocker):
         if _outranks_ensemble_state(joiners, health):
             return joiners
         return _refuse_ensemble_state(draft, hosts[0], role) or joiners
@@ -146,22 +147,22 @@ def disks_in_the_way(
 
 def _joiners_of(
     draft: Draft, hosts: Sequence[InventoryHost], role: Role, inherited: Seat | None
-) -> list[Joiner] | Refusal:
+) -> list[Joiner] | Blocker:
     """The hosts with their server lines and seats, or the refusal of the first host that cannot join."""
     joiners: list[Joiner] = []
     for host in hosts:
         joiner = joiner_of(host, draft.health, draft.inventory, [*draft.joiners, *joiners], role)
-        if isinstance(joiner, Refusal):
+        if isinstance(joiner, Blocker):
             return joiner
         candidate = SeatCandidate(name=host.name, host=host, votes=joiner.server.votes, default=inherited)
         seat = seat_for(candidate, draft.live, draft.command)
-        if isinstance(seat, Refusal):
+        if isinstance(seat, Blocker):
             return seat
         joiners.append(msgspec.structs.replace(joiner, seat=seat))
     return joiners
 
 
-def _outranks_ensemble_state(host_refusal: Refusal, health: Health) -> bool:
+def _outranks_ensemble_state(host_refusal: Blocker, health: Health) -> bool:
     """Whether the refusal of a new host tells the operator more than a refusal for the state of the ensemble."""
     danger = first_danger(health.gates)
     first_problem = danger or first_stop(health.gates)
@@ -173,7 +174,7 @@ def _outranks_ensemble_state(host_refusal: Refusal, health: Health) -> bool:
     return host_refusal.exit_code == ExitCode.WRONG_USAGE and danger is None
 
 
-def _refuse_ensemble_state(draft: Draft, host: InventoryHost, role: Role) -> Refusal | None:
+def _refuse_ensemble_state(draft: Draft, host: InventoryHost, role: Role) -> Blocker | None:
     """Refuses if the present ensemble allows no joiner. `host`: the first one."""
     refusal = draft.refuse_for_state()
     if refusal is None:
@@ -185,7 +186,7 @@ def _refuse_ensemble_state(draft: Draft, host: InventoryHost, role: Role) -> Ref
     return refusal
 
 
-def _refuse_too_few_answers(draft: Draft, host: InventoryHost) -> Refusal | None:
+def _refuse_too_few_answers(draft: Draft, host: InventoryHost) -> Blocker | None:
     """R4 for the first new voter, if members do not answer. That says more than the failed gate would."""
     health = draft.health
     answers = health.gate(Gate.MEMBERS_ANSWER)
@@ -195,27 +196,26 @@ def _refuse_too_few_answers(draft: Draft, host: InventoryHost) -> Refusal | None
     # the rule only counts votes, so any id that no member has will do
     server_id = max(draft.live.ids, default=0) + 1 if host.id is None else host.id
     seat = seat_for(SeatCandidate(name=host.name, host=host, votes=True), draft.live, draft.command)
-    if isinstance(seat, Refusal) or server_id in draft.live.ids:
+    if isinstance(seat, Blocker) or server_id in draft.live.ids:
         return None
     refusal = _refuse_early_vote(draft, Joiner(host.name, Server(server_id, host.server_addresses), seat=seat))
     if refusal is None:
         return None  # enough voters are in sync
-    return msgspec.structs.replace(
-        refusal,
+    return refusal._replace(
         evidence=(*refusal.evidence, *map(str, answers.evidence)),
         next=(*start_members(health), *refusal.next, *replace_members(health)),
     )
 
 
-def _refuse_early_vote(draft: Draft, joiner: Joiner) -> Refusal | None:
+def _refuse_early_vote(draft: Draft, joiner: Joiner) -> Blocker | None:
     promotion = _promotion_of(draft, joiner)
     blocker = too_few_in_sync(promotion, needs_spare_voter=Rule.SPARE_VOTER not in draft.options.overrides)
-    return blocker and refusal_for(
+    return blocker and with_advice(
         blocker._replace(next=advice_for_early_vote(promotion, draft.command)), draft.command
     )
 
 
-def refuse_newcomer_period(draft: Draft, role: Role) -> Refusal | None:
+def refuse_newcomer_period(draft: Draft, role: Role) -> Blocker | None:
     """R2: refuses a newcomer period that is too short for the present members."""
     if not draft.live.servers:
         return None
@@ -232,15 +232,15 @@ def refuse_newcomer_period(draft: Draft, role: Role) -> Refusal | None:
             again = manual_step(f"give the host zkprov_role: participant, and sync with {option}")
         elif least_s > SEASON_S:
             again = Suggestion(f"{draft.command} {option}", "the shortest that is allowed here")
-        return refusal_for(too_short._replace(next=(again,)), draft.command)
+        return with_advice(too_short._replace(next=(again,)), draft.command)
 
     if not_equal := short_period_without_digests(health, policy):
         suggestions = (default_period, Verb.CHECK.suggest(purpose="shows the digests, which need zkprov_admin_port"))
-        return refusal_for(not_equal._replace(next=suggestions), draft.command)
+        return with_advice(not_equal._replace(next=suggestions), draft.command)
     return None
 
 
-def append_joiners(draft: Draft, joiners: Sequence[Joiner]) -> Refusal | None:
+def append_joiners(draft: Draft, joiners: Sequence[Joiner]) -> Blocker | None:
     """Appends the steps for one joiner after the other, or returns the rule that forbids one. A member only gets its vote."""
     for joiner in joiners:
         if refusal := _append_joiner(draft, joiner):
@@ -250,7 +250,7 @@ def append_joiners(draft: Draft, joiners: Sequence[Joiner]) -> Refusal | None:
     return None
 
 
-def _append_joiner(draft: Draft, joiner: Joiner) -> Refusal | None:
+def _append_joiner(draft: Draft, joiner: Joiner) -> Blocker | None:
     draft.joiners.append(joiner)
     # wait before the start, because a server that runs and waits for its vote can also fail
     if joiner.server.votes and (refusal := _wait_until_vote_is_safe(draft, joiner)):
@@ -302,7 +302,7 @@ def _promotion_of(draft: Draft, joiner: Joiner) -> Promotion:
     )
 
 
-def _wait_until_vote_is_safe(draft: Draft, joiner: Joiner) -> Refusal | None:
+def _wait_until_vote_is_safe(draft: Draft, joiner: Joiner) -> Blocker | None:
     """R2 and R4. Appends waits for the oldest newcomers; that needs `--wait`, unless this plan has made one already."""
     after = _promotion_of(draft, joiner).after
     if refusal := refuse_lone_quorum(after, joiner.server.id, draft.names[joiner.server.id]):
@@ -311,12 +311,12 @@ def _wait_until_vote_is_safe(draft: Draft, joiner: Joiner) -> Refusal | None:
     may_wait = draft.options.wait or any(step.kind is StepKind.PROMOTE for step in draft.steps)
     while blocker := newcomers_form_quorum(_promotion_of(draft, joiner), draft.options.season_s):
         if lasting := lasting_newcomers(after, draft.newcomers_before, joiner.server.id):
-            return refusal_for(
+            return with_advice(
                 blocker._replace(next=suggest_without_unread(draft.health.topology, lasting)), draft.command
             )
         if not may_wait:
             waits = (_suggest_waiting(draft, joiner, after), _suggest_shorter_period(draft, joiner, after))
-            return refusal_for(blocker._replace(next=tuple(filter(None, waits))), draft.command)
+            return with_advice(blocker._replace(next=tuple(filter(None, waits))), draft.command)
         ageing = [server_id for server_id in draft.newcomers if server_id not in draft.never_ageing]
         oldest = min(ageing, key=lambda server_id: draft.newcomers[server_id])
         draft.wait_for_newcomer(oldest, joiner.host, draft.newcomers[oldest])

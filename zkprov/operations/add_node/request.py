@@ -7,6 +7,7 @@ from difflib import get_close_matches
 
 from msgspec.structs import replace
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import current_blockers
 from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
@@ -26,7 +27,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.plan import AddRequest, disks_in_the_way, plan_add
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.rules.new_service import NewContainer, misfits_of_joiner
 from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS
 
@@ -36,7 +37,7 @@ MAX_HOSTS_IN_ERROR = 20
 
 def request_add(
     ensemble: Ensemble, names: Sequence[str], options: Options, made_by: str | None = None, first: Survey | None = None
-) -> Decision[Plan | Refusal]:
+) -> Decision[Plan | Blocker]:
     """Plans to add the named hosts. Raises `BadInput` if a host is unknown or named twice. `first`: see `observe`."""
     hosts = tuple(find_host_to_add(ensemble, name) for name in names)
     if len(set(names)) != len(names):
@@ -57,8 +58,8 @@ def request_add(
 
 
 def _with_retired_disks(
-    observation: Observation, inventory: Inventory, request: AddRequest, refusal: Refusal
-) -> Refusal:
+    observation: Observation, inventory: Inventory, request: AddRequest, refusal: Blocker
+) -> Blocker:
     """`prove` judges only the present state. It cannot show that a removed voter's disk could elect with the new server."""
 
     def is_allowed_without(disks: Sequence[Retired]) -> bool:
@@ -73,7 +74,7 @@ def _with_retired_disks(
     for disk in disks:
         steps.append(manual_step(f"the removed {disk.host} could still vote: delete {disk.where or 'its data'} there"))
         steps.append(Verb.RETIRED_ATTEST.suggest(disk.id, wiped=True, reason=...))
-    return replace(refusal, next=(*steps, Suggestion(request.command, AFTER_THAT)))
+    return refusal._replace(next=(*steps, Suggestion(request.command, AFTER_THAT)))
 
 
 def _with_wiped(survey: Survey, disks: Sequence[Retired]) -> Survey:
@@ -88,7 +89,7 @@ def _with_wiped(survey: Survey, disks: Sequence[Retired]) -> Survey:
     return replace(survey, servers=tuple(servers))
 
 
-def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[InventoryHost], refusal: Refusal) -> Refusal:
+def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[InventoryHost], refusal: Blocker) -> Blocker:
     """The members need restarts first, so the operator learns now what the new containers lack too."""
     addresses = [server.address.host for server in topology.live_servers]
     evidence = list(refusal.evidence)
@@ -98,7 +99,7 @@ def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[Invent
             # it will take this setting from the members, if they need it
             listening = replace(host, settings=host.settings | {LISTEN_ON_ALL: "true"})
             evidence += misfits_of_joiner(NewContainer(listening, recreation), addresses)
-    return replace(refusal, evidence=tuple(evidence))
+    return refusal._replace(evidence=tuple(evidence))
 
 
 def non_member_hosts(ensemble: Ensemble, survey: Survey) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.logging_library import JarsFrom, logging_notes
 from zkprov.checks.changes.upgrade_path import path_to_changes, upgrade_path
 from zkprov.checks.health import Health
@@ -27,7 +28,6 @@ from zkprov.model.suggestion import Verb, manual_step
 from zkprov.operations.adopt.layout_texts import missing_lines, moved_folders, notes_about
 from zkprov.operations.upgrade.release_switch import refuse_failing_start
 from zkprov.plan.difference import Difference
-from zkprov.plan.plan import Refusal
 from zkprov.plan.step import CORRECTED, CURRENT
 
 OWN_UNIT = "`zkprov help start/adopt supervisord-rclocal-and-cron`"
@@ -53,9 +53,9 @@ class LayoutChange(msgspec.Struct, frozen=True):
     lines: tuple[str, ...] = ()
     differences: tuple[Difference, ...] = ()
     notes: tuple[str, ...] = ()
-    postponed: Refusal | None = None
+    postponed: Blocker | None = None
     moves_later: frozenset[str] = frozenset()
-    obstacles: tuple[Refusal, ...] = ()
+    obstacles: tuple[Blocker, ...] = ()
 
     @property
     def upgrades(self) -> bool:
@@ -196,7 +196,7 @@ def repairs_mixed_releases(topology: Topology, layouts: Mapping[str, Layout]) ->
     return is_dynamic and all(name in layouts for name in names) and any(not layouts[name].suits for name in names)
 
 
-def _refuse_shared_units(layouts: Mapping[str, Layout]) -> Refusal | None:
+def _refuse_shared_units(layouts: Mapping[str, Layout]) -> Blocker | None:
     """A restart of such a unit would also end the other programs."""
     evidence = tuple(f"{name}: {layout.shared}" for name, layout in layouts.items() if layout.shared)
     if not evidence:
@@ -205,12 +205,12 @@ def _refuse_shared_units(layouts: Mapping[str, Layout]) -> Refusal | None:
         manual_step(f"give ZooKeeper a unit of its own, and remove its old entry: see {OWN_UNIT}"),
         Verb.DISCOVER.suggest(purpose="or, to see commands that start only ZooKeeper"),
     )
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "the unit of a member runs other programs too.",
+        "the unit of a member runs other programs too",
         evidence=evidence,
         next=suggestions,
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -222,14 +222,14 @@ def _own_commands_note(hosts: Sequence[InventoryHost]) -> tuple[str, ...]:
     return (f"{names}: no unit is changed; zkprov upgrade needs ZooKeeper in a unit of its own: see {OWN_UNIT}",)
 
 
-def _postponed(obstacles: tuple[Refusal, ...]) -> LayoutChange:
+def _postponed(obstacles: tuple[Blocker, ...]) -> LayoutChange:
     """No change of units, because of obstacles that do not hinder the rest of the adoption."""
     evidence = tuple(line for obstacle in obstacles for line in obstacle.evidence)
     suggestions = tuple(suggestion for obstacle in obstacles for suggestion in obstacle.next)
-    why = " and ".join(obstacle.headline.removesuffix(".") for obstacle in obstacles)
+    why = " and ".join(obstacle.what for obstacle in obstacles)
     notes = (f"the units stay as they are, because {why}", *evidence, "when that is fixed, run zkprov adopt again")
     again = Verb.ADOPT.suggest(purpose="after that")
-    refusal = msgspec.structs.replace(obstacles[0], evidence=evidence, next=(*suggestions, again, KEEP_UNIT))
+    refusal = obstacles[0]._replace(evidence=evidence, next=(*suggestions, again, KEEP_UNIT))
     return LayoutChange(notes=notes, postponed=refusal)
 
 
@@ -265,17 +265,17 @@ def _shortest_path(old: Release, known: frozenset[Release]) -> tuple[Release, ..
 
 def _obstacles(
     need: _Need, path: Sequence[Release], health: Health, inventory: Inventory, layouts: Mapping[str, Layout]
-) -> Iterator[Refusal]:
+) -> Iterator[Blocker]:
     """What zkprov cannot solve itself."""
     if not path:
         yield _refuse_missing_archive(need, inventory)
     if need.unit_problems:
-        yield Refusal(
+        yield Blocker(
             Rule.NONE,
-            "zkprov cannot change how a member is started.",
+            "zkprov cannot change how a member is started",
             evidence=need.unit_problems,
             next=(manual_step("correct this on each host, or switch its release manually"),),
-            exit_code=ExitCode.NOT_HEALTHY,
+            code=ExitCode.NOT_HEALTHY,
         )
     if path and (old_java := _refuse_old_java(need.hosts, layouts, path[-1])):
         yield old_java
@@ -290,35 +290,35 @@ def _obstacles(
             add_line = manual_step(
                 f"add {concern.unless} to zoo.cfg of each member; the adoption restarts it with that line"
             )
-            yield Refusal(
+            yield Blocker(
                 Rule.NONE,
-                f"{release} needs a line in zoo.cfg first.",
+                f"{release} needs a line in zoo.cfg first",
                 evidence=(str(concern), *members),
                 next=(add_line,),
             )
 
 
-def _refuse_missing_archive(need: _Need, inventory: Inventory) -> Refusal:
+def _refuse_missing_archive(need: _Need, inventory: Inventory) -> Blocker:
     old = need.old
     names = ", ".join(host.name for host in need.hosts)
     if not need.upgrades:
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            f"no archive of {old} is known.",
+            f"no archive of {old} is known",
             evidence=(f"{names}: {old} runs, and zkprov must install it next to the old files",),
             next=(manual_step(f"set archive and sha512 of {old} in zkprov_releases in {inventory.path}"),),
-            exit_code=ExitCode.WRONG_USAGE,
+            code=ExitCode.WRONG_USAGE,
         )
     wanted = ", ".join(map(str, path_to_changes(old) or (TABLE.best,)))
-    return Refusal(
+    return Blocker(
         Rule.DYNAMIC_CONFIG,
-        "the release of a member is too old for changes.",
+        "the release of a member is too old for changes",
         evidence=(f"{names}: {old} runs; {old.least_advice}",),
         next=(manual_step(f"set archive and sha512 of {wanted} in zkprov_releases in {inventory.path}"),),
     )
 
 
-def _refuse_old_java(hosts: Sequence[InventoryHost], layouts: Mapping[str, Layout], release: Release) -> Refusal | None:
+def _refuse_old_java(hosts: Sequence[InventoryHost], layouts: Mapping[str, Layout], release: Release) -> Blocker | None:
     evidence = []
     for host in hosts:
         java = layouts[host.name].java  # 0 if it is unknown
@@ -326,10 +326,10 @@ def _refuse_old_java(hosts: Sequence[InventoryHost], layouts: Mapping[str, Layou
             evidence.append(f"{host.name}: Java {java} runs it, and ZooKeeper {release} needs Java {release.java}")
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "the Java of a member is too old.",
+        "the Java of a member is too old",
         evidence=tuple(evidence),
         next=(manual_step("make the server use a newer Java"),),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence, Set
 
-import msgspec
-
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_upgrade
 from zkprov.checks.gates.configuration import DISCOVER
 from zkprov.checks.gates.own_disk import how_to_find_server
@@ -20,7 +19,6 @@ from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.findings import AdoptionGaps, member_disks
 from zkprov.operations.adopt.layout_plan import LayoutChange, member_hosts
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_forgetful_members
 from zkprov.plan.rules.refusals import AGAIN
 
@@ -32,7 +30,7 @@ CLOSED_FOLDER = "`zkprov help start/adopt if-zookeeper-cannot-write-next-to-zooc
 
 def common_obstacles(
     topology: Topology, live: Members, inventory: Inventory, gaps: AdoptionGaps, change: LayoutChange
-) -> list[Refusal]:
+) -> list[Blocker]:
     """What stops every adoption and conversion, besides `change.obstacles`."""
     if forgetful := refuse_forgetful_members(topology, COMMAND):
         # the other obstacles are about a zoo.cfg that no container would keep
@@ -49,13 +47,13 @@ def common_obstacles(
     return [refusal for refusal in refusals if refusal is not None]
 
 
-def join_obstacles(obstacles: Sequence[Refusal]) -> Refusal:
+def join_obstacles(obstacles: Sequence[Blocker]) -> Blocker:
     """One refusal for at least one obstacle. Several obstacles are numbered."""
     if len(obstacles) == 1:
         (only,) = obstacles
         if any(command == COMMAND for command, _ in only.next):
             return only
-        return msgspec.structs.replace(only, next=(*only.next, ONCE_FIXED))
+        return only._replace(next=(*only.next, ONCE_FIXED))
 
     evidence = []
     suggestions = []
@@ -63,16 +61,16 @@ def join_obstacles(obstacles: Sequence[Refusal]) -> Refusal:
         evidence.append(f"{number}. {obstacle}")
         evidence += [f"   {line}" for line in obstacle.evidence]
         suggestions += _numbered_suggestions(obstacle, number)
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        f"{len(obstacles)} obstacles must be removed before the adoption.",
+        f"{len(obstacles)} obstacles must be removed before the adoption",
         evidence=tuple(evidence),
         next=(*dict.fromkeys(suggestions), ONCE_FIXED),
-        exit_code=max(obstacle.exit_code for obstacle in obstacles),
+        code=max(obstacle.exit_code for obstacle in obstacles),
     )
 
 
-def _numbered_suggestions(obstacle: Refusal, number: int) -> list[Suggestion]:
+def _numbered_suggestions(obstacle: Blocker, number: int) -> list[Suggestion]:
     """The suggestions without the final `zkprov adopt`. The first one names the number of the obstacle."""
     own = [Suggestion(command, purpose) for command, purpose in obstacle.next if command != COMMAND]
     if own:
@@ -80,7 +78,7 @@ def _numbered_suggestions(obstacle: Refusal, number: int) -> list[Suggestion]:
     return own
 
 
-def refuse_old_release(topology: Topology) -> Refusal | None:
+def refuse_old_release(topology: Topology) -> Blocker | None:
     """R12: a release that cannot change its configuration safely must be upgraded first."""
     running = {facts.name: Release.read(facts.srvr.value.release) for facts in topology.members if facts.srvr.value}
     old = {
@@ -92,9 +90,9 @@ def refuse_old_release(topology: Topology) -> Refusal | None:
         return None
 
     paths = "; ".join(dict.fromkeys(map(_upgrade_path_text, old.values())))
-    return Refusal(
+    return Blocker(
         Rule.DYNAMIC_CONFIG,
-        "the release of a member is too old for changes.",
+        "the release of a member is too old for changes",
         evidence=tuple(f"{name} runs {release}; {release.least_advice}" for name, release in old.items()),
         next=(
             Verb.UPGRADE.suggest(to=str(TABLE.best), purpose=f"first, one step at a time: {paths}"),
@@ -108,7 +106,7 @@ def _upgrade_path_text(old: Release) -> str:
     return " -> ".join(map(str, releases))
 
 
-def _refuse_not_in_inventory(topology: Topology, live: Members, inventory: Inventory) -> Refusal | None:
+def _refuse_not_in_inventory(topology: Topology, live: Members, inventory: Inventory) -> Blocker | None:
     """The settings are written on all members."""
     evidence = []
     for server in live.servers:
@@ -119,45 +117,43 @@ def _refuse_not_in_inventory(topology: Topology, live: Members, inventory: Inven
     if not evidence:
         return None
     add_them = manual_step(f"add every member to {inventory.path}, with its folders and its address")
-    return Refusal(
+    return Blocker(
         Rule.DYNAMIC_CONFIG,
-        "a member is not in the inventory.",
+        "a member is not in the inventory",
         evidence=tuple(evidence),
         next=(add_them, ONCE_FIXED),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_unread(topology: Topology) -> Refusal | None:
+def _refuse_unread(topology: Topology) -> Blocker | None:
     evidence = tuple(f"{facts.name}: {facts.disk}" for facts in topology.members if facts.disk.value is None)
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "the zoo.cfg of a member cannot be read.",
+        "the zoo.cfg of a member cannot be read",
         evidence=evidence,
         next=(MAKE_READABLE, ONCE_FIXED),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_other_zoo_cfg(topology: Topology) -> Refusal | None:
+def _refuse_other_zoo_cfg(topology: Topology) -> Blocker | None:
     """Changes of another zoo.cfg than the one that the server uses would have no effect."""
     elsewhere = {name: disk for name, disk in member_disks(topology).items() if disk.server_elsewhere}
     if not elsewhere:
         return None
     first_disk = next(iter(elsewhere.values()))
     correct = manual_step(how_to_find_server(first_disk, "correct zkprov_config_dir"))
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "a member uses another zoo.cfg than the inventory names.",
+        "a member uses another zoo.cfg than the inventory names",
         evidence=tuple(f"{name}: {disk.server_elsewhere}" for name, disk in elsewhere.items()),
         next=(DISCOVER if first_disk.needs_discovery else correct, ONCE_FIXED),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_no_right(topology: Topology, gaps: AdoptionGaps) -> Refusal | None:
+def _refuse_no_right(topology: Topology, gaps: AdoptionGaps) -> Blocker | None:
     if not gaps.right:
         return None
     if gaps.other_password:
@@ -168,15 +164,15 @@ def _refuse_no_right(topology: Topology, gaps: AdoptionGaps) -> Refusal | None:
     else:
         password = f"choose a password, and export it as {SUPER_PASSWORD}; adopt then writes its digest"
     grant = Verb.GRANT.suggest(purpose="or, if the ensemble has a super user, let it grant the right to zkprov")
-    return Refusal(
+    return Blocker(
         Rule.DYNAMIC_CONFIG,
-        "zkprov would have no right to change the members.",
+        "zkprov would have no right to change the members",
         evidence=(gaps.right,),
         next=(manual_step(password), grant, ONCE_FIXED),
     )
 
 
-def _refuse_closed_folders(topology: Topology, inventory: Inventory, change: LayoutChange) -> Refusal | None:
+def _refuse_closed_folders(topology: Topology, inventory: Inventory, change: LayoutChange) -> Blocker | None:
     """ZooKeeper writes its dynamic configuration next to zoo.cfg.
 
     If it cannot, it only logs that, and has lost the configuration at its next start.
@@ -194,15 +190,15 @@ def _refuse_closed_folders(topology: Topology, inventory: Inventory, change: Lay
         manual_step("or, only if root runs no program from that folder:"),
         Suggestion(shell_command("chown {} {}", closed[0].user, closed[0].zoo_cfg_dir), f"on {names}"),
     )
-    return Refusal(
+    return Blocker(
         Rule.DYNAMIC_CONFIG,
-        "ZooKeeper cannot write its configuration next to zoo.cfg.",
+        "ZooKeeper cannot write its configuration next to zoo.cfg",
         evidence=tuple(f"{host.name}: the server's user cannot create files in {host.zoo_cfg_dir}" for host in closed),
         next=(in_containers, ONCE_FIXED) if closed[0].has_image else (*on_hosts, ONCE_FIXED),
     )
 
 
-def refuse_other_manager(inventory: Inventory, names: Set[str], missing: Sequence[str]) -> Refusal | None:
+def refuse_other_manager(inventory: Inventory, names: Set[str], missing: Sequence[str]) -> Blocker | None:
     """R10: another program that writes zoo.cfg on these hosts would remove the line that names the dynamic configuration."""
     managed = [host.name for host in inventory.hosts if host.name in names and host.foreign_config_manager != STOPPED]
     if not managed:
@@ -217,6 +213,6 @@ def refuse_other_manager(inventory: Inventory, names: Set[str], missing: Sequenc
         manual_step("make sure that no such program writes zoo.cfg on these hosts"),
         *step_then(stopped, COMMAND),
     )
-    return Refusal(
-        Rule.LIVE_CONFIG, "another configuration manager may overwrite zoo.cfg.", evidence=evidence, next=suggestions
+    return Blocker(
+        Rule.LIVE_CONFIG, "another configuration manager may overwrite zoo.cfg", evidence=evidence, next=suggestions
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Mapping
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.health import Health
 from zkprov.checks.topology.releases import running_releases
@@ -27,13 +28,13 @@ from zkprov.operations.adopt.repair.request import request_repair
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
 from zkprov.operations.member_arguments import live_members
 from zkprov.operations.restart.releases import accept_running, judge_with_any_release
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 
 
 def request_adopt(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, keep_unit: bool = False
-) -> Decision[Plan | Refusal | None]:
+) -> Decision[Plan | Blocker | None]:
     """None if nothing is missing. A repair comes first, as a plan of its own. `keep_unit`: see `AdoptRequest`.
 
     Raises NotHealthyError if no server serves or reports the configuration.
@@ -59,7 +60,7 @@ def _judge_with_any_gap(observation: Observation) -> Health:
 
 def _plan_adoption(
     ensemble: Ensemble, observation: Observation, provenance: Provenance, options: Options, *, keep_unit: bool
-) -> Plan | Refusal | None:
+) -> Plan | Blocker | None:
     topology = observation.topology
     live_members(topology)  # raises before the hosts are read
     with_password = bool(super_settings(ensemble.inventory))
@@ -108,7 +109,7 @@ def _accepted_releases(
 
 def request_revert(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, only: Container[str] | None = None
-) -> Decision[Plan | Refusal | None]:
+) -> Decision[Plan | Blocker | None]:
     """Plan to start the adopted members as before their adoption. None if all are. `only`: leave out other hosts."""
     observation = observe(ensemble, judge_with_any_release)
     health = judge_with_any_release(observation)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.backups import Check, check_loaded_backup, data_source, named_source, newest_first
 from zkprov.checks.health import Condition, Health
 from zkprov.engine.journal.progress import UNREAD, Meters
@@ -17,6 +18,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.backup import Backup, LoadResult
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Verb
@@ -24,7 +26,6 @@ from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.operations.backup.steps import from_first_sound_source, make_backup
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.backup import refuse_without_snapshot
 
 SLOWEST_LOAD_BYTES_PER_S = 5_000_000
@@ -56,7 +57,7 @@ class VerifiedBackup(msgspec.Struct, frozen=True):
 
 def create(
     ensemble: Ensemble, health: Health, by: str, data_of: str | None = None, meters: Meters = UNREAD
-) -> MadeBackup | Refusal:
+) -> MadeBackup | Blocker:
     """Back up the ensemble. If it is unsafe, the operator must choose the server whose data is saved (`data_of`).
 
     Raises BadInput if that server is unknown, NotHealthyError if nothing could be saved.
@@ -68,9 +69,9 @@ def create(
             problem = f"{data_of} is not a host of the inventory" if source else f"no server {data_of!r}"
             raise BadInput(problem, place="--data-of", remedy="name a server as zkprov status shows it")
     elif health.condition is Condition.UNSAFE:
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            "cannot determine which data is the ensemble's.",
+            "cannot determine which data is the ensemble's",
             evidence=(health.headline,),
             next=(
                 Verb.STATUS.suggest(purpose="shows both sides"),
@@ -78,6 +79,7 @@ def create(
                     data_of="SERVER", purpose="saves the data of SERVER; run it once for each side"
                 ),
             ),
+            code=ExitCode.UNSAFE,
         )
 
     source = source or data_source(health, {host.name for host in ensemble.inventory.hosts})

@@ -11,6 +11,7 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.former_data import former_data, unsearched_hosts, ways_to_former_data
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
@@ -24,9 +25,8 @@ from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Verb, manual_step, only_if, step_then
 from zkprov.model.survey.facts import FactOutcome, Survey
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.admission import empty_host_blocker, folders_text
-from zkprov.plan.rules.refusals import refusal_for
+from zkprov.plan.rules.refusals import with_advice
 
 FENCE = "bootstrap-"
 """Begins the fences of a bootstrap. The host of the first server follows."""
@@ -88,7 +88,7 @@ def founder_of(inventory: Inventory) -> InventoryHost:
     return founder
 
 
-def plan_bootstrap(health: Health, inventory: Inventory, holder: str | None) -> BootstrapPlan | Refusal | None:
+def plan_bootstrap(health: Health, inventory: Inventory, holder: str | None) -> BootstrapPlan | Blocker | None:
     """What a bootstrap has to do; None if every host is a member already.
 
     Refused if a host of the group has a server or data that is not from an earlier attempt.
@@ -101,7 +101,7 @@ def plan_bootstrap(health: Health, inventory: Inventory, holder: str | None) -> 
     plan = _plan_for_empty_hosts(founder, inventory)
     has_our_fence = holder == plan.run
     planned = _adapt_to_servers(plan, health, inventory, has_our_fence=has_our_fence)
-    if isinstance(planned, Refusal) and holder is not None and holder.startswith(FENCE) and not has_our_fence:
+    if isinstance(planned, Blocker) and holder is not None and holder.startswith(FENCE) and not has_our_fence:
         return _refuse_other_bootstrap(holder, founder.name, planned)
     return planned
 
@@ -123,7 +123,7 @@ def _plan_for_empty_hosts(founder: InventoryHost, inventory: Inventory) -> Boots
 
 def _adapt_to_servers(
     plan: BootstrapPlan, health: Health, inventory: Inventory, *, has_our_fence: bool
-) -> BootstrapPlan | Refusal | None:
+) -> BootstrapPlan | Blocker | None:
     """The plan at the stage that the serving members show. If there are none on these hosts, the disks decide."""
     live = health.topology.live
     if live is not None and any(facts.serving for facts in health.topology.members):
@@ -145,7 +145,7 @@ def _adapt_to_servers(
 
 def _adapt_to_disks(
     plan: BootstrapPlan, health: Health, inventory: Inventory, *, has_our_fence: bool
-) -> BootstrapPlan | Refusal:
+) -> BootstrapPlan | Blocker:
     """All hosts must be empty, except that of the first server if it has our fence.
 
     If an absent host has a server or data, an ensemble of this group exists already.
@@ -164,7 +164,7 @@ def _adapt_to_disks(
     return _after_earlier_attempt(founder_of(inventory), plan, health) if has_our_fence else plan
 
 
-def refuse_former_data(survey: Survey) -> Refusal | None:
+def refuse_former_data(survey: Survey) -> Blocker | None:
     """Refuse to give clients an empty tree at the addresses of an ensemble whose data still exists."""
     found = former_data(survey)
     unsearched = unsearched_hosts(survey)
@@ -172,12 +172,12 @@ def refuse_former_data(survey: Survey) -> Refusal | None:
         return None
     ways = ways_to_former_data(survey) if found else step_then("make these folders readable", Verb.BOOTSTRAP.command())
     accept = only_if("you want a new, empty ensemble on these hosts", Verb.BOOTSTRAP.command(accept=OLDER_DATA))
-    return Refusal(
+    return Blocker(
         Rule.NO_OTHER_ENSEMBLE,
-        f"these hosts {'have' if found else 'may have'} data of {survey.ensemble}.",
+        f"these hosts {'have' if found else 'may have'} data of {survey.ensemble}",
         evidence=(*found, *unsearched),
         next=(*ways, *accept),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -207,7 +207,7 @@ def starting_members(health: Health, inventory: Inventory) -> Members | None:
     return None
 
 
-def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Health) -> BootstrapPlan | Refusal:
+def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Health) -> BootstrapPlan | Blocker:
     """How far an earlier attempt got, by the files on the host of the first server."""
     facts = health.topology.survey.by_name(host.name)
     if facts is None:
@@ -224,7 +224,7 @@ def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Hea
     return _refuse_other_data(host, members)
 
 
-def _refuse_unread_absent_hosts(health: Health, inventory: Inventory) -> Refusal | None:
+def _refuse_unread_absent_hosts(health: Health, inventory: Inventory) -> Blocker | None:
     """Refuse a new ensemble while the old one may run on absent hosts that do not answer."""
     unread = []
     for host in inventory.hosts:
@@ -233,35 +233,35 @@ def _refuse_unread_absent_hosts(health: Health, inventory: Inventory) -> Refusal
             unread.append(f"{host.name}: {facts.disk}")
     if not unread:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.NO_OTHER_ENSEMBLE,
-        headline="the present hosts are empty, and an ensemble may run on the absent ones.",
+        what="the present hosts are empty, and an ensemble may run on the absent ones",
         evidence=tuple(unread),
         next=(
             manual_step("if the ensemble is there, make these hosts reachable"),
             manual_step(f"to create a new, empty ensemble, delete the hosts with {STATE}: {ABSENT} from the inventory"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_other_data(host: InventoryHost, members: Members | None) -> Refusal:
+def _refuse_other_data(host: InventoryHost, members: Members | None) -> Blocker:
     stop = manual_step(f"if it is not needed, stop ZooKeeper, and move {folders_text(host)} aside on {host.name}")
-    return Refusal(
+    return Blocker(
         Rule.EMPTY_JOINER,
-        f"{host.name} has data that no bootstrap has created.",
+        f"{host.name} has data that no bootstrap has created",
         evidence=("it has no configuration" if members is None else f"its members are {members}",),
         next=(Verb.STATUS.suggest(purpose="shows all servers"), stop),
     )
 
 
-def _refuse_other_bootstrap(holder: str, host: str, refusal: Refusal) -> Refusal:
+def _refuse_other_bootstrap(holder: str, host: str, refusal: Blocker) -> Blocker:
     """`holder`: the fence of the other bootstrap on `host`. `refusal`: what would be refused without that fence."""
     other = holder.removeprefix(FENCE)
     fence = f"its first server is {other}, and it has a fence on {host}"
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "another bootstrap is running on these hosts.",
+        "another bootstrap is running on these hosts",
         evidence=(fence, f"found: {refusal.headline}", *refusal.evidence),
         next=(
             Verb.STATUS.suggest(purpose="shows its progress"),
@@ -269,28 +269,27 @@ def _refuse_other_bootstrap(holder: str, host: str, refusal: Refusal) -> Refusal
                 purpose=f"again, when it has ended; to continue it, list {other} as the first voter"
             ),
         ),
-        exit_code=ExitCode.BUSY,
+        code=ExitCode.BUSY,
     )
 
 
-def _refuse_starting(members: Members) -> Refusal:
-    return Refusal(
+def _refuse_starting(members: Members) -> Blocker:
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "servers run on these hosts, but none serves yet.",
+        "servers run on these hosts, but none serves yet",
         evidence=(f"their members are {members}; after a start or an election this takes a moment",),
         next=(
             Verb.STATUS.suggest(purpose="shows these servers"),
             Verb.BOOTSTRAP.suggest(purpose="again, when they serve; it then continues"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Refusal:
+def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Blocker:
     if not missing:
-        return Refusal(
+        return Blocker(
             Rule.LIVE_CONFIG,
-            "these hosts are already an ensemble, which zkprov did not create.",
+            "these hosts are already an ensemble, which zkprov did not create",
             evidence=(f"its members are {live}; there is no zkprov ledger",),
             next=(Verb.ADOPT.suggest(purpose="prepares it for changes by zkprov"),),
         )
@@ -302,27 +301,27 @@ def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Refusal
         if of_role:
             additions.append(Verb.ADD_NODE.suggest(of_role, purpose="adds missing hosts"))
     names = ", ".join(host.name for host in missing)
-    return Refusal(
+    return Blocker(
         Rule.LIVE_CONFIG,
-        "the ensemble already exists.",
+        "the ensemble already exists",
         evidence=(f"its members are {live}; not a member: {names}",),
         next=tuple(additions),
     )
 
 
-def _refuse_unless_bare(host: InventoryHost, health: Health) -> Refusal | None:
+def _refuse_unless_bare(host: InventoryHost, health: Health) -> Blocker | None:
     facts = health.topology.survey.by_name(host.name)
-    refusal = refusal_for(empty_host_blocker(host, health.topology), Verb.BOOTSTRAP.command())
+    refusal = with_advice(empty_host_blocker(host, health.topology), Verb.BOOTSTRAP.command())
     if refusal is None and facts is not None and facts.disk.outcome not in (FactOutcome.OK, FactOutcome.ABSENT):
         return _refuse_unread(host, str(facts.disk))
     return refusal
 
 
-def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
-    return Refusal(
+def _refuse_unread(host: InventoryHost, why: str) -> Blocker:
+    return Blocker(
         Rule.EMPTY_JOINER,
-        f"cannot determine whether {host.name} is empty.",
+        f"cannot determine whether {host.name} is empty",
         evidence=(why,),
         next=step_then(f"make {folders_text(host)} on {host.name} readable", Verb.BOOTSTRAP.command()),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )

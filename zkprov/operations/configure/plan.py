@@ -8,6 +8,7 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.set_twice import set_twice_warnings, why_heap_is_ignored
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.topology.server_reports import leads, reported_release, reports_mode
@@ -49,7 +50,7 @@ from zkprov.operations.configure.unapplied import (
     unapplied_settings,
     unapplied_start,
 )
-from zkprov.plan.plan import Refusal, warning_note
+from zkprov.plan.plan import warning_note
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -171,58 +172,57 @@ _SHOW_DIFFERENCES = Verb.PLAN.suggest("configure", diff=True, purpose="shows wha
 
 def files_to_write(
     drift: Drift, again: str = Verb.RESTART.command(config=True)
-) -> dict[str, tuple[str, ...]] | Refusal:
+) -> dict[str, tuple[str, ...]] | Blocker:
     """Host → the files that its restart must write, or none if a restart is enough; or a refusal.
 
     `again`: what to type again after a refusal
     """
     if refusal := _breaks_rule(drift) or _has_unread_files(drift) or _loses_super_user(drift):
-        return msgspec.structs.replace(refusal, next=(*refusal.next, Suggestion(again, AGAIN)))
+        return refusal._replace(next=(*refusal.next, Suggestion(again, AGAIN)))
     files = {host.host: host.written_files for host in drift.restarts if host.helped}
     if drift.restarts and not files:
         return _restart_does_not_help(drift)
     return files
 
 
-def _breaks_rule(drift: Drift) -> Refusal | None:
+def _breaks_rule(drift: Drift) -> Blocker | None:
     violations = [(host.host, violation) for host in drift.hosts for violation in host.refused]
     if not violations:
         return None
     # `HostDrift` is a part of a document, which has each violation as `RULE: TEXT`
     _, first_violation = violations[0]
     rule, _, _ = first_violation.partition(": ")
-    return Refusal(
+    return Blocker(
         rule=Rule(rule),
-        headline="a generated configuration file breaks a rule.",
+        what="a generated configuration file breaks a rule",
         evidence=tuple(f"{name}: {violation}" for name, violation in violations),
         next=(_SHOW_DIFFERENCES,),
     )
 
 
-def _has_unread_files(drift: Drift) -> Refusal | None:
+def _has_unread_files(drift: Drift) -> Blocker | None:
     members = [host for host in drift.hosts if host.place is not Place.NO_MEMBER]
     unread = tuple(f"{host.host}: {why}" for host in members for why in host.unread)
     if not unread:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline="some files of a host could not be read.",
+        what="some files of a host could not be read",
         evidence=unread,
         next=(_SHOW_DIFFERENCES,),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _loses_super_user(drift: Drift) -> Refusal | None:
+def _loses_super_user(drift: Drift) -> Blocker | None:
     names = [host.host for host in drift.restarts if host.digest_unknown and ZOO_CFG in host.written_files]
     if not names:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline="a new zoo.cfg would lose the super user.",
+        what="a new zoo.cfg would lose the super user",
         evidence=(f"{', '.join(names)}: zoo.cfg has {SUPER_DIGEST}, and its password is not given",),
         next=(manual_step(f"set {SUPER_PASSWORD}, or the digest in zkprov_settings"),),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 
@@ -251,20 +251,20 @@ def suggest_applying(hosts: Sequence[HostDrift]) -> Suggestions:
     return keep, *edits, restart
 
 
-def refuse_unapplied(hosts: Sequence[HostDrift]) -> Refusal | None:
+def refuse_unapplied(hosts: Sequence[HostDrift]) -> Blocker | None:
     """Takes the place of "nothing to do" while a value that all members need has no effect."""
     if not any(variable.is_required for host in hosts for variable in host.unapplied):
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline="no file that zkprov writes corrects what differs.",
+        what="no file that zkprov writes corrects what differs",
         evidence=unapplied_lines(hosts),
         next=suggest_applying(hosts),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _restart_does_not_help(drift: Drift) -> Refusal:
+def _restart_does_not_help(drift: Drift) -> Blocker:
     """The refusal if servers need a restart, but only for what `zkprov restart` does not change."""
     remaining = [difference for host in drift.restarts for difference in host.remaining]
     releases = [setting for difference in remaining if difference.file == RELEASE for setting in difference.settings]
@@ -275,12 +275,12 @@ def _restart_does_not_help(drift: Drift) -> Refusal:
         suggestions.append(manual_step("or correct zkprov_release in the inventory"))
     if any(difference.file == MY_ID for difference in remaining):
         suggestions.append(Verb.CHECK.suggest(purpose="says how to correct the id"))
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline="a restart does not correct what differs.",
+        what="a restart does not correct what differs",
         evidence=remaining_differences(drift),
         next=tuple(suggestions),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 

@@ -18,7 +18,8 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME, parse_suggestion, suggestion_lines
 from zkprov.model.survey.clients import Clients
 from zkprov.operations.fleet.plan import FleetOptions, may_begin
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal
 from zkprov.system.waiting import Deadline
 
 EVERY_S = 0.05

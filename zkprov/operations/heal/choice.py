@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.incidents.sides import SplitSide, possible_sides
 from zkprov.checks.topology.server_reports import own_config
 from zkprov.checks.topology.topology import topology_of
@@ -18,7 +19,6 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.operations.heal.proposal import Proposal
-from zkprov.plan.plan import Refusal
 
 HOW_TO_CHOOSE = "keep the side whose data your applications need; no data is deleted"
 
@@ -43,7 +43,7 @@ class SideChoice:
         self._proposal = proposal
         self.proposed = next((side for side in sides if side.name == proposal.side), None)
 
-    def find(self, keep: str) -> SplitSide | Refusal:
+    def find(self, keep: str) -> SplitSide | Blocker:
         """`keep`: a letter, or servers of one side; empty for the proposed side."""
         if not keep:
             return self.proposed or self.refuse_without_side()
@@ -55,20 +55,20 @@ class SideChoice:
             return None
         return next((side for side in self._sides if side.name == keep.upper()), None)
 
-    def _side_with_servers(self, names: Sequence[str]) -> SplitSide | Refusal:
+    def _side_with_servers(self, names: Sequence[str]) -> SplitSide | Blocker:
         found: dict[str, SplitSide] = {}
         on_no_side = None
         for name in names:
             facts = self._survey.by_name(name)
             if facts is None:
-                return self._refuse(f"there is no side or server {name}.")
+                return self._refuse(f"there is no side or server {name}")
             possible = self._sides_of(facts)
             if len(possible) == 1:
                 found[possible[0].name] = possible[0]
             else:
-                on_no_side = self._refuse(f"{name} is on no side.", _why_on_no_side(facts, possible))
+                on_no_side = self._refuse(f"{name} is on no side", _why_on_no_side(facts, possible))
         if len(found) > 1:
-            return self._refuse(f"{', '.join(names)} are on different sides now.")
+            return self._refuse(f"{', '.join(names)} are on different sides now")
 
         # if some have stopped, and the rest is among other servers, then the rest may have changed sides
         if on_no_side and not any(set(side.servers) <= set(names) for side in found.values()):
@@ -81,7 +81,7 @@ class SideChoice:
         own = [side for side in self._sides if facts.name in side.servers]
         return own if own or facts.serving else possible_sides(facts, self._sides)
 
-    def refuse_doubtful_letter(self, keep: str, meanings: Sequence[Sequence[str]]) -> Refusal | None:
+    def refuse_doubtful_letter(self, keep: str, meanings: Sequence[Sequence[str]]) -> Blocker | None:
         """Refuse a letter, unless it was shown for its present side and for no other. `meanings`: see `meanings_of`."""
         side = self._side_with_letter(keep)
         if side is None:
@@ -92,15 +92,15 @@ class SideChoice:
         evidence = [f"earlier, side {side.name} was {', '.join(servers)}" for servers in others]
         if not meanings:
             evidence.append("letters can change, and heal has not shown these sides on this machine")
-        return self._refuse(f"name the servers to keep, instead of the letter {side.name}.", *evidence)
+        return self._refuse(f"name the servers to keep, instead of the letter {side.name}", *evidence)
 
-    def refuse_without_side(self) -> Refusal:
+    def refuse_without_side(self) -> Blocker:
         """Refuse because the operator has not chosen a side."""
         evidence = map(_evidence_line, self._proposal.evidence)
         if self.proposed:
-            return self._refuse("choose which side to keep.", *evidence)
-        headline = "the evidence favours no side, so choose which side to keep."
-        return self._refuse(headline, *evidence, HOW_TO_CHOOSE, first=self._how_to_decide())
+            return self._refuse("choose which side to keep", *evidence)
+        what = "the evidence favours no side, so choose which side to keep"
+        return self._refuse(what, *evidence, HOW_TO_CHOOSE, first=self._how_to_decide())
 
     def _how_to_decide(self) -> Suggestions:
         suggestions = []
@@ -114,7 +114,7 @@ class SideChoice:
             suggestions.append(Verb.CHECK.suggest(trees=True, purpose=f"shows the side of {', '.join(unknown)}"))
         return tuple(suggestions)
 
-    def _refuse(self, headline: str, *evidence: str, first: Suggestions = ()) -> Refusal:
+    def _refuse(self, what: str, *evidence: str, first: Suggestions = ()) -> Blocker:
         """A refusal with a command for each side. `first`: the suggestions before those."""
         removed = self._proposal.removed
         others = [side for side in self._sides if side is not self.proposed]
@@ -122,12 +122,12 @@ class SideChoice:
         commands += [suggest_keeping(side, ", whose data may be outdated") for side in others if side.name in removed]
         if self.proposed:
             commands.insert(0, suggest_keeping(self.proposed, ", which the evidence favours"))
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            headline,
+            what,
             evidence=(*map(str, self._sides), *evidence),
             next=(*first, *commands),
-            exit_code=ExitCode.WRONG_USAGE,
+            code=ExitCode.WRONG_USAGE,
         )
 
 

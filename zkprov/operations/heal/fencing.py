@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
@@ -39,9 +40,9 @@ from zkprov.operations.heal.choice import keep_value, suggest_keeping
 from zkprov.operations.heal.idle_sides import copies_on, would_lose_data
 from zkprov.operations.heal.kept_files import as_corrected, is_overwritten, other_configurations
 from zkprov.operations.heal.proposal import HealSurvey, describe_identity, identity_text
-from zkprov.plan.plan import Refusal, Restarted
+from zkprov.plan.plan import Restarted
 from zkprov.plan.provenance import Request
-from zkprov.plan.rules.refusals import AGAIN, refusal_for
+from zkprov.plan.rules.refusals import AGAIN, with_advice
 from zkprov.proof.prove import ProofResult, prove
 
 ABSENT: Fact[Disk] = Fact("disk", FactOutcome.ABSENT, detail="fenced")
@@ -250,7 +251,7 @@ class Fencing:
 
     # Refusals
 
-    def _why_cannot_fence(self) -> Refusal | None:
+    def _why_cannot_fence(self) -> Blocker | None:
         """zkprov must be able to stop every server of the other sides, or the operator must confirm that it is off."""
         return (
             self._refuse_wrong_confirmation()
@@ -260,7 +261,7 @@ class Fencing:
             or self._refuse_data_elsewhere()
         )
 
-    def _refuse_data_elsewhere(self) -> Refusal | None:
+    def _refuse_data_elsewhere(self) -> Blocker | None:
         """The backup and the fence would miss that data."""
         for loser in self.losers:
             disk = self.survey.disk(loser.name)
@@ -268,38 +269,37 @@ class Fencing:
                 continue
             correct = f"correct zkprov_data_dir and zkprov_data_log_dir of {loser.name}"
             steps = steps_after_reinstall(self.health.topology, self.survey.by_name(loser.name))
-            return Refusal(
+            return Blocker(
                 Rule.ASK_EVERY_SERVER,
-                f"zkprov cannot back up the data of {loser.name}.",
+                f"zkprov cannot back up the data of {loser.name}",
                 evidence=(disk.data_elsewhere,),
                 next=steps or step_then(correct, self._command()),
-                exit_code=ExitCode.NOT_HEALTHY,
             )
         return None
 
-    def _refuse_wrong_confirmation(self) -> Refusal | None:
+    def _refuse_wrong_confirmation(self) -> Blocker | None:
         to_fence = {loser.name for loser in self.losers}
         name = next((name for name in self.request.attested if name not in to_fence), None)
         if not name:
             return None
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            f"{name} is not a server to fence.",
+            f"{name} is not a server to fence",
             evidence=(f"servers to fence: {', '.join(sorted(to_fence))}",),
             next=(Suggestion(self._command(without=name), f"leaves {name} out"),),
-            exit_code=ExitCode.WRONG_USAGE,
+            code=ExitCode.WRONG_USAGE,
         )
 
-    def _refuse_confirmed_but_running(self) -> Refusal | None:
+    def _refuse_confirmed_but_running(self) -> Blocker | None:
         running = next((loser for loser in self.losers if loser.gone and self._sign_of_life(loser)), None)
         if running is None:
             return None
         suggestions = list(step_then(f"stop {running.name}", self._command()))
         if not self._why_unreachable(running):
             suggestions.append(Suggestion(self._command(without=running.name), f"or let zkprov stop {running.name}"))
-        return Refusal(
+        return Blocker(
             Rule.ONE_QUORUM,
-            f"{running.name} is still running.",
+            f"{running.name} is still running",
             evidence=(f"{self._sign_of_life(running)}, although --fenced confirms that it is off",),
             next=tuple(suggestions),
         )
@@ -320,7 +320,7 @@ class Fencing:
         )
         return sign_of_another_server(topology_of(own, side.members))
 
-    def _refuse_unreachable_losers(self) -> Refusal | None:
+    def _refuse_unreachable_losers(self) -> Blocker | None:
         names = []
         evidence = []
         for loser in self.losers:
@@ -329,15 +329,15 @@ class Fencing:
                 evidence.append(f"{loser.name}: {reason}")
         if not names:
             return None
-        return Refusal(
+        return Blocker(
             Rule.ONE_QUORUM,
-            "zkprov cannot fence a server of the other side.",
+            "zkprov cannot fence a server of the other side",
             evidence=tuple(evidence),
             next=(
                 manual_step("add these servers to the inventory and make them reachable; or, if all of them are off:"),
                 Suggestion(self._command(also_off=names), "confirms that; the plan shows your reason"),
             ),
-            exit_code=ExitCode.NOT_HEALTHY,
+            code=ExitCode.NOT_HEALTHY,
         )
 
     def _why_unreachable(self, server: SideServer) -> str:
@@ -348,7 +348,7 @@ class Fencing:
             return f"its disk cannot be read ({facts.disk})"
         return ""
 
-    def _refuse_unread_kept_disks(self) -> Refusal | None:
+    def _refuse_unread_kept_disks(self) -> Blocker | None:
         """One copy of the kept side is enough, if the other hosts merely give no answer."""
         in_inventory = [facts for facts in self._kept_facts if self.inventory.host(facts.name) is not None]
         unread = [facts for facts in in_inventory if facts.disk.value is None]
@@ -356,15 +356,14 @@ class Fencing:
             unread = [facts for facts in unread if not facts.disk.is_unanswered]
         if not unread:
             return None
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            "a disk of the side to keep cannot be copied.",
+            "a disk of the side to keep cannot be copied",
             evidence=tuple(f"{facts.name}: {facts.disk}" for facts in unread),
             next=(manual_step("make them readable: each side is copied before a server is stopped"), self._again),
-            exit_code=ExitCode.NOT_HEALTHY,
         )
 
-    def _why_unsafe_afterwards(self) -> Refusal | None:
+    def _why_unsafe_afterwards(self) -> Blocker | None:
         """The kept side must be the only quorum, with the servers that come back."""
         return (
             self._refuse_without_quorum()
@@ -375,14 +374,14 @@ class Fencing:
             or self._refuse_old_releases()
         )
 
-    def _refuse_without_quorum(self) -> Refusal | None:
+    def _refuse_without_quorum(self) -> Blocker | None:
         voters = self.kept_voters | {seed.server.id for seed in self.seeds}
         if self.members.quorums.contains_quorum(voters):
             return None
         names = names_in(self.health.topology)
-        return Refusal(
+        return Blocker(
             Rule.SPARE_VOTER,
-            f"side {self.kept.name} is not a quorum of its configuration.",
+            f"side {self.kept.name} is not a quorum of its configuration",
             evidence=(
                 f"{quorum_size(self.members)}; on side {self.kept.name}: {listed(self.kept_voters, names)}",
                 f"zkprov cannot bring back {listed(self.members.voters - voters, names)}",
@@ -390,14 +389,14 @@ class Fencing:
             next=self._ways_without_quorum(),
         )
 
-    def _refuse_quorum_of_seeds(self) -> Refusal | None:
+    def _refuse_quorum_of_seeds(self) -> Blocker | None:
         seed_ids = {seed.server.id for seed in self.seeds}
         violation = newcomers_rule(self.members, seed_ids) if seed_ids else None
         if not violation:
             return None
-        return Refusal(
+        return Blocker(
             Rule.NEWCOMERS,
-            "servers without data would be a quorum.",
+            "servers without data would be a quorum",
             evidence=(str(violation),),
             next=self._ways_without_quorum(),
         )
@@ -414,7 +413,7 @@ class Fencing:
                 suggestions += only_if(f"you give up side {self.kept.name} instead", suggest_keeping(side).command)
         return tuple(suggestions)
 
-    def _refuse_second_quorum(self) -> Refusal | None:
+    def _refuse_second_quorum(self) -> Blocker | None:
         returning = {one.server.id for one in self.returning}
         gate = one_quorum_after_fencing(self.split, self.without_losers(), returning, self.request.options.accepted)
         if gate.verdict is Verdict.PASS:
@@ -423,27 +422,27 @@ class Fencing:
         suggestions = [SHOW_PROOF, self._again]
         if not is_unsafe:
             suggestions[:0] = gate.next
-        return Refusal(
+        return Blocker(
             Rule.ONE_QUORUM,
-            "a second quorum could exist even after the repair.",
+            "a second quorum could exist even after the repair",
             evidence=tuple(dict.fromkeys((gate.summary, *map(str, gate.evidence)))),
             next=tuple(suggestions),
-            exit_code=ExitCode.UNSAFE if is_unsafe else ExitCode.NOT_HEALTHY,
+            code=ExitCode.UNSAFE if is_unsafe else ExitCode.NOT_HEALTHY,
         )
 
-    def _refuse_other_dynamic_configuration(self) -> Refusal | None:
+    def _refuse_other_dynamic_configuration(self) -> Blocker | None:
         """The run can correct a static configuration, but only ZooKeeper may change a dynamic one (R10)."""
         dynamic = {name: members for name, members in self.other_configurations.items() if members.version}
         if not dynamic:
             return None
-        return Refusal(
+        return Blocker(
             Rule.LIVE_CONFIG,
-            "a server of the side to keep has another dynamic configuration.",
+            "a server of the side to keep has another dynamic configuration",
             evidence=tuple(f"{name}: {members.version_hex} {members}" for name, members in dynamic.items()),
             next=(Verb.PROVE.suggest(purpose="shows where it comes from"), self._again),
         )
 
-    def _refuse_unsafe_correction(self) -> Refusal | None:
+    def _refuse_unsafe_correction(self) -> Blocker | None:
         before = next(iter(self.other_configurations.values()), None)
         if before is None:
             return None
@@ -451,20 +450,20 @@ class Fencing:
         if proof.safe:
             return None
         stop = manual_step("stop the server that is on no side, and move its zoo.cfg aside")
-        return Refusal(
+        return Blocker(
             Rule.ONE_QUORUM,
-            f"two quorums could exist while side {self.kept.name} gets one configuration.",
+            f"two quorums could exist while side {self.kept.name} gets one configuration",
             evidence=tuple(proof.witness.lines()) if proof.witness else (proof.reason,),
             next=(SHOW_PROOF, stop, self._again),
         )
 
-    def _refuse_old_releases(self) -> Refusal | None:
+    def _refuse_old_releases(self) -> Blocker | None:
         """Servers that come back empty must not vote (R5)."""
         blocker = vote_without_data(topology_of(self.survey, self.members), "a server that comes back")
         if blocker is None or not self.returning:
             return None
         manually = "bring these servers back manually, one at a time, while the others are a quorum in sync"
-        return refusal_for(blocker._replace(next=(manual_step(manually),)), self._command())
+        return with_advice(blocker._replace(next=(manual_step(manually),)), self._command())
 
     @property
     def _again(self) -> Suggestion:

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
 from zkprov.checks.copies.copy import may_be_running
 from zkprov.checks.gate_names import Gate
@@ -42,7 +43,7 @@ from zkprov.operations.heal.plan import plan_heal, returning_in
 from zkprov.operations.heal.proposal import HealSurvey, propose
 from zkprov.operations.heal.removals import find_removals
 from zkprov.operations.heal.side_differences import weigh_own_writes
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.step_kinds import StepKind
 
 SURVEY_INTERVAL_S = 0.4
@@ -318,7 +319,7 @@ def request_heal(  # noqa: PLR0913, PLR0917 - the arguments of every `request_â€
     attested: Mapping[str, str],
     options: Options,
     made_by: str | None = None,
-) -> Plan | Refusal:
+) -> Plan | Blocker:
     """Plan to repair the split. For `keep` and `attested`, see `HealRequest`."""
     request = HealRequest(new_provenance(ensemble, made_by), options, keep=keep, attested=dict(attested))
     if attested:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.checks.topology.topology import Topology
@@ -20,12 +21,12 @@ from zkprov.model.host.traces import Traces
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.leave.plan import LeaveRequest, plan_leave
 from zkprov.operations.restart.releases import judge_with_any_release
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.system.tasks import at_once
 
 
-def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) -> Decision[Plan | Refusal | None]:
+def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) -> Decision[Plan | Blocker | None]:
     """None if nothing of zkprov is left. Raises `BusyError` if the ledger has an unfinished run."""
     observation = observe(ensemble, judge_with_any_release)
     topology = observation.topology

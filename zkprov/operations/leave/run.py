@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import is_ledger_known, ledger_in, ledger_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -38,7 +39,7 @@ from zkprov.model.suggestion import ABORT, STATUS, Suggestion, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.leave.plan import COMMAND, NO_SERVER, why_start_unproved
 from zkprov.operations.leave.request import judge_next_start, request_leave
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import Step
@@ -76,9 +77,9 @@ class LeaveRun(QuorumlessRun):
         )
         if fresh is None:
             return nothing_to_do(plan.id, f"plan {plan.id} has already been applied")
-        if isinstance(fresh, Refusal):
+        if isinstance(fresh, Blocker):
             error_class = Unsafe if fresh.exit_code == ExitCode.UNSAFE else NotHealthyError
-            problem = "; ".join((fresh.headline.removesuffix("."), *fresh.evidence))
+            problem = "; ".join((fresh.what, *fresh.evidence))
             raise error_class(problem, place=plan.ensemble, remedy=fresh.next)
         if _work_of(fresh) != _work_of(plan):
             problem = "zkprov's files on the hosts have changed since the plan was made"

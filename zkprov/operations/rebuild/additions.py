@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.copies.copy import was_read
 from zkprov.checks.gates.digests import why_no_digests
@@ -37,7 +38,7 @@ from zkprov.operations.rebuild.progress import health_without_unrelated, serves
 from zkprov.operations.rebuild.record import end_earlier_records
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 
 CONTINUES_S = 24 * 3600
@@ -243,7 +244,7 @@ def _plan_to_add(runner: Runner, survey: Survey, names: Sequence[str], options: 
     planned, observation = request_add(ensemble, names, options, runner.who, survey)
     if isinstance(planned, Plan):
         planned = check_capacity(ensemble, observation, planned, runner.traits_of(planned))
-    if isinstance(planned, Refusal):
+    if isinstance(planned, Blocker):
         problem = f"the first server has started, but {', '.join(names)} could not be added: {refusal_text(planned)}"
         remedy = planned.next
         raise AdditionRefused(problem, place=ensemble.inventory.ensemble, remedy=remedy or STATUS)

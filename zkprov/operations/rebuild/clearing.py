@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import Copies
 from zkprov.checks.copies.contradiction import why_not_lost
 from zkprov.checks.copies.copy import Copy, CopyKind, may_serve_unseen, newest_on
@@ -32,7 +33,6 @@ from zkprov.operations.rebuild.confirmations import (
     options_for,
 )
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.rules.server_lines import lost_address_notes
 
@@ -91,7 +91,7 @@ def _is_absent(copy: Copy) -> bool:
 
 def plan_clearing(
     copies: Copies, base: Members, attested: Attested, command: str, replaces: UnfinishedRecovery | None = None
-) -> Clearing | Refusal:
+) -> Clearing | Blocker:
     """Raises BadInput if the operator confirms a server whose data is not missing.
 
     `command`: the one that asks for this rebuild, without `--dead` and `--wiped`
@@ -171,7 +171,7 @@ def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
 
 def _refuse_other_ensemble(
     servers: Iterable[Copy], base: Members, topology: Topology, again: Suggestion
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse to stop a server that belongs to another ensemble now."""
     evidence = []
     for copy in servers:
@@ -182,15 +182,16 @@ def _refuse_other_ensemble(
             evidence.append(f"the disk of {copy.name} has the members {on_disk}, not {base}")
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "a host may belong to another ensemble now.",
+        "a host may belong to another ensemble now",
         evidence=tuple(evidence),
         next=(
             manual_step("remove the hosts of the other ensemble from the inventory"),
             manual_step("if it is former data of this ensemble, stop the server and move its data aside"),
             again,
         ),
+        code=ExitCode.UNSAFE,
     )
 
 
@@ -202,7 +203,7 @@ def _shares_members(server: Server, on_disk: Members, base: Members) -> bool:
     return names_another_member or names_only_members
 
 
-def _refuse_wrong_files(cleared: Iterable[Copy], again: Suggestion) -> Refusal | None:
+def _refuse_wrong_files(cleared: Iterable[Copy], again: Suggestion) -> Blocker | None:
     """Refuse if moving the folders that the inventory names would leave a server or its data in place."""
     evidence = []
     for facts in (copy.facts for copy in cleared if copy.facts):
@@ -214,16 +215,15 @@ def _refuse_wrong_files(cleared: Iterable[Copy], again: Suggestion) -> Refusal |
             evidence.append(f"{facts.name}: its server runs, but its folders do not exist")
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "a server has its files elsewhere than the inventory says.",
+        "a server has its files elsewhere than the inventory says",
         evidence=tuple(evidence),
         next=(manual_step("correct its folders in the inventory; if they were deleted, stop the server"), again),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def refuse_alive(copies: Copies, unreachable: Iterable[Copy], command: str) -> Refusal | None:
+def refuse_alive(copies: Copies, unreachable: Iterable[Copy], command: str) -> Blocker | None:
     """Refuse if one of these servers shows life. No confirmation helps then."""
     alive = [(copy, why) for copy in unreachable if (why := why_not_lost(copies, copy))]
     if not alive:
@@ -233,26 +233,25 @@ def refuse_alive(copies: Copies, unreachable: Iterable[Copy], command: str) -> R
     steps = [manual_step(f"add {', '.join(unlisted)} to the inventory")] if unlisted else []
     steps += suggest_reaching(names)
     steps.append(manual_step(f"or, to give up the data there, switch {', '.join(names)} off for good"))
-    return Refusal(
+    return Blocker(
         Rule.ONE_QUORUM,
-        "a server runs that zkprov cannot stop.",
+        "a server runs that zkprov cannot stop",
         evidence=tuple(f"{copy.name}: its disk was not read, but {why}" for copy, why in alive),
         next=(*steps, Suggestion(command, AGAIN)),
     )
 
 
-def _refuse_undecided(cleared: Iterable[Copy], again: Suggestion) -> Refusal | None:
+def _refuse_undecided(cleared: Iterable[Copy], again: Suggestion) -> Blocker | None:
     """Refuse if zkprov cannot tell whether stopping a server is an outage."""
     with_data = [copy.facts for copy in cleared if copy.facts and not copy.is_empty]
     evidence = [f"{facts.name}: {facts.srvr}" for facts in with_data if may_serve_unseen(facts)]
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "a server runs, but does not say whether it serves.",
+        "a server runs, but does not say whether it serves",
         evidence=tuple(evidence),
         next=(REACH_CLIENT_PORT, again),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -261,13 +260,13 @@ def _still_valid(earlier: Collection[LostVoter], needed: Sequence[Copy]) -> dict
     return {lost.host: lost.why for lost in earlier if lost in (confirmed_as_lost(copy, lost.why) for copy in needed)}
 
 
-def _refuse_unconfirmed(needed: Sequence[Copy], reasons: dict[str, str], command: str) -> Refusal:
+def _refuse_unconfirmed(needed: Sequence[Copy], reasons: dict[str, str], command: str) -> Blocker:
     confirmed = [copy for copy in needed if copy.name in reasons]
     missing = [copy for copy in needed if copy.name not in reasons]
     outside = ", ".join(copy.name for copy in missing if copy.kind is CopyKind.OUTSIDE)
-    return Refusal(
+    return Blocker(
         Rule.ONE_QUORUM,
-        "a server could come back with its data.",
+        "a server could come back with its data",
         evidence=(*map(describe_missing, missing), "such a server may have newer writes, or help elect another leader"),
         next=(
             manual_step("if you can, make these hosts reachable, and mount their disks"),

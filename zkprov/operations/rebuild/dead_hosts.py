@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.copy import Copy, CopyKind, has_empty_disk
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput
@@ -24,12 +25,11 @@ from zkprov.operations.rebuild.confirmations import (
 )
 from zkprov.operations.rebuild.progress import health_without_unrelated, is_silent, serving_elsewhere, with_stages
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
-from zkprov.plan.plan import Refusal
 
 
 def with_new_losses(
     begun: UnfinishedRecovery, inventory: Inventory, survey: Survey, attested: Attested
-) -> UnfinishedRecovery | Refusal:
+) -> UnfinishedRecovery | Blocker:
     """The rebuild without what was lost since it began: hosts, or the restored data. Earlier confirmations may be repeated.
 
     Raises BadInput for a confirmation that would have no effect.
@@ -174,12 +174,12 @@ def suggest_giving_up(recovery: Recovery, name: str) -> Suggestions:
     return only_if(f"you give up {name} and its data, switch it off for good, then", command)
 
 
-def _refuse_lost_copy(recovery: Recovery) -> Refusal:
+def _refuse_lost_copy(recovery: Recovery) -> Blocker:
     """The operator must confirm that the first server has lost its disk. If that is only not mounted, it may have newer writes."""
     name = recovery.host
-    return Refusal(
+    return Blocker(
         Rule.EMPTY_JOINER,
-        f"{name} has lost the data that the {recovery.noun} has given it.",
+        f"{name} has lost the data that the {recovery.noun} has given it",
         evidence=("the backup can be restored again; later writes are then lost",),
         next=(
             *only_if(f"the disk of {name} is only not mounted, mount it, then", recovery.command),

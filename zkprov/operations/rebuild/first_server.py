@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.topology import Topology
 from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.run.gates import GateFailed
@@ -23,7 +24,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Mode, Survey
-from zkprov.plan.plan import Refusal
+from zkprov.plan.refusal import refusal_of
 
 FOUNDER_S = 60.0
 """How long the first server may take to lead. On a slow disk, Java alone takes some ten seconds."""
@@ -142,6 +143,6 @@ def resumable(again: Suggestion) -> Iterator[None]:
         raise InterruptedRun(error.problem, place=error.place, remedy=suggestions) from None
 
 
-def refusal_text(refusal: Refusal) -> str:
+def refusal_text(refusal: Blocker) -> str:
     """The refusal with its evidence in one line, for an error after hosts were changed."""
-    return f"{refusal} ({'; '.join(refusal.evidence)})"
+    return f"{refusal_of(refusal)} ({'; '.join(refusal.evidence)})"

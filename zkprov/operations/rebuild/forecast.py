@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import removed_copy
 from zkprov.checks.copies.copy import was_read
 from zkprov.checks.gate_names import Gate
@@ -34,7 +35,7 @@ from zkprov.operations.draft import Draft
 from zkprov.operations.rebuild.confirmations import REPLACE_WHY, Attested, options_for
 from zkprov.operations.rebuild.joins import joins_of
 from zkprov.operations.rebuild.retired import retired_after
-from zkprov.plan.plan import Options, Refusal
+from zkprov.plan.plan import Options
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.rules.refusals import AGAIN
 
@@ -68,7 +69,7 @@ class Forecast:
         """The rebuild with the removed servers that the operator has confirmed as lost."""
         return replace(recovery, given_up=(*recovery.given_up, *self._given_up(recovery, attested)))
 
-    def prove_additions(self, recovery: Recovery, command: str) -> Draft | Refusal:
+    def prove_additions(self, recovery: Recovery, command: str) -> Draft | Blocker:
         """`command`: what has asked for the rebuild."""
         planned = self._plan_additions(recovery)
         if isinstance(planned, Draft):
@@ -93,7 +94,7 @@ class Forecast:
                 if name in recovery.dead_others and named.keys() & {name, entry.host, str(entry.id)}:
                     yield replace(entry, fate=fate, reason=recovery.dead_others[name])
 
-    def _refuse_disks(self, disks: Sequence[Retired], command: str) -> Refusal:
+    def _refuse_disks(self, disks: Sequence[Retired], command: str) -> Blocker:
         copies = [removed_copy(disk, self._topology) for disk in disks]
         steps = [
             f"delete {disk.where or 'its data'} on {disk.host}"
@@ -101,14 +102,14 @@ class Forecast:
             else f"if you can, list {disk.host} in the inventory, and make it reachable"
             for disk, copy in zip(disks, copies, strict=True)
         ]
-        return Refusal(
+        return Blocker(
             Rule.ONE_QUORUM,
-            "a removed server and an added one could elect a second leader.",
+            "a removed server and an added one could elect a second leader",
             evidence=tuple(f"{copy.name}: removed, but its disk is not confirmed as gone" for copy in copies),
             next=(*map(manual_step, steps), Suggestion(command + options_for(copies, {}), REPLACE_WHY)),
         )
 
-    def _plan_additions(self, recovery: Recovery) -> Draft | Refusal:
+    def _plan_additions(self, recovery: Recovery) -> Draft | Blocker:
         """For all former members, also those that a later `add-node` adds."""
         inventory = self._inventory
         hosts = {host.name: host for host in inventory.hosts}
@@ -161,11 +162,10 @@ class Forecast:
         )
 
 
-def refuse_rebuild(recovery: Recovery, of_addition: Refusal, command: str) -> Refusal:
+def refuse_rebuild(recovery: Recovery, of_addition: Blocker, command: str) -> Blocker:
     without = manual_step(f"or, to do without a host, set {STATE}: {ABSENT} there")
-    return replace(
-        of_addition,
-        headline=f"{', '.join(recovery.others)} could not be added afterwards.",
+    return of_addition._replace(
+        what=f"{', '.join(recovery.others)} could not be added afterwards",
         evidence=(of_addition.headline, *of_addition.evidence),
         next=(*(step for step in of_addition.next if not step.command), without, Suggestion(command, AGAIN)),
     )

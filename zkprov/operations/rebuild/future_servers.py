@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from msgspec import convert
 from msgspec.structs import replace
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.security.weakening import Protection, new_server_warnings, weakening_warnings
 from zkprov.checks.topology.topology import Topology, release_of
 from zkprov.ensemble.ensemble import Ensemble
@@ -27,7 +28,6 @@ from zkprov.operations.rebuild.first_host import apply_kept_setup, first_files
 from zkprov.operations.rebuild.forecast import LABEL, FirstServer, Forecast, refuse_rebuild
 from zkprov.operations.rebuild.former_setup import has_own_setup, protection_change, read_former_jvm
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Refusal
 from zkprov.remote.read.jvm import describe_flags
 
 
@@ -39,7 +39,7 @@ def check_future_servers(  # noqa: PLR0913 - each comes from another place
     *,
     attested: Attested,
     command: str,
-) -> Recovery | Refusal:
+) -> Recovery | Blocker:
     """The rebuild with the protection that it takes away, or why an addition would be refused. See `Forecast`."""
     survey = topology.survey
     files = first_files(ensemble, survey, recovery)
@@ -55,7 +55,7 @@ def check_future_servers(  # noqa: PLR0913 - each comes from another place
         forecast = Forecast(topology, ensemble.inventory, first, earlier)
         recovery = forecast.with_given_up(recovery, attested)
         draft = forecast.prove_additions(recovery, command)
-        if isinstance(draft, Refusal):
+        if isinstance(draft, Blocker):
             return draft
         if refusal := refuse_future_servers(ensemble, draft.health.topology, draft.as_plan(PlanKind.ADD), command):
             return refuse_rebuild(recovery, refusal, command)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.silence.unread_hosts import suggest_reaching
 from zkprov.checks.topology.topology import topology_of
@@ -19,14 +20,13 @@ from zkprov.operations.rebuild.dead_hosts import is_confirmed_dead, with_new_los
 from zkprov.operations.rebuild.readiness import find_unfit_hosts
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.rebuild.unfit_hosts import can_start
-from zkprov.plan.plan import Refusal
 
 
-def reconsider(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> UnfinishedRecovery | Refusal:
+def reconsider(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> UnfinishedRecovery | Blocker:
     """The rebuild as it continues (`with_new_losses`). Raises BadInput."""
     survey = ensemble.survey(clients=False)
     continued = with_new_losses(begun, ensemble.inventory, survey, attested)
-    if isinstance(continued, Refusal):
+    if isinstance(continued, Blocker):
         return continued
     names = {lost.host for lost in continued.recovery.gone if lost not in begun.recovery.gone}
     if not names:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
@@ -11,7 +12,6 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.rebuild.clearing import Clearing
-from zkprov.plan.plan import Refusal
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
@@ -22,13 +22,13 @@ def prove_one_quorum(
     clearing: Clearing,
     again: Suggestion,
     put_back: Sequence[ServerUnderProof] = (),
-) -> str | Refusal:
+) -> str | Blocker:
     """The plan's line about the proof. `put_back`: cleared servers for which it must hold even with their former disks."""
     proof = prove.prove(_state_after(topology, founder, clearing, put_back))
     if not proof.safe:
-        return Refusal(
+        return Blocker(
             Rule.ONE_QUORUM,
-            "other servers could elect a second leader.",
+            "other servers could elect a second leader",
             evidence=tuple(proof.witness.lines()) if proof.witness else (proof.reason,),
             next=(manual_step("stop these servers, and move their configuration and data aside"), again),
         )

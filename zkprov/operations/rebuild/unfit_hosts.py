@@ -9,10 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from zkprov.model.exit_codes import ExitCode
+from zkprov.checks.blocker import Blocker
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, each_once
-from zkprov.plan.plan import Refusal
 
 
 class Unfit(NamedTuple):
@@ -32,15 +31,14 @@ def fit_hosts_first(names: Iterable[str], unfit: Mapping[str, Unfit]) -> tuple[s
     return tuple(sorted(names, key=lambda name: not can_start(name, unfit)))
 
 
-def refuse_unfit(names: Sequence[str], unfit: Mapping[str, Unfit], *then: Suggestion) -> Refusal:
+def refuse_unfit(names: Sequence[str], unfit: Mapping[str, Unfit], *then: Suggestion) -> Blocker:
     """The refusal for these hosts, which cannot start. `then`: what follows the remedies."""
     lacking = {name: unfit[name] for name in names}
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"a new server would not start on {', '.join(lacking)}.",
+        f"a new server would not start on {', '.join(lacking)}",
         evidence=tuple(f"{name}: {lack.problem}" for name, lack in lacking.items()),
         next=each_once(*(step for lack in lacking.values() for step in lack.next), *then),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

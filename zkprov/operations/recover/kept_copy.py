@@ -4,19 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import Copies, newest_first
 from zkprov.checks.copies.copy import Copy, newest_on
 from zkprov.checks.copies.table import describe_surplus
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.model.text.durations import utc
 from zkprov.operations.rebuild.unfit_hosts import can_start, refuse_unfit
 from zkprov.operations.recover.arguments import RecoverRequest
-from zkprov.plan.plan import Refusal
 
 
-def choose_copy(copies: Copies, usable: Sequence[Copy], request: RecoverRequest) -> Copy | Refusal:
+def choose_copy(copies: Copies, usable: Sequence[Copy], request: RecoverRequest) -> Copy | Blocker:
     """The one that the operator names, otherwise the newest disk of a member. Its host must be able to start a server.
 
     Raises BadInput if the operator names another host.
@@ -39,20 +40,22 @@ def choose_copy(copies: Copies, usable: Sequence[Copy], request: RecoverRequest)
     if request.data_of:
         return kept
     if not kept.is_member:
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            f"no member has any data left, but {kept.name} has.",
+            f"no member has any data left, but {kept.name} has",
             evidence=(f"{kept.name} is no member today; {_last_write(kept)}",),
             next=(_suggest_keeping(copies, kept, request),),
+            code=ExitCode.UNSAFE,
         )
     newer = next((copy for copy in ranked if copy.is_member and _version(copy) > _version(kept)), None)
     if newer is None:
         return kept
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"{kept.name} has the newest data, but an older configuration than {newer.name}.",
+        f"{kept.name} has the newest data, but an older configuration than {newer.name}",
         evidence=tuple(f"{copy.name}: config {_version(copy):x}; {_last_write(copy)}" for copy in (kept, newer)),
         next=tuple(_suggest_keeping(copies, copy, request) for copy in (kept, newer)),
+        code=ExitCode.UNSAFE,
     )
 
 
@@ -69,7 +72,7 @@ def _version(copy: Copy) -> int:
     return members.version if members else 0
 
 
-def _refuse_loss(copies: Copies, kept: Copy, usable: Sequence[Copy], request: RecoverRequest) -> Refusal:
+def _refuse_loss(copies: Copies, kept: Copy, usable: Sequence[Copy], request: RecoverRequest) -> Blocker:
     ahead = copies.ahead_of(kept)
     backups = [copy for copy in ahead if copy.backup]
     shown = [copy for copy in ahead if copy not in backups[1:]]
@@ -78,11 +81,12 @@ def _refuse_loss(copies: Copies, kept: Copy, usable: Sequence[Copy], request: Re
     others = [copy for copy in shown if copy.backup or copy in usable]
     # a choice that loses nothing comes first, and then those of members
     choices = sorted([*others, kept], key=lambda copy: (bool(_lost_with(copies, copy)), not copy.is_member))
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"{kept.name} lacks writes that another copy has.",
+        f"{kept.name} lacks writes that another copy has",
         evidence=tuple(evidence),
         next=tuple(_suggest_keeping(copies, copy, request) for copy in choices),
+        code=ExitCode.UNSAFE,
     )
 
 

@@ -11,6 +11,7 @@ from itertools import combinations, islice
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.electorate import configs_on_disk, servers_of
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.quorum_state import refusing_members
@@ -45,13 +46,12 @@ from zkprov.operations.rebuild.unfit_hosts import fit_hosts_first, unfit_notes
 from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.operations.recover.kept_copy import choose_copy
 from zkprov.operations.recover.unusable_disks import RECOVER, refuse_damaged, refuse_half_disk, refuse_unread
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ServerUnderProof
 
 STATUS = Verb.STATUS.suggest(purpose="shows all servers")
-NO_DATA = "no member has any data left."
+NO_DATA = "no member has any data left"
 MOUNT = manual_step("if a disk is only not mounted, mount it")
 MOVE_BACK = manual_step(f"if no backup is left after a restore, move the folders *.{RECOVERED}* back on one voter")
 MOST_SETS_TRIED = 5000
@@ -60,7 +60,7 @@ MOST_SETS_TRIED = 5000
 
 def plan_recovery(
     health: Health, known: BeyondSurvey, inventory: Inventory, request: RecoverRequest
-) -> Recovery | Refusal | None:
+) -> Recovery | Blocker | None:
     """How to rebuild the ensemble; None if a quorum serves.
 
     Raises BadInput if the operator confirms an unknown server, or something that the survey disproves.
@@ -96,7 +96,7 @@ class _RecoveryPlanner:
         self.usable = newest_first(filter(self._is_usable, self.copies.entries))
         self.voters = [copy for copy in self.usable if copy.kind is CopyKind.VOTER]
 
-    def plan(self) -> Recovery | Refusal:
+    def plan(self) -> Recovery | Blocker:
         refusal = self._refuse_needless() or self._refuse_unusable_disk() or self._refuse_groups()
         if refusal:
             return refusal
@@ -104,12 +104,12 @@ class _RecoveryPlanner:
             return self._refuse_without_data()  # no confirmation could lead to a recovery
 
         clearing = plan_clearing(self.copies, self.base, self.request.attested, self.request.unconfirmed_command)
-        if isinstance(clearing, Refusal):
+        if isinstance(clearing, Blocker):
             return clearing
         if not self.usable:
             return self._refuse_without_data()
         kept = choose_copy(self.copies, self.usable, self.request)
-        return kept if isinstance(kept, Refusal) else self._rebuild(kept, clearing)
+        return kept if isinstance(kept, Blocker) else self._rebuild(kept, clearing)
 
     def _is_usable(self, copy: Copy) -> bool:
         """Whether the first server could start with this disk, and keep its id."""
@@ -123,7 +123,7 @@ class _RecoveryPlanner:
         members = newest_on(copy.disk) if copy.disk else None
         return Survivor(copy.line.id, copy.name, members=members or self.base, reached=self.known.extents[copy.name])
 
-    def _refuse_needless(self) -> Refusal | None:
+    def _refuse_needless(self) -> Blocker | None:
         """Refuse if a start brings the quorum back, and loses nothing that a rebuild would keep."""
         unreachable = [copy for copy in self.copies.of_kind(CopyKind.VOTER) if not copy.is_reachable]
         alive = [copy for copy in unreachable if why_not_lost(self.copies, copy)]
@@ -140,12 +140,11 @@ class _RecoveryPlanner:
         ways = ways_to_quorum(self.topology, unsound)
         steps = [step for step in ways if step.command != RECOVER.command]
         verb = "may still have" if alive else "still has"
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            f"a quorum {verb} its data: {', '.join(copy.name for copy in ready)}.",
+            f"a quorum {verb} its data: {', '.join(copy.name for copy in ready)}",
             evidence=tuple(evidence),
             next=(*(steps or suggest_reaching([copy.name for copy in alive])), STATUS),
-            exit_code=ExitCode.NOT_HEALTHY,
         )
 
     def _may_start_be_refused(self) -> bool:
@@ -161,7 +160,7 @@ class _RecoveryPlanner:
         named = [copy.name for copy in (*ahead, *(by_election.ahead if by_election else ())) if not copy.backup]
         return self.request.data_of in named or any(copy.is_member and copy in self.usable for copy in ahead)
 
-    def _refuse_unusable_disk(self) -> Refusal | None:
+    def _refuse_unusable_disk(self) -> Blocker | None:
         damaged = []
         for copy in self.copies.members:
             if copy.host is None or copy.disk is None or copy.is_empty or copy in self.usable:
@@ -174,15 +173,16 @@ class _RecoveryPlanner:
         sound = [self._survivor(copy) for copy in self.usable if copy.is_member]
         return refuse_damaged(damaged, sound, self.inventory) if damaged else None
 
-    def _refuse_without_data(self) -> Refusal:
-        return Refusal(
+    def _refuse_without_data(self) -> Blocker:
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
             NO_DATA,
             evidence=tuple(map(describe_missing, self.copies.members)),
             next=(MOUNT, BACKUPS, MOVE_BACK),
+            code=ExitCode.UNSAFE,
         )
 
-    def _rebuild(self, kept: Copy, clearing: Clearing) -> Recovery | Refusal:
+    def _rebuild(self, kept: Copy, clearing: Clearing) -> Recovery | Blocker:
         founder = kept.line.with_role(Role.PARTICIPANT)
         # disks with a former configuration, and a quorum of old disks, are given up on purpose
         current = [copy for copy in self.voters if self._survivor(copy).members.version >= self.base.version]
@@ -190,7 +190,7 @@ class _RecoveryPlanner:
         if self.base.quorums.contains_quorum(frozenset(server.id for server in put_back)):
             put_back = []
         proof = prove_one_quorum(self.topology, founder, clearing, self.request.again, put_back)
-        if isinstance(proof, Refusal):
+        if isinstance(proof, Blocker):
             return proof
 
         next_best = [copy for copy in self.usable if copy.is_member and copy != kept]
@@ -229,7 +229,7 @@ class _RecoveryPlanner:
         if lower and kept.host and kept.host.quorum_sasl:
             yield f"with quorum SASL, {', '.join(lower)} may need a zkprov_id above {kept.line.id} to join again"
 
-    def _refuse_groups(self) -> Refusal | None:
+    def _refuse_groups(self) -> Blocker | None:
         """Refuse to rebuild an ensemble with quorum groups, and name the servers that would complete a quorum."""
         if not self.base.hierarchical:
             return None
@@ -244,8 +244,8 @@ class _RecoveryPlanner:
         suggestions.append(
             manual_step("or rebuild it manually, without groups: `zkprov help repair/quorum-loss quorum-groups`")
         )
-        headline = "zkprov cannot rebuild an ensemble with quorum groups."
-        return Refusal(Rule.DYNAMIC_CONFIG, headline, evidence=tuple(evidence), next=tuple(suggestions))
+        what = "zkprov cannot rebuild an ensemble with quorum groups"
+        return Blocker(Rule.DYNAMIC_CONFIG, what, evidence=tuple(evidence), next=tuple(suggestions))
 
     def _fewest_for_quorum(self) -> tuple[Copy, ...]:
         """The fewest servers that would complete a quorum if they came back; empty if none are found."""
@@ -265,33 +265,29 @@ def _with_former_disk(copy: Copy) -> ServerUnderProof:
     return ServerUnderProof(f"{copy.name} (moved aside)", copy.line.id, configs, reconfig_enabled=True)
 
 
-def _refuse_without_configuration(survey: Survey) -> Refusal:
+def _refuse_without_configuration(survey: Survey) -> Blocker:
     unread = [facts for facts in survey.servers if not has_empty_disk(facts)]
     if not unread:
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, NO_DATA, next=(MOUNT, RECOVER, BACKUPS, MOVE_BACK), exit_code=ExitCode.NOT_HEALTHY
-        )
-    return Refusal(
+        return Blocker(Rule.ASK_EVERY_SERVER, NO_DATA, next=(MOUNT, RECOVER, BACKUPS, MOVE_BACK))
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "no disk has a readable configuration.",
+        "no disk has a readable configuration",
         evidence=tuple(f"{facts.name}: {facts.disk}" for facts in unread),
         next=(manual_step("make the files on these hosts readable"), RECOVER, BACKUPS, MOVE_BACK),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_while_serving(health: Health, serving: list[ServerFacts]) -> Refusal | None:
+def _refuse_while_serving(health: Health, serving: list[ServerFacts]) -> Blocker | None:
     """Refuse to rebuild an ensemble that serves, unless it is healthy: then there is nothing to do."""
     if health.condition is Condition.UNSAFE:
         return _refuse_unsafe(health)
     if health.spare >= 0:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "a server still serves, so the quorum is not lost for good.",
+        "a server still serves, so the quorum is not lost for good",
         evidence=tuple(map(_describe_serving, serving[:5])),
         next=(STATUS, Verb.HEAL.suggest(plan=True, purpose="repairs a split")),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -300,7 +296,7 @@ def _describe_serving(facts: ServerFacts) -> str:
     return f"{facts.name} serves as {srvr.mode}" if srvr else f"{facts.name} serves"
 
 
-def _refuse_unsafe(health: Health) -> Refusal:
+def _refuse_unsafe(health: Health) -> Blocker:
     if health.incidents:
         danger = str(health.incidents[0])
         evidence = health.incidents[0].evidence
@@ -308,9 +304,9 @@ def _refuse_unsafe(health: Health) -> Refusal:
         gate = next(gate for gate in health.gates if gate.unsafe and gate.verdict is Verdict.FAIL)
         danger = f"{gate.gate}: {gate.summary}"
         evidence = gate.evidence
-    return Refusal(
+    return Blocker(
         Rule.ONE_QUORUM,
-        f"the ensemble has a quorum, but is unsafe: {danger}.",
+        f"the ensemble has a quorum, but is unsafe: {danger}",
         evidence=tuple(map(str, evidence[:5])),
         next=(Verb.HEAL.suggest(plan=True, purpose="compares the sides and shows the repair"), STATUS),
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.copies.copy import was_read
 from zkprov.checks.health import check_health
@@ -25,13 +26,12 @@ from zkprov.operations.rebuild.reading import read_beyond_survey
 from zkprov.operations.rebuild.release import keeping_release, with_release
 from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.operations.recover.plan import plan_recovery
-from zkprov.plan.plan import Refusal
 
 SURVEY_INTERVAL_S = 0.4
 """Seconds between two surveys."""
 
 
-def request_recovery(ensemble: Ensemble, request: RecoverRequest) -> Recovery | Refusal | None:
+def request_recovery(ensemble: Ensemble, request: RecoverRequest) -> Recovery | Blocker | None:
     """What a recovery has to do (`plan_recovery`). Raises BadInput."""
     survey = ensemble.survey()
     earlier = None

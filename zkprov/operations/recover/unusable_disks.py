@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.refill import suggest_stopping
 from zkprov.model.cluster.server import Server
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.repair.recovery import Survivor
@@ -12,13 +12,12 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.confirmations import BACKUPS
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
 
 RECOVER = Verb.RECOVER.suggest(purpose=AGAIN)
 
 
-def refuse_damaged(all_damaged: list[Survivor], sound: list[Survivor], inventory: Inventory) -> Refusal:
+def refuse_damaged(all_damaged: list[Survivor], sound: list[Survivor], inventory: Inventory) -> Blocker:
     """A damaged disk cannot be ranked. The operator must give up the writes after the damage, or the whole disk."""
     damaged = max(all_damaged, key=_sound_zxid)
     host = next(host for host in inventory.hosts if host.name == damaged.host)
@@ -35,41 +34,38 @@ def refuse_damaged(all_damaged: list[Survivor], sound: list[Survivor], inventory
         steps.append(Suggestion(commands, f"on {host.name}; gives up the damaged part, and keeps a copy"))
     else:
         steps.append(manual_step(f"to give up its data, move {_data_folders(host)} aside"))
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"cannot determine the last write on the disk of {host.name}.",
+        f"cannot determine the last write on the disk of {host.name}",
         evidence=tuple(evidence),
         next=(*steps, RECOVER) if sound else (*steps, RECOVER, BACKUPS),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def refuse_half_disk(server: Server, host: InventoryHost, disk: Disk) -> Refusal:
+def refuse_half_disk(server: Server, host: InventoryHost, disk: Disk) -> Blocker:
     my_id = "missing" if disk.my_id is None else disk.my_id
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"{host.name} has data of another server, or only part of its own.",
+        f"{host.name} has data of another server, or only part of its own",
         evidence=(f"its myid is {my_id}, not {server.id}", *disk.problems),
         next=(
             suggest_stopping(host.name),
             manual_step(f"find out which: restore its files, or move {_data_folders(host)} aside"),
             RECOVER,
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def refuse_unread(host: InventoryHost, why: str) -> Refusal:
-    return Refusal(
+def refuse_unread(host: InventoryHost, why: str) -> Blocker:
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"cannot determine the last write on the disk of {host.name}.",
+        f"cannot determine the last write on the disk of {host.name}",
         evidence=(why,),
         next=(
             manual_step(f"make {host.data_dir} on {host.name} readable"),
             manual_step(f"if its data is lost, stop its service, and move {_data_folders(host)} aside"),
             RECOVER,
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

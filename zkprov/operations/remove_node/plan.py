@@ -12,8 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
-import msgspec
-
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.removed_servers import is_left_behind
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
@@ -44,10 +42,10 @@ from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.commands import leaver_names
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Leaver, Plan, Refusal
+from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
-from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running
+from zkprov.plan.rules.refusals import AGAIN, refuse_maybe_running, with_advice
 from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step_kinds import LEAVING, StepKind
 from zkprov.plan.traits import Traits
@@ -65,7 +63,7 @@ class RemoveRequest(Request, frozen=True):
         return Verb.REMOVE_NODE.command(self.names)
 
 
-def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) -> Plan | Refusal:
+def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) -> Plan | Blocker:
     """Plan to remove members one at a time. `health` must be checked for a change, with these members excused."""
     draft = Draft(health, inventory, request)
     servers = in_removal_order(member_named(health.topology, name) for name in request.names)
@@ -73,11 +71,11 @@ def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) ->
         with_others = _suggest_removing_others(health, request, servers)
         repeated = replace_members(health) if with_others else ()
         suggestions = (*(step for step in refusal.next if step not in repeated), *with_others)
-        return msgspec.structs.replace(refusal, next=suggestions)
+        return refusal._replace(next=suggestions)
     return draft.as_plan(PlanKind.REMOVE)
 
 
-def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Refusal | None:
+def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Blocker | None:
     """Appends the steps that remove these servers in this order, or returns why they must stay."""
     if refusal := draft.refuse_for_state() or _refuse_servers(draft, servers):
         return refusal
@@ -89,16 +87,16 @@ def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Refusal | N
             continue
         server = draft.members.get(named.id) if named.id is not None else None
         if server is None:
-            return refusal_for(Blocker(Rule.NONE, f"{named.name} is not a member of {draft.members}"), draft.command)
+            return with_advice(Blocker(Rule.NONE, f"{named.name} is not a member of {draft.members}"), draft.command)
 
         reasons += _why_vote_must_stay(draft, named, server, draft.members.without(server.id))
         # a reason that remains after all newcomer periods is more important
         if lasting := [reason for reason in reasons if reason.rule != Rule.NEWCOMERS]:
-            return refusal_for(lasting[0], draft.command)
+            return with_advice(lasting[0], draft.command)
         append_steps(draft, named, server)
         if refusal := refuse_two_quorums(draft.steps):
             return refusal
-    return refusal_for(reasons[0], draft.command) if reasons else _refuse_stranded_observers(draft)
+    return with_advice(reasons[0], draft.command) if reasons else _refuse_stranded_observers(draft)
 
 
 def _stages(
@@ -132,12 +130,12 @@ def _may_have_clients(member: ServerFacts) -> bool:
     return member.serving and (member.cons.value != () or has_second_port)
 
 
-def append_demotion(draft: Draft, named: NamedServer, server: Server) -> Refusal | None:
+def append_demotion(draft: Draft, named: NamedServer, server: Server) -> Blocker | None:
     """Like `append_removals`, for a voter that remains a member."""
     observer = server.with_role(Role.OBSERVER)
     after = draft.members.with_server(observer)
     if reasons := _why_vote_must_stay(draft, named, server, after):
-        return refusal_for(reasons[0], draft.command)
+        return with_advice(reasons[0], draft.command)
 
     leaver = Leaver(_host_of(draft, named), server, up=True)
     draft.leavers.append(leaver)
@@ -148,7 +146,7 @@ def append_demotion(draft: Draft, named: NamedServer, server: Server) -> Refusal
     return _refuse_stranded_observers(draft) or refuse_two_quorums(draft.steps)
 
 
-def _refuse_servers(draft: Draft, servers: Sequence[NamedServer]) -> Refusal | None:
+def _refuse_servers(draft: Draft, servers: Sequence[NamedServer]) -> Blocker | None:
     """The refusals that need no steps: for one of the servers, or for the last voter."""
     for server in servers:
         if refusal := refuse_removal(server, draft.health, draft.inventory, draft.command):
@@ -157,11 +155,11 @@ def _refuse_servers(draft: Draft, servers: Sequence[NamedServer]) -> Refusal | N
     voters = [server for server in servers if server.id in draft.members.voters]
     if len(voters) == len(draft.members.voters):
         # no override allows the removal of all voters
-        return refusal_for(last_voter(voters[-1].name), draft.command)
+        return with_advice(last_voter(voters[-1].name), draft.command)
     return None
 
 
-def _refuse_stranded_observers(draft: Draft) -> Refusal | None:
+def _refuse_stranded_observers(draft: Draft) -> Blocker | None:
     had_follower = any(len(step.before.voters) > 1 for step in draft.steps)
     return refuse_observers_without_follower(draft.health.topology, draft.members) if had_follower else None
 
@@ -187,7 +185,7 @@ def excused_leavers(leavers: Sequence[NamedServer]) -> frozenset[int]:
     return frozenset(leaver.id for leaver in leavers if leaver.id is not None)
 
 
-def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, command: str) -> Refusal | None:
+def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, command: str) -> Blocker | None:
     """R7: if zkprov reaches the host of a running server, the files there must be its own."""
     topology = health.topology
     live = topology.live
@@ -213,23 +211,23 @@ def _retired_servers(topology: Topology) -> Sequence[Retired]:
     return ledger.retired if ledger else ()
 
 
-def _refuse_older_disk(retired: Retired, command: str) -> Refusal:
+def _refuse_older_disk(retired: Retired, command: str) -> Blocker:
     evidence = f"{retired.host}: {retired.fate}"
     if retired.where:
         evidence += f", {retired.where}"
     attest = Verb.RETIRED_ATTEST.suggest(retired.id, wiped=True, reason=..., purpose=ATTEST_WHEN)
-    return Refusal(
+    return Blocker(
         rule=Rule.COMPLETE_REMOVAL,
-        headline=f"an older disk with id {retired.id} could still vote.",
+        what=f"an older disk with id {retired.id} could still vote",
         evidence=(evidence,),
         next=(attest, Suggestion(command, AGAIN)),
     )
 
 
-def _refuse_outside_inventory(name: str, inventory: Inventory, command: str) -> Refusal:
-    return Refusal(
+def _refuse_outside_inventory(name: str, inventory: Inventory, command: str) -> Blocker:
+    return Blocker(
         rule=Rule.COMPLETE_REMOVAL,
-        headline=f"zkprov cannot stop {name}, because it is not in the inventory.",
+        what=f"zkprov cannot stop {name}, because it is not in the inventory",
         evidence=(f"it is running, and it is not in the group {inventory.ensemble}",),
         next=(
             manual_step(f"add it to {inventory.path}, so that zkprov can stop it and move its data aside"),
@@ -239,7 +237,7 @@ def _refuse_outside_inventory(name: str, inventory: Inventory, command: str) -> 
     )
 
 
-def _refuse_foreign_files(name: str, server: Server, topology: Topology, command: str) -> Refusal | None:
+def _refuse_foreign_files(name: str, server: Server, topology: Topology, command: str) -> Blocker | None:
     """Refuse to move files aside unless they are known to be those of the running `server`."""
     disk = topology.survey.disk(name)
     why = why_not_its_disk(disk, server)
@@ -251,9 +249,9 @@ def _refuse_foreign_files(name: str, server: Server, topology: Topology, command
     if facts is not None and disk is None:
         why = str(facts.disk)
         correction = f"check the access to {name}, and its zkprov_config_dir and zkprov_data_dir"
-    return Refusal(
+    return Blocker(
         rule=Rule.COMPLETE_REMOVAL,
-        headline=f"the files on {name} may belong to another server.",
+        what=f"the files on {name} may belong to another server",
         evidence=(why,),
         next=(manual_step(how_to_find_server(disk, correction)), Suggestion(command, AGAIN)),
     )

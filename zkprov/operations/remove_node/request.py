@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.removed_servers import (
     can_finish_removal,
     suggest_ending,
@@ -19,13 +20,13 @@ from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.errors import NotHealthyError
 from zkprov.operations.member_arguments import members_leaving, named_members
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.rules.kept_config import refuse_static_removal
 
 
 def request_remove(
     ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None, tell: Callable[[str], None]
-) -> Decision[Plan | Refusal | None]:
+) -> Decision[Plan | Blocker | None]:
     """Plan to remove `servers` (names or ids). `tell` gets lines about those that were removed before; None if all were."""
     observation = observe(ensemble, lambda seen: _judge(seen, named_members(seen, servers)))
     topology = observation.topology

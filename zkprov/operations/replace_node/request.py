@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.refill import is_static
 from zkprov.checks.gates.own_disk import why_unread
@@ -23,12 +24,12 @@ from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_host_to_add
 from zkprov.operations.member_arguments import members_leaving, named_members, present_members
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 
 
 def request_replace(
     ensemble: Ensemble, old: str, new: str, options: Options, made_by: str | None = None
-) -> Decision[Plan | Refusal]:
+) -> Decision[Plan | Blocker]:
     """Plan to replace the member `old` (a name or an id) by the host `new`, in the same role.
 
     Raises `BadInput` for an unknown host or member, and if both are the same server.
@@ -73,7 +74,7 @@ def request_replace(
 
 def request_new_disk(
     ensemble: Ensemble, server: str, options: Options, made_by: str | None = None
-) -> Decision[Plan | Refusal]:
+) -> Decision[Plan | Blocker]:
     """Plan to bring `server` (a name or an id) back on its new disk. Raises `BadInput` if it is not a member."""
 
     def judge(seen: Observation) -> Health:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.security.sasl import SMALL_OBSERVER
 from zkprov.checks.security.weakening import WEAKER_SECURITY
 from zkprov.model.config.jaas import QUORUM_LEARNER, QUORUM_SERVER, USER
@@ -28,7 +29,6 @@ from zkprov.model.security.tls_mode import QUORUM_TLS
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.operations.configure.diff import JAAS, SettingDrift
 from zkprov.operations.restart.member_change import LOGIN_FLAG, MemberChange
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
 
 PROTOCOL = "ssl.quorum.protocol"
@@ -40,7 +40,7 @@ _ENABLES_BOTH_SINCE = Release(3, 9, 2)
 """From this release on, the default is TLS 1.3 together with 1.2. Older ones enable one protocol only."""
 
 
-def refuse_cut_off(members: Sequence[MemberChange], command: str) -> Refusal | None:
+def refuse_cut_off(members: Sequence[MemberChange], command: str) -> Blocker | None:
     """`command`: the one that writes the files of all members."""
     return (
         _refuse_sasl_without_logins(members, command)
@@ -54,13 +54,13 @@ def refuse_cut_off(members: Sequence[MemberChange], command: str) -> Refusal | N
 # SASL
 
 
-def _refuse_sasl_without_logins(members: Sequence[MemberChange], command: str) -> Refusal | None:
+def _refuse_sasl_without_logins(members: Sequence[MemberChange], command: str) -> Blocker | None:
     names = [member.name for member in members if quorum_sasl(member.wanted) and _loses_or_lacks_logins(member)]
     if not names:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "with quorum SASL, a server does not start without a JAAS file.",
+        "with quorum SASL, a server does not start without a JAAS file",
         evidence=(f"{', '.join(names)}: {ENABLED} would be true, but no flag would name that file",),
         next=(
             manual_step(f"add {LOGIN_FLAG}=FILE to zkprov_jvm_flags"),
@@ -78,22 +78,22 @@ def _loses_or_lacks_logins(member: MemberChange) -> bool:
     return has_no_flag and not quorum_sasl(member.present)
 
 
-def _refuse_different_levels(members: Sequence[MemberChange], command: str) -> Refusal | None:
+def _refuse_different_levels(members: Sequence[MemberChange], command: str) -> Blocker | None:
     """The rounds lead all members to one level."""
     compared = [member for member in members if member.drift]
     levels = {member.name: quorum_level(member.wanted) for member in members if member.drift is not None}
     switches = any(quorum_level(member.present) != quorum_level(member.wanted) for member in compared)
     if not switches or max(levels.values()) - min(levels.values()) <= 1:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "the inventory gives the members different quorum SASL settings.",
+        "the inventory gives the members different quorum SASL settings",
         evidence=tuple(f"{name}: {level.text}" for name, level in levels.items()),
         next=(manual_step("set quorum SASL for the whole group"), Suggestion(command, AGAIN)),
     )
 
 
-def _refuse_other_login(members: Sequence[MemberChange], command: str) -> Refusal | None:
+def _refuse_other_login(members: Sequence[MemberChange], command: str) -> Blocker | None:
     """A server has one login towards all others. A member may change it only to the one that the others have."""
     serving = [member for member in members if member.serves]
     changes = {member.name: list(_login_changes(member)) for member in serving if member.drift is not None}
@@ -105,9 +105,9 @@ def _refuse_other_login(members: Sequence[MemberChange], command: str) -> Refusa
     has_it_already = [member for member in serving if changes.get(member.name) == [] and quorum_sasl(member.present)]
     if len(serving) < 2 or not logs_in or has_it_already or not any(changes.values()):
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "a restarted member could not log in to the others with its new quorum SASL login.",
+        "a restarted member could not log in to the others with its new quorum SASL login",
         evidence=tuple(f"{name}: {', '.join(changed)}" for name, changed in changes.items() if changed),
         next=(
             manual_step("switch quorum SASL off in the inventory; until it is on again, servers do not authenticate"),
@@ -146,7 +146,7 @@ def _service_of(settings: Mapping[str, str]) -> str:
     return service.strip()
 
 
-def _refuse_small_observer(members: Sequence[MemberChange], command: str) -> Refusal | None:
+def _refuse_small_observer(members: Sequence[MemberChange], command: str) -> Blocker | None:
     affected = [
         member for member in members if member.votes and member.release and SMALL_OBSERVER.concerns(member.release)
     ]
@@ -160,9 +160,9 @@ def _refuse_small_observer(members: Sequence[MemberChange], command: str) -> Ref
     ]
     if not names:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "with quorum SASL, an observer could not return after its restart.",
+        "with quorum SASL, an observer could not return after its restart",
         evidence=(f"{', '.join(names)}: a voter has a larger id: {SMALL_OBSERVER}",),
         next=(
             manual_step("upgrade to a release with that fix first, or remove the observer"),
@@ -174,13 +174,13 @@ def _refuse_small_observer(members: Sequence[MemberChange], command: str) -> Ref
 # TLS
 
 
-def _refuse_no_common_tls(members: Sequence[MemberChange], command: str) -> Refusal | None:
+def _refuse_no_common_tls(members: Sequence[MemberChange], command: str) -> Blocker | None:
     evidence = next(_without_common_tls(members), None)
     if evidence is None:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "a restarted member would have no TLS protocol or cipher suite in common with the others.",
+        "a restarted member would have no TLS protocol or cipher suite in common with the others",
         evidence=evidence,
         next=_in_two_changes(command),
     )

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Set
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_step, may_upgrade
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.next_start import why_next_start_fails
@@ -20,7 +21,6 @@ from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -55,14 +55,14 @@ class ImageCheck:
         self._accepted = accepted
         self._command = command
 
-    def refusal(self, recreations: Mapping[int, Recreation]) -> Refusal | None:
+    def refusal(self, recreations: Mapping[int, Recreation]) -> Blocker | None:
         """`recreations`: id → the new container, for each member that gets one."""
         for server_id, recreation in recreations.items():
             if changes_image(recreation) and (refusal := self._refuse_image(server_id, recreation)):
                 return refusal
         return None
 
-    def _refuse_image(self, server_id: int, recreation: Recreation) -> Refusal | None:
+    def _refuse_image(self, server_id: int, recreation: Recreation) -> Blocker | None:
         target = release_in(recreation.image, self._topology)
         if target is None:
             return None if OTHER_RELEASE in self._accepted else self._refuse_unknown(recreation)
@@ -80,20 +80,20 @@ class ImageCheck:
                 return refusal
         return self._refuse_settings(server_id, target)
 
-    def _refuse_settings(self, server_id: int, target: Release) -> Refusal | None:
+    def _refuse_settings(self, server_id: int, target: Release) -> Blocker | None:
         topology = self._topology
         names = [facts.name for facts in topology.members if topology.member_id(facts) == server_id]
         evidence = tuple(f"{name}: {why}" for name in names for why in why_next_start_fails(topology, name, target))
         if not evidence:
             return None
         remedy = (manual_step("correct these settings"), Suggestion(self._command, AGAIN))
-        return Refusal(Rule.NONE, f"{target} would not start with these settings.", evidence, remedy)
+        return Blocker(Rule.NONE, f"{target} would not start with these settings", evidence, remedy)
 
-    def _refuse_unknown(self, recreation: Recreation) -> Refusal:
+    def _refuse_unknown(self, recreation: Recreation) -> Blocker:
         use_tag = (manual_step(f"use a tag such as 3.9.5 in {recreation.source}"),)
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            "cannot determine the release in the new image.",
+            "cannot determine the release in the new image",
             evidence=(_image_line(recreation), "its tag is no release of ZooKeeper"),
             next=(
                 *(() if has_own_versions(recreation.image, _reported_releases(self._topology)) else use_tag),
@@ -101,7 +101,7 @@ class ImageCheck:
             ),
         )
 
-    def _refuse_upgrade(self, old: Release, target: Release, recreation: Recreation) -> Refusal | None:
+    def _refuse_upgrade(self, old: Release, target: Release, recreation: Recreation) -> Blocker | None:
         step = may_upgrade(old, target)
         if not step.allowed:
             return self._refuse_path(step.reason, step.via, recreation)
@@ -114,20 +114,20 @@ class ImageCheck:
         if concern.accept:
             suggestions.append(self._accepting(concern.accept, "if this affects none of your clients"))
         evidence = (str(concern), *missing.evidence)
-        return Refusal(Rule.NONE, f"{target} needs a line in zoo.cfg first.", evidence, tuple(suggestions))
+        return Blocker(Rule.NONE, f"{target} needs a line in zoo.cfg first", evidence, tuple(suggestions))
 
-    def _refuse_downgrade(self, old: Release, target: Release, recreation: Recreation) -> Refusal | None:
+    def _refuse_downgrade(self, old: Release, target: Release, recreation: Recreation) -> Blocker | None:
         step = may_downgrade(old, target)
         if not step.allowed:
             return self._refuse_path(step.reason, step.via, recreation)
         if unread := dict(unreadable_features(self._topology, target)):
             fixes = (*dict.fromkeys(map(manual_step, unread.values())), Suggestion(self._command, AGAIN))
-            return Refusal(Rule.NONE, f"{target} cannot read the members' data or configuration.", tuple(unread), fixes)
+            return Blocker(Rule.NONE, f"{target} cannot read the members' data or configuration", tuple(unread), fixes)
         if OTHER_RELEASE in self._accepted:
             return None
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            f"{target} is older than the running release.",
+            f"{target} is older than the running release",
             evidence=(_image_line(recreation), f"members run {old}"),
             next=(
                 manual_step(f"correct the image in {recreation.source}"),
@@ -135,11 +135,11 @@ class ImageCheck:
             ),
         )
 
-    def _refuse_path(self, reason: str, via: tuple[Release, ...], recreation: Recreation) -> Refusal:
+    def _refuse_path(self, reason: str, via: tuple[Release, ...], recreation: Recreation) -> Blocker:
         image = f"an image with {via[0]}" if via else "another image"
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            "the members cannot change to the release of the new image.",
+            "the members cannot change to the release of the new image",
             evidence=(_image_line(recreation), reason),
             next=(manual_step(f"use {image} in {recreation.source}"), Suggestion(self._command, AGAIN)),
         )

@@ -16,9 +16,9 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.draft import Draft
 from zkprov.operations.restart.images import release_in
-from zkprov.plan.plan import Joiner, Refusal
+from zkprov.plan.plan import Joiner
 from zkprov.plan.rules.new_service import NewContainer, lines_of_members, misfits_of_static
-from zkprov.plan.rules.refusals import AFTER_THAT, refusal_for
+from zkprov.plan.rules.refusals import AFTER_THAT, with_advice
 from zkprov.plan.step_kinds import StepKind
 
 
@@ -37,14 +37,14 @@ def host_to_create(topology: Topology, inventory: Inventory) -> InventoryHost | 
     return None if facts.disk.value is not None and facts.disk.value.active else host
 
 
-def append_creation(draft: Draft, new: NewContainer) -> Refusal | None:
+def append_creation(draft: Draft, new: NewContainer) -> Blocker | None:
     """Appends the step that starts the new server, or returns why it must not start."""
     topology = draft.health.topology
     server = topology.change.extra_server if topology.change else None
     if server is None:
         return None
     if blocker := creation_blocker(topology, new, server, draft.command):
-        return refusal_for(blocker, draft.command)
+        return with_advice(blocker, draft.command)
     name = new.host.name
     draft.joiners.append(Joiner(name, server))
     draft.append(draft.next_step(StepKind.CREATE, server.id, name, draft.members), undo=f"stop {name}")
@@ -69,7 +69,7 @@ def creation_blocker(topology: Topology, new: NewContainer, server: Server, comm
         return unready_definitions(name, new.recreation.source, missing, command)
     if why := why_unread(facts):
         what = f"cannot determine whether {name} is empty"
-        return Blocker(Rule.EMPTY_JOINER, what, (why,), (again,), exit_code=ExitCode.NOT_HEALTHY)
+        return Blocker(Rule.EMPTY_JOINER, what, (why,), (again,), code=ExitCode.NOT_HEALTHY)
     return None
 
 

@@ -49,7 +49,7 @@ def lost_files_blocker(volatile: PlacesByHost) -> Blocker | None:
         f"a reboot would delete files of ZooKeeper on {', '.join(names)}",
         evidence=tuple(map(str, volatile_evidence(lost))),
         next=suggest_moving(lost),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 

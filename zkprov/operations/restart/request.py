@@ -7,6 +7,7 @@ from functools import partial
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.cluster.quorum_state import refusing_members
@@ -24,6 +25,7 @@ from zkprov.ensemble.surveys.readiness import try_links
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.rules import Rule
@@ -54,7 +56,7 @@ from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.operations.restart.security_rounds import rounds_of
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.operations.restart.static_change import awaited_before_plan, stopped_pods, with_unlisted_server
-from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
+from zkprov.plan.plan import Options, Plan, Unchanged
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.system.clock import sleep
@@ -72,7 +74,7 @@ def request_restart(
     options: Options,
     made_by: str | None = None,
     first: Survey | None = None,
-) -> Decision[Plan | Refusal | Unchanged | None]:
+) -> Decision[Plan | Blocker | Unchanged | None]:
     """Plan to restart `servers` (names or ids), or else the outdated members, or else all.
 
     `Unchanged` if only changed files were asked for, and there are none.
@@ -93,13 +95,13 @@ def request_restart(
         observation = observe_for_restart(ensemble, _await_change(ensemble, survey, limit), judge)
         survey = observation.survey
         outcome = _plan(ensemble, observation, servers, options, made_by)
-        if not isinstance(outcome, Refusal):
+        if not isinstance(outcome, Blocker):
             return Decision(outcome, observation)
         # an election may have begun meanwhile
         if limit.is_over or not _awaited(ensemble, observation.topology):
             refusal = with_unlisted_server(outcome, observation.topology, Verb.RESTART.command())
             causes = stopped_pods(observation.topology) if _awaited(ensemble, observation.topology) else ()
-            return Decision(msgspec.structs.replace(refusal, evidence=(*causes, *refusal.evidence)), observation)
+            return Decision(refusal._replace(evidence=(*causes, *refusal.evidence)), observation)
 
 
 def _judge_before_hosts_are_read(servers: Sequence[str], options: Options, observation: Observation) -> Health:
@@ -131,7 +133,7 @@ def _names_to_restart(observation: Observation, servers: Sequence[str], options:
 
 def _plan(
     ensemble: Ensemble, observation: Observation, servers: Sequence[str], options: Options, made_by: str | None
-) -> Plan | Refusal | Unchanged | None:
+) -> Plan | Blocker | Unchanged | None:
     topology = observation.topology
     only_restarts = not (options.configure or options.reboot)
     names = _names_to_restart(observation, servers, options)
@@ -203,14 +205,14 @@ def _await_change(ensemble: Ensemble, survey: Survey, limit: TimeLimit) -> Surve
     return topology.survey
 
 
-def _refuse_other_manager(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Refusal | None:
+def _refuse_other_manager(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Blocker | None:
     manager = ask_host(survey, name, ensemble.host(name).service.other_manager)
     if manager is None:
         return None
     again = (Suggestion(command, "again, after that"),) if any(step.command for step in manager.next) else ()
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "another program replaces these servers.",
+        "another program replaces these servers",
         evidence=(manager.what,),
         next=(*manager.next, *again),
     )
@@ -230,14 +232,14 @@ def _with_notes_on_stop(request: RestartRequest, ensemble: Ensemble, survey: Sur
 
 def _with_changed_files(
     ensemble: Ensemble, health: Health, request: RestartRequest
-) -> RestartRequest | Refusal | Unchanged:
+) -> RestartRequest | Blocker | Unchanged:
     """The request for only those members whose files differ, with these files."""
     from zkprov.operations.configure.request import find_drift
 
     known = [name for name in request.names if ensemble.inventory.host(name)]
     drift = find_drift(ensemble, health, [ensemble.inventory_host(name) for name in known])
     files = files_to_write(drift)
-    if isinstance(files, Refusal):
+    if isinstance(files, Blocker):
         return files
     if not files:
         return refuse_unapplied(drift.hosts) or Unchanged(unapplied_lines(drift.hosts))
@@ -247,13 +249,14 @@ def _with_changed_files(
         return refusal
     rounds = rounds_of(members, files)
     if len(rounds) > 1 and (not request.every or request.options.reboot):
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            "TLS and SASL between servers can only be switched on all members together.",
+            "TLS and SASL between servers can only be switched on all members together",
             evidence=(
                 f"a member with the new zoo.cfg could not connect to the others; all need {len(rounds)} restarts",
             ),
             next=(Suggestion(CONFIGURE_ALL, "changes all members, one at a time"),),
+            code=ExitCode.UNSAFE,
         )
     # the plan refuses members that are not in the inventory
     names = tuple(name for name in request.names if name in files or name not in known)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.health import Health
 from zkprov.checks.start.member_states import lacks_quorum
 from zkprov.checks.topology.topology import Topology, topology_of
@@ -12,7 +13,7 @@ from zkprov.ensemble.surveys.checked_data import with_checked_data, with_signs_o
 from zkprov.ensemble.surveys.observation import Observation, observe
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 
 
@@ -34,7 +35,7 @@ def request_start(  # noqa: PLR0913 - the observation, and the fields of the req
     provenance: Provenance,
     *,
     every: bool = False,
-) -> Plan | Refusal | None:
+) -> Plan | Blocker | None:
     """Plan to start these members, by their names in the survey. None if the ensemble has a quorum.
 
     `every`: the operator named no member; that is refused

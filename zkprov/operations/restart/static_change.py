@@ -23,13 +23,14 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import GateResult
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, Suggestion, Verb, manual_step, suggest_override
 from zkprov.model.text.shell import shell_command
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS
 
 
@@ -105,7 +106,7 @@ def unexpected_members(health: Health) -> Blocker | None:
 
 def refuse_during_change(
     health: Health, asked: Sequence[Leaver], overrides: Set[str], command: str, *, starts_extra: bool = False
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse the restarts unless each one is allowed in the state that those before it lead to.
 
     `starts_extra`: whether the plan first starts the server that the change adds
@@ -136,7 +137,7 @@ def refuse_during_change(
     return None
 
 
-def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequence[Leaver]) -> Refusal | None:
+def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequence[Leaver]) -> Blocker | None:
     """The restart of the leader usually elects the new server, which has the highest id."""
     name = change.name_of(change.extra)
     facts = topology.survey.by_name(name)
@@ -146,15 +147,15 @@ def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequen
     restarts_old_leader = any(member.id == change.leader for member in asked) and change.leader in change.outdated
     if concern is None or not change.grows or not restarts_old_leader:
         return None
-    return Refusal(
+    return Blocker(
         Rule.SPARE_VOTER,
-        f"writes would stop if {name} is elected.",
+        f"writes would stop if {name} is elected",
         evidence=(f"{name} runs {release}: {concern}",),
         next=(manual_step(f"restore the members {change.smaller}, and stop {name}; upgrade before you add it again"),),
     )
 
 
-def with_unlisted_server(refusal: Refusal, topology: Topology, command: str) -> Refusal:
+def with_unlisted_server(refusal: Blocker, topology: Topology, command: str) -> Blocker:
     """The refusal with its real cause, if that is a server of the change that zkprov cannot see."""
     change = topology.change
     if change is None or not change.is_extra_unlisted or refusal.rule not in (Rule.SPARE_VOTER, Rule.ASK_EVERY_SERVER):
@@ -174,24 +175,24 @@ def with_unlisted_server(refusal: Refusal, topology: Topology, command: str) -> 
     elif shared is not None:
         first = manual_step(f"add the service {address} to {shared[0]}")
     override = (_override(change, command),) if refusal.rule is Rule.SPARE_VOTER else ()
-    return msgspec.structs.replace(
-        refusal,
-        headline=f"{change.name_of(change.extra)} is not in the inventory.",
+    return refusal._replace(
+        what=f"{change.name_of(change.extra)} is not in the inventory",
         evidence=(str(change), "zkprov must see that server in sync before it restarts another one"),
         next=(first, Suggestion(command, AFTER_THAT), *override),
     )
 
 
-def _refuse_removed(change: ChangeByOne, member: Leaver) -> Refusal:
-    return Refusal(
+def _refuse_removed(change: ChangeByOne, member: Leaver) -> Blocker:
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        f"{member.name} would not start again.",
+        f"{member.name} would not start again",
         evidence=(str(change), f"{member.name} is not among the new members"),
         next=(Verb.RESTART.suggest(purpose="restarts the other members"),),
+        code=ExitCode.UNSAFE,
     )
 
 
-def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objection: Blocker, command: str) -> Refusal:
+def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objection: Blocker, command: str) -> Blocker:
     name = change.name_of(change.extra)
     rollback = f"restore the members {change.smaller}, and stop {name}"
     if any(facts.is_recreated for facts in topology.members):
@@ -201,17 +202,17 @@ def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objectio
     if any(recreation and recreation.project for recreation in recreations):
         again = Verb.RESTART.suggest(purpose=f"first starts {name}, unless its container runs")
     suggestions = (SHOW_SERVERS, again, manual_step(f"or give up this change: {rollback}"))
-    return Refusal(Rule.SPARE_VOTER, f"the new server {name} is not in sync.", objection.evidence, suggestions)
+    return Blocker(Rule.SPARE_VOTER, f"the new server {name} is not in sync", objection.evidence, suggestions)
 
 
-def _refusal(change: ChangeByOne, member: Leaver, objection: Blocker, command: str) -> Refusal:
+def _refusal(change: ChangeByOne, member: Leaver, objection: Blocker, command: str) -> Blocker:
     evidence = (objection.what, *objection.evidence)
     again = (SHOW_SERVERS, Suggestion(command, AFTER_THAT))
     if objection.rule is Rule.NEWCOMERS:
-        return Refusal(Rule.NEWCOMERS, "the change of members must wait for newcomers.", evidence, again)
+        return Blocker(Rule.NEWCOMERS, "the change of members must wait for newcomers", evidence, again)
     override = _override(change, command)
-    headline = f"{member.name} cannot be restarted at this point of the change of members."
-    return Refusal(Rule.SPARE_VOTER, headline, evidence, (override,) if _needs_election(change) else (*again, override))
+    what = f"{member.name} cannot be restarted at this point of the change of members"
+    return Blocker(Rule.SPARE_VOTER, what, evidence, (override,) if _needs_election(change) else (*again, override))
 
 
 def with_change(plan: Plan, change: ChangeByOne, health: Health) -> Plan:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.copies.all_copies import SavedData, backup_copy, copies_of, newest_configuration, newest_first
@@ -35,7 +36,6 @@ from zkprov.operations.rebuild.progress import serves, surveyed_config
 from zkprov.operations.rebuild.unfit_hosts import can_start, fit_hosts_first, refuse_unfit, unfit_notes
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import former_members, newest_known_config
-from zkprov.plan.plan import Refusal
 
 RESERVE = 100_000_000
 """Bytes that must stay free, because a full disk can cause a split (ZOOKEEPER-3701)."""
@@ -43,7 +43,7 @@ STATUS = Verb.STATUS.suggest(purpose="shows all servers")
 OTHER_BACKUPS = Verb.BACKUP_LIST.suggest(purpose="shows other backups")
 
 
-def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Refusal:
+def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Blocker:
     """How to restore the backup. Raises BadInput if the operator confirms something that the survey disproves."""
     foreign_signs = _signs_of_other_ensemble(request, inventory)
     is_foreign = bool(foreign_signs)
@@ -52,44 +52,47 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
 
     base = newest_known_config(health, inventory, request, is_foreign=is_foreign)
     if base is None:
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", next=(STATUS, OTHER_BACKUPS)
+        return Blocker(
+            Rule.ASK_EVERY_SERVER,
+            "neither a disk nor the backup names the members",
+            next=(STATUS, OTHER_BACKUPS),
+            code=ExitCode.UNSAFE,
         )
     if base.hierarchical:
-        return Refusal(
+        return Blocker(
             Rule.DYNAMIC_CONFIG,
-            "zkprov cannot restore an ensemble with quorum groups.",
+            "zkprov cannot restore an ensemble with quorum groups",
             evidence=(str(base),),
             next=(manual_step("restore it manually: `zkprov help repair/quorum-loss restore-manually`"),),
         )
     return _RestorePlanner(health, inventory, request, base, is_foreign=is_foreign).plan()
 
 
-def _refuse_backup(health: Health, request: RestoreRequest, foreign_signs: tuple[str, ...]) -> Refusal | None:
+def _refuse_backup(health: Health, request: RestoreRequest, foreign_signs: tuple[str, ...]) -> Blocker | None:
     """Refuse a damaged backup, any backup during a split, and one of another ensemble unless that is accepted."""
     if request.content.damaged:
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            "the backup is damaged.",
+            "the backup is damaged",
             evidence=request.content.damaged[:5],
             next=(OTHER_BACKUPS,),
-            exit_code=ExitCode.NOT_HEALTHY,
         )
     if len(health.leaders) > 1:
-        return Refusal(
+        return Blocker(
             Rule.ONE_QUORUM,
-            "cannot restore while there is more than one leader.",
+            "cannot restore while there is more than one leader",
             evidence=(health.headline,),
             next=(Verb.HEAL.suggest(plan=True, purpose="shows the sides; repair the split first"), request.again),
         )
     if foreign_signs and not request.other_history:
         accepting = msgspec.structs.replace(request, other_history=True)
         accept = Suggestion(accepting.command, "if you do want this data, as for an ensemble that was created again")
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            "the backup belongs to another ensemble.",
+            "the backup belongs to another ensemble",
             evidence=foreign_signs,
             next=(OTHER_BACKUPS, accept),
+            code=ExitCode.UNSAFE,
         )
     return None
 
@@ -113,25 +116,26 @@ class _RestorePlanner:
         self.copies = copies_of(health.topology, known, base)
         self.kept = backup_copy(source)
 
-    def plan(self) -> Recovery | Refusal:
+    def plan(self) -> Recovery | Blocker:
         request = self.request
         clearing = plan_clearing(
             self.copies, self.base, request.attested, request.unconfirmed_command, request.replaces
         )
-        if isinstance(clearing, Refusal):
+        if isinstance(clearing, Blocker):
             return clearing
 
         returning = sorted((copy for copy in clearing.cleared if copy.is_member), key=order_of_start)
         if not returning:
-            return Refusal(
+            return Blocker(
                 Rule.ASK_EVERY_SERVER,
-                "no member is left that could load the backup.",
+                "no member is left that could load the backup",
                 evidence=tuple(map(str, clearing.gone)),
                 next=(
                     manual_step(
                         "create a new ensemble, and restore into it: `zkprov help repair/quorum-loss all-hosts-are-gone`"
                     ),
                 ),
+                code=ExitCode.UNSAFE,
             )
         first = next((copy for copy in returning if can_start(copy.name, request.unfit)), returning[0])
         others = clearing.joiners(first)
@@ -144,7 +148,7 @@ class _RestorePlanner:
 
         founder = first.line.with_role(Role.PARTICIPANT)
         proof = prove_one_quorum(self.health.topology, founder, clearing, request.again)
-        if isinstance(proof, Refusal):
+        if isinstance(proof, Blocker):
             return proof
         unmeasured = [copy.name for copy in returning if copy.name not in request.free]
         notes = [*self._backup_notes(), *self._better_ways(), *clearing.notes(first, self.base)]
@@ -238,15 +242,15 @@ def _restore(request: RestoreRequest, health: Health, base: Members, cleared: Se
     )
 
 
-def refuse_without_name(request_command: str, recovery: Recovery) -> Refusal:
+def refuse_without_name(request_command: str, recovery: Recovery) -> Blocker:
     """The refusal for `--yes` without NAME while the ensemble serves, or could be started."""
     state = "the ensemble serves" if recovery.restored_from.served else "a start would lose nothing"
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        f"{state}, so --yes needs the name of the backup.",
+        f"{state}, so --yes needs the name of the backup",
         evidence=recovery.notes[:1],
         next=(Suggestion(f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS, STATUS),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 
@@ -277,18 +281,17 @@ def _signs_of_other_ensemble(request: RestoreRequest, inventory: Inventory) -> t
     return ()
 
 
-def _refuse_unreadable(first: Copy, request: RestoreRequest) -> Refusal | None:
+def _refuse_unreadable(first: Copy, request: RestoreRequest) -> Blocker | None:
     """Refuse a release that may be unable to load the backup, or to add the other members."""
     content = request.content
     listed = first.host.release if first.host else ""
     installed = Release.read(request.releases.get(first.name) or listed or "")
     written = Release.read(content.backup.release)
     if installed is None:
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            "cannot determine which release would load the backup.",
+            "cannot determine which release would load the backup",
             next=(manual_step(f"set zkprov_release of {first.name} in the inventory"), request.again),
-            exit_code=ExitCode.NOT_HEALTHY,
         )
     if not installed.has_reconfig:
         why = f"{installed} cannot add members while it runs"
@@ -298,15 +301,16 @@ def _refuse_unreadable(first: Copy, request: RestoreRequest) -> Refusal | None:
         why = f"unknown whether {installed} can read what {written} has written"
     else:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "the installed release cannot restore this backup.",
+        "the installed release cannot restore this backup",
         evidence=(f"{first.name}: {why}",),
         next=(OTHER_BACKUPS, manual_step("or upgrade the members first")),
+        code=ExitCode.UNSAFE,
     )
 
 
-def _refuse_without_space(first: Copy, returning: list[Copy], request: RestoreRequest) -> Refusal | None:
+def _refuse_without_space(first: Copy, returning: list[Copy], request: RestoreRequest) -> Blocker | None:
     """The present data stays. The first server needs space for the backup's data, and for a snapshot of its own."""
     evidence = []
     for holder in returning:
@@ -319,10 +323,9 @@ def _refuse_without_space(first: Copy, returning: list[Copy], request: RestoreRe
             evidence.append(f"{holder.name}: needs {need / 1e6:.0f} MB for its data; {free / 1e6:.0f} MB are free")
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "there is not enough disk space for the restore.",
+        "there is not enough disk space for the restore",
         evidence=tuple(evidence),
         next=(manual_step("free disk space there; the present data is kept, and frees none"), request.again),
-        exit_code=ExitCode.NOT_HEALTHY,
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.checks.copies.copy import was_read
@@ -40,12 +41,11 @@ from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.request import release_on
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.plan import plan_restore
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.readiness import refuse_risk
 from zkprov.plan.rules.refusals import refuse_by_gate
 
 
-def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
+def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Blocker:
     """The plan. Changes nothing.
 
     Raises BadInput; BusyError if the ensemble is paused or has an unfinished run; NotHealthyError if zkprov could not
@@ -61,7 +61,7 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
     retired = _retired_servers(asked, health)
     request = _with_host_facts(asked, ensemble, survey, health, retired)
     recovery = plan_restore(health, ensemble.inventory, request)
-    if isinstance(recovery, Refusal):
+    if isinstance(recovery, Blocker):
         return recovery
 
     check_configurable(ensemble, (recovery.host, *recovery.others))
@@ -135,7 +135,7 @@ def _members_histories(health: Health, known: BeyondSurvey) -> dict[str, History
 
 def _refuse_broken_links(
     ensemble: Ensemble, topology: Topology, recovery: Recovery, request: RestoreRequest
-) -> Refusal | None:
+) -> Blocker | None:
     """The tests of the network that each addition makes. In an outage, they must not keep the first server from starting."""
     cleared = dict(recovery.restored_from.cleared)
     lines = {name: cleared[name] for name in recovery.others}

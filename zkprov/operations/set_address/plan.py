@@ -30,7 +30,6 @@ from zkprov.model.cluster.closed_ports import closed_ports
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Server, ServerAddress, printed
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
@@ -41,16 +40,16 @@ from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.operations.restart.plan import RestartRequest, RollingRestart
 from zkprov.operations.restart.recreation import is_outdated
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Moved, Options, Plan, Refusal
+from zkprov.plan.plan import Moved, Options, Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.refusals import (
     AFTER_THAT,
     AGAIN,
     bring_back,
-    refusal_for,
     refuse_maybe_running,
     refuse_unread_disk,
     remove_and_add,
+    with_advice,
 )
 from zkprov.plan.rules.server_lines import refuse_several_addresses
 from zkprov.plan.rules.ways_out import replace_members
@@ -100,18 +99,18 @@ def _static_client_port(server: Server, disk: Disk | None) -> str:
     return disk.settings.get("clientPort", "") if disk is not None and server.client is None else ""
 
 
-def plan_address(health: Health, inventory: Inventory, request: SetAddressRequest) -> Plan | Refusal:
+def plan_address(health: Health, inventory: Inventory, request: SetAddressRequest) -> Plan | Blocker:
     """Plan to change one server line. The plan has no steps if the configuration has this line already."""
     draft = Draft(health, inventory, request)
     server = draft.live.get(request.to.id)
     if server is None:
-        return refusal_for(configuration_unknown(health), request.command)
+        return with_advice(configuration_unknown(health), request.command)
     is_up = member_named(health.topology, request.host).up
     moved = Moved(host=request.host, server=server, to=request.to, up=is_up)
     return append_move(draft, moved) or draft.as_plan(PlanKind.SET_ADDRESS)
 
 
-def append_move(draft: Draft, moved: Moved) -> Refusal | None:
+def append_move(draft: Draft, moved: Moved) -> Blocker | None:
     """Appends the steps that move a member, or returns why it cannot move."""
     if moved.up and not _changes_line(moved):
         return None
@@ -197,7 +196,7 @@ def _move_notes(moved: Moved) -> tuple[str, ...]:
 
 def _refuse_new_line(
     topology: Topology, live: Members, moved: Moved, host: InventoryHost | None, command: str
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse a line that ZooKeeper or zkprov cannot change to, whatever the state of the ensemble."""
     static_port = _static_client_port(moved.server, topology.survey.disk(moved.host))
     return (
@@ -211,7 +210,7 @@ def _refuse_new_line(
     )
 
 
-def _refuse_ambiguous_address(moved: Moved, host: InventoryHost | None, command: str) -> Refusal | None:
+def _refuse_ambiguous_address(moved: Moved, host: InventoryHost | None, command: str) -> Blocker | None:
     """Refuse a member with several addresses, unless the inventory shows which of them changes."""
     addresses = moved.server.addresses
     if len(addresses) <= 1:
@@ -222,46 +221,43 @@ def _refuse_ambiguous_address(moved: Moved, host: InventoryHost | None, command:
             return None
 
     name_all = manual_step(f"name its other addresses in zkprov_further_addresses of {moved.host}; [] drops them")
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"cannot determine which address of {moved.host} changes.",
+        what=f"cannot determine which address of {moved.host} changes",
         evidence=(moved.server.line, f"in the inventory: only {moved.to.address}"),
         next=(name_all, Suggestion(command, AGAIN)),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_static_client_port(moved: Moved, port: str) -> Refusal | None:
+def _refuse_static_client_port(moved: Moved, port: str) -> Blocker | None:
     if moved.to.client is None or port in ("", str(moved.to.client.port)):
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"the client port of {moved.host} is in its zoo.cfg, and changes only at a restart.",
+        what=f"the client port of {moved.host} is in its zoo.cfg, and changes only at a restart",
         evidence=(f"in zoo.cfg: clientPort={port}", f"in the inventory: {moved.to.client.port}"),
         next=(
             manual_step(f"for now, set zkprov_client_port of {moved.host} back to {port}"),
             Verb.OK_TO_STOP.suggest(moved.host),
             manual_step(f"then change clientPort in zoo.cfg on {moved.host}, and restart that server manually"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_tls_change(moved: Moved, static_port: str) -> Refusal | None:
+def _refuse_tls_change(moved: Moved, static_port: str) -> Blocker | None:
     has_plain_port = moved.server.client is not None
     gets_plain_port = moved.to.client is not None
     if static_port or has_plain_port == gets_plain_port:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"{moved.host} would start or stop serving clients without TLS.",
+        what=f"{moved.host} would start or stop serving clients without TLS",
         evidence=_both_lines(moved),
         next=(manual_step("set zkprov_posture back: this command does not change whether clients use TLS"),),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_overlapping_client_address(moved: Moved, command: str) -> Refusal | None:
+def _refuse_overlapping_client_address(moved: Moved, command: str) -> Blocker | None:
     """Refuse a running member whose new client address overlaps the present one.
 
     ZooKeeper opens the new one before it closes the other, fails, and then serves no clients (measured with 3.9.5).
@@ -272,12 +268,11 @@ def _refuse_overlapping_client_address(moved: Moved, command: str) -> Refusal | 
         return None
     if present.port != new.port or _is_wildcard(present) == _is_wildcard(new):
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"ZooKeeper cannot change the client address of {moved.host} and keep its port.",
+        what=f"ZooKeeper cannot change the client address of {moved.host} and keep its port",
         evidence=_both_lines(moved),
         next=(manual_step(f"give {moved.host} another zkprov_client_port as well"), Suggestion(command, AGAIN)),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -289,7 +284,7 @@ def _both_lines(moved: Moved) -> tuple[str, ...]:
     return (f"now: {moved.server.line}", f"in the inventory: {moved.to.line}")
 
 
-def _refuse_losing_access(moved: Moved, host: InventoryHost | None) -> Refusal | None:
+def _refuse_losing_access(moved: Moved, host: InventoryHost | None) -> Blocker | None:
     """Refuse a running member that zkprov can reach at only one of its two addresses."""
     if not moved.up or host is None or moved.to.only_adds_client_port(moved.server):
         return None
@@ -298,15 +293,14 @@ def _refuse_losing_access(moved: Moved, host: InventoryHost | None) -> Refusal |
     why = _why_only_one_reachable(present, new)
     if not why:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"zkprov could not reach {moved.host} during the change.",
+        what=f"zkprov could not reach {moved.host} during the change",
         evidence=(f"clients reach it at {present.client} now, and then at {new.client}", why),
         next=(
             manual_step(f"keep the host name and the client port of {moved.host}"),
             Verb.REPLACE_NODE.suggest(moved.host, "NEW", purpose="puts a new server in its place"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -322,19 +316,18 @@ def _why_only_one_reachable(present: InventoryHost, new: InventoryHost) -> str:
     return ""
 
 
-def _refuse_taken_address(moved: Moved, live: Members) -> Refusal | None:
+def _refuse_taken_address(moved: Moved, live: Members) -> Blocker | None:
     """Refuse an address of another member. ZooKeeper accepts that on loopback (measured with 3.9.5)."""
     wanted = moved.to.canonical.listens_at
     others = [server for server in live.servers if server.id != moved.to.id]
     conflicts = tuple(other.line for other in others if other.canonical.listens_at & wanted)
     if not conflicts:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"another member already uses the new address of {moved.host}.",
+        what=f"another member already uses the new address of {moved.host}",
         evidence=conflicts,
         next=(manual_step(f"give {moved.host} its own ports or host name in the inventory"),),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -361,7 +354,7 @@ def why_not_now(health: Health, live: Members, moved: Moved, options: Options, i
     return blocker and blocker._replace(what=f"if {name} cannot be reached at its new address, there is no quorum")
 
 
-def _refuse_for_now(draft: Draft, moved: Moved) -> Refusal | None:
+def _refuse_for_now(draft: Draft, moved: Moved) -> Blocker | None:
     """The refusal for what `why_not_now` finds."""
     health = draft.health
     if draft.leader is None:
@@ -377,7 +370,7 @@ def _refuse_for_now(draft: Draft, moved: Moved) -> Refusal | None:
         suggestions = (*bring_back(missing, draft.names, command), *replace_members(health), override)
     else:
         suggestions = _how_to_hand_over(moved, command)
-    return refusal_for(reason._replace(next=suggestions), command)
+    return with_advice(reason._replace(next=suggestions), command)
 
 
 def _how_to_hand_over(moved: Moved, command: str) -> Suggestions:
@@ -421,7 +414,7 @@ def _variables(server: Server, host: str) -> dict[str, str | int | None]:
 # A member that is down
 
 
-def _refuse_start(topology: Topology, moved: Moved, host: InventoryHost | None, command: str) -> Refusal | None:
+def _refuse_start(topology: Topology, moved: Moved, host: InventoryHost | None, command: str) -> Blocker | None:
     """Refuse a member that is down, if it may still run elsewhere, or cannot be started with its files."""
     if moved.up:
         return None
@@ -436,20 +429,20 @@ def _refuse_start(topology: Topology, moved: Moved, host: InventoryHost | None, 
     return _refuse_files(disk, moved, host, command)
 
 
-def _refuse_files(disk: Disk, moved: Moved, host: InventoryHost | None, command: str) -> Refusal | None:
+def _refuse_files(disk: Disk, moved: Moved, host: InventoryHost | None, command: str) -> Blocker | None:
     name = moved.host
     if not disk.has_data:
-        return Refusal(
+        return Blocker(
             rule=Rule.EMPTY_JOINER,
-            headline=f"{name} is down and has no data.",
+            what=f"{name} is down and has no data",
             evidence=("its data is gone",),
             next=_suggestions_without_data(moved, host),
         )
     if why := _why_files_unfit(disk, moved, host):
         remove = Verb.REMOVE_NODE.suggest(name, purpose="removes it; add-node then adds it as a new server")
-        return Refusal(
+        return Blocker(
             rule=Rule.EMPTY_JOINER,
-            headline=f"{name} is down and cannot be started safely.",
+            what=f"{name} is down and cannot be started safely",
             evidence=(f"{name}: {why}",),
             next=(Suggestion(command, AGAIN), remove),
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.client_ports import lines_take_client_port
 from zkprov.checks.health import Health
 from zkprov.checks.topology.topology import topology_of
@@ -20,13 +21,13 @@ from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_named_host
 from zkprov.operations.member_arguments import live_members
 from zkprov.operations.set_address.plan import SetAddressRequest, member_on_disk, plan_address, wanted_line
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.rules.refusals import SHOW_MEMBERS
 
 
 def request_set_address(
     ensemble: Ensemble, name: str, options: Options, made_by: str | None = None
-) -> Decision[Plan | Refusal]:
+) -> Decision[Plan | Blocker]:
     """Plan to move the member on the host `name` (or with that id) to the address in the inventory.
 
     Raises `BadInput` for an unknown host, or one without a member's disk, `NotHealthyError` if its disk cannot be read.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named
 from zkprov.checks.gate_names import Gate
@@ -19,10 +20,10 @@ from zkprov.operations.draft import Draft
 from zkprov.operations.remove_node.plan import append_demotion
 from zkprov.plan.commands import joiner_names, leaver_names
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Joiner, Plan, Refusal
+from zkprov.plan.plan import Joiner, Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.quorum_groups import SeatCandidate, seat_for
-from zkprov.plan.rules.refusals import refusal_for, remove_and_add
+from zkprov.plan.rules.refusals import remove_and_add, with_advice
 from zkprov.plan.rules.server_lines import refuse_id_with_ttl
 from zkprov.plan.traits import Traits
 
@@ -39,19 +40,19 @@ class SetRoleRequest(Request, frozen=True):
         return Verb.SET_ROLE.command(self.name, self.role)
 
 
-def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> Plan | Refusal:
+def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> Plan | Blocker:
     """Plan to change the role of a member. The plan has no steps if the member has the role already."""
     draft = Draft(health, inventory, request)
     member = member_named(health.topology, request.name)
     return append_role(draft, member, request.role) or draft.as_plan(PlanKind.SET_ROLE)
 
 
-def append_role(draft: Draft, member: NamedServer, role: Role) -> Refusal | None:
+def append_role(draft: Draft, member: NamedServer, role: Role) -> Blocker | None:
     """Appends the steps that give the member this role, or returns why it must keep its own."""
     health = draft.health
     server = draft.members.get(member.id) if member.id is not None else None
     if server is None:
-        return refusal_for(configuration_unknown(health), draft.command)
+        return with_advice(configuration_unknown(health), draft.command)
     if server.role is role:
         return None
     unneeded = frozenset() if too_old(health.topology) else SET_ROLE.never_needs
@@ -59,7 +60,7 @@ def append_role(draft: Draft, member: NamedServer, role: Role) -> Refusal | None
         return refusal
 
     target = _with_seat(draft, member.name, server.with_role(role))
-    if isinstance(target, Refusal):
+    if isinstance(target, Blocker):
         return target
     if role is Role.OBSERVER:
         return append_demotion(draft, member, server)
@@ -71,7 +72,7 @@ def append_role(draft: Draft, member: NamedServer, role: Role) -> Refusal | None
     )
 
 
-def _with_seat(draft: Draft, name: str, server: Server) -> Joiner | Refusal:
+def _with_seat(draft: Draft, name: str, server: Server) -> Joiner | Blocker:
     """The member with its seat if there are groups. `server`: its line with the new role."""
     host = draft.inventory.host(name)
     # the configuration keeps an observer's group, but its weight there is 0
@@ -79,17 +80,17 @@ def _with_seat(draft: Draft, name: str, server: Server) -> Joiner | Refusal:
     default_seat = Seat(former_seat.group) if former_seat is not None else None
     candidate = SeatCandidate(name=name, host=host, votes=server.votes, default=default_seat)
     seat = seat_for(candidate, draft.members, draft.command)
-    if isinstance(seat, Refusal):
+    if isinstance(seat, Blocker):
         return seat
     return Joiner(host=name if host else "", server=server, seat=seat)
 
 
-def _refuse_second_voter(members: Members, name: str) -> Refusal | None:
+def _refuse_second_voter(members: Members, name: str) -> Blocker | None:
     if len(members.voters) != 1:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.SPARE_VOTER,
-        headline="an observer cannot become the second voter.",
+        what="an observer cannot become the second voter",
         evidence=(f"members {members}", "ZooKeeper does not count an observer towards the new quorum (error -13)"),
         next=remove_and_add(name, Role.PARTICIPANT, "then adds it as a voter at once"),
     )

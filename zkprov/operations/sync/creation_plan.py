@@ -6,6 +6,7 @@ from collections.abc import Set
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
 from zkprov.model.cluster.members import Members
@@ -15,7 +16,7 @@ from zkprov.operations.draft import NO_MEMBERS
 from zkprov.operations.sync.draft import SyncDraft
 from zkprov.operations.sync.member_parts import plan_completion, plan_growth
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Joiner, Plan, Refusal
+from zkprov.plan.plan import Joiner, Plan
 from zkprov.plan.provenance import Request, unknown_releases
 from zkprov.plan.release_notes import release_notes, release_warnings
 from zkprov.plan.step_kinds import StepKind
@@ -53,7 +54,7 @@ def _without_host(health: Health, name: str) -> Health:
     return check_health(msgspec.structs.replace(survey, servers=others))
 
 
-def plan_creation(health: Health, inventory: Inventory, request: Request, bootstrap: BootstrapPlan) -> Plan | Refusal:
+def plan_creation(health: Health, inventory: Inventory, request: Request, bootstrap: BootstrapPlan) -> Plan | Blocker:
     """`bootstrap`: the first server and the order of the others, for hosts that were found to be empty."""
     if bootstrap.stage is Stage.LAID:
         health = _without_host(health, bootstrap.host)

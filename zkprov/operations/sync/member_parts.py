@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named
 from zkprov.checks.cluster.newcomers import newcomers_rule
@@ -21,7 +22,6 @@ from zkprov.operations.sync.comparison import Comparison, HostedMember
 from zkprov.operations.sync.draft import SyncDraft
 from zkprov.operations.sync.restart_parts import plan_rounds
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Refusal
 from zkprov.plan.step_kinds import StepKind
 
 # More members and votes
@@ -29,7 +29,7 @@ from zkprov.plan.step_kinds import StepKind
 
 def plan_growth(
     draft: SyncDraft, new_hosts: Sequence[InventoryHost], promoted: Sequence[HostedMember]
-) -> Refusal | None:
+) -> Blocker | None:
     """Adds the new voters, promotes observers, and adds the new observers. It waits for newcomers wherever R2 demands it.
 
     New voters come first, because an observer cannot become the second voter.
@@ -41,14 +41,14 @@ def plan_growth(
     )
 
 
-def _add(draft: SyncDraft, hosts: Sequence[InventoryHost], role: Role) -> Refusal | None:
+def _add(draft: SyncDraft, hosts: Sequence[InventoryHost], role: Role) -> Blocker | None:
     """Adds those of the hosts that have this role."""
     with_role = [host for host in hosts if host.role is role]
     with draft.part(PlanKind.ADD):
         return append_new_hosts(draft, with_role, role) if with_role else None
 
 
-def _change_roles(draft: SyncDraft, members: Iterable[NamedServer], role: Role) -> Refusal | None:
+def _change_roles(draft: SyncDraft, members: Iterable[NamedServer], role: Role) -> Blocker | None:
     for member in members:
         with draft.part(PlanKind.SET_ROLE):
             if refusal := append_role(draft, member, role):
@@ -68,7 +68,7 @@ def plan_completion(draft: SyncDraft) -> None:
 # Fewer members and votes
 
 
-def plan_removal_of_stopped(draft: SyncDraft, comparison: Comparison) -> Refusal | None:
+def plan_removal_of_stopped(draft: SyncDraft, comparison: Comparison) -> Blocker | None:
     """Removes the absent members that are down. They come first: with them, a joiner could cost the quorum (R4)."""
     down = [draft.named(member) for member in comparison.leaving if not member.serves]
     never_stopped = [member_named(draft.health.topology, name) for name in comparison.never_stopped]
@@ -76,7 +76,7 @@ def plan_removal_of_stopped(draft: SyncDraft, comparison: Comparison) -> Refusal
     return _remove(draft, [*never_stopped, *in_removal_order(down)])
 
 
-def plan_shrinking(draft: SyncDraft, comparison: Comparison) -> Refusal | None:
+def plan_shrinking(draft: SyncDraft, comparison: Comparison) -> Blocker | None:
     """Removes the absent members that serve, and takes the votes of those that must observe."""
     leaving = [draft.named(member) for member in comparison.leaving if member.serves]
     demoted = comparison.becoming(Role.OBSERVER)
@@ -111,7 +111,7 @@ def _wait_until_votes_may_go(draft: SyncDraft, losing: Sequence[NamedServer]) ->
         draft.wait_for_newcomer(youngest, joiner, periods[youngest])
 
 
-def _remove(draft: SyncDraft, servers: Sequence[NamedServer]) -> Refusal | None:
+def _remove(draft: SyncDraft, servers: Sequence[NamedServer]) -> Blocker | None:
     with draft.part(PlanKind.REMOVE):
         return append_removals(draft, servers) if servers else None
 
@@ -119,7 +119,7 @@ def _remove(draft: SyncDraft, servers: Sequence[NamedServer]) -> Refusal | None:
 # Other addresses
 
 
-def plan_moves(draft: SyncDraft, comparison: Comparison, restart: RestartRequest) -> Refusal | None:
+def plan_moves(draft: SyncDraft, comparison: Comparison, restart: RestartRequest) -> Blocker | None:
     """Moves the members that are down, then the others, the leader last. Those that have moved already are left out."""
     waiting = [moved for moved in comparison.moved if moved not in draft.moved]
     in_order = sorted(waiting, key=lambda moved: (moved.up, moved.server.id == draft.leader, moved.server.id))

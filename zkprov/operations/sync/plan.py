@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.zoo_cfg_digests import digests
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -42,7 +43,7 @@ from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import ALLOW_DOWNGRADE, COMMAND
 from zkprov.operations.upgrade.release_switch import SwitchRequest, refuse_mixed, release_lines
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS, refuse_for_state, refuse_static
 
@@ -66,7 +67,7 @@ class SyncRequest(Request, frozen=True, kw_only=True):
         return COMMAND
 
 
-def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Plan | Refusal:
+def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Plan | Blocker:
     """`health` must be checked for a change, with `Comparison.excused`. During a change of release, with the present ones."""
     draft = SyncDraft(health, inventory, request)
     if refusal := _refuse_stopped_with_new_files(draft, request):
@@ -78,7 +79,7 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
     if not _moves_need_new_voters(draft, comparison) and (refusal := plan_moves(draft, comparison, request.restart)):
         return refusal
     files = _plan_members_and_restarts(draft, request)
-    if isinstance(files, Refusal):
+    if isinstance(files, Blocker):
         return files
     # a sync needs every gate, also those that its parts can do without
     if refusal := draft.refuse_for_state():
@@ -100,7 +101,7 @@ def _digests_of_rewritten(plan: Plan, health: Health) -> dict[int, str]:
     return {server_id: digest for server_id, digest in digests(health.topology).items() if server_id in rewritten}
 
 
-def _refuse_stopped_with_new_files(draft: SyncDraft, request: SyncRequest) -> Refusal | None:
+def _refuse_stopped_with_new_files(draft: SyncDraft, request: SyncRequest) -> Blocker | None:
     """A sync starts no member at its present address. One that is down may need its new files in order to start at all."""
     comparison = request.comparison
     with_new_files = {host.host for host in request.drift.restarts if host.written_files}
@@ -114,14 +115,14 @@ def _refuse_stopped_with_new_files(draft: SyncDraft, request: SyncRequest) -> Re
     if refusal is None or refusal.exit_code != ExitCode.NOT_HEALTHY:
         return refusal
     start = Verb.RESTART.suggest(config=True, only=names, purpose="starts what is down, with its new files")
-    return msgspec.structs.replace(refusal, next=(start, SHOW_SERVERS, Suggestion(COMMAND, AFTER_THAT)))
+    return refusal._replace(next=(start, SHOW_SERVERS, Suggestion(COMMAND, AFTER_THAT)))
 
 
-def _plan_members_and_restarts(draft: SyncDraft, request: SyncRequest) -> NewFiles | Refusal:
+def _plan_members_and_restarts(draft: SyncDraft, request: SyncRequest) -> NewFiles | Blocker:
     """Returns the files that the restarts write."""
     comparison = request.comparison
     files = new_files(draft.health.topology, request.drift, comparison, with_leavers=True)
-    if isinstance(files, Refusal):
+    if isinstance(files, Blocker):
         return draft.refuse_for_state() or files
     if _restarts_come_first(draft, comparison, files):
         lacks_spare = _lacks_spare_until_growth(draft, comparison)
@@ -130,13 +131,13 @@ def _plan_members_and_restarts(draft: SyncDraft, request: SyncRequest) -> NewFil
         return _plan_members(draft, request) or files
 
     files = new_files(draft.health.topology, request.drift, comparison, with_leavers=False)
-    if isinstance(files, Refusal):
+    if isinstance(files, Blocker):
         return files
     refusal = _plan_members(draft, request) or plan_restarts(draft, comparison, files, request.restart, request.switch)
     return refusal or files
 
 
-def _plan_members(draft: SyncDraft, request: SyncRequest) -> Refusal | None:
+def _plan_members(draft: SyncDraft, request: SyncRequest) -> Blocker | None:
     """Adds before it removes."""
     comparison = request.comparison
     if refusal := plan_growth(draft, comparison.new_hosts, comparison.becoming(Role.PARTICIPANT)):
@@ -158,7 +159,7 @@ def _moves_need_new_voters(draft: SyncDraft, comparison: Comparison) -> bool:
     return _lacks_spare_until_growth(draft, comparison) and all(moved.up for moved in comparison.moved)
 
 
-def _in_two_syncs(refusal: Refusal, draft: SyncDraft) -> Refusal:
+def _in_two_syncs(refusal: Blocker, draft: SyncDraft) -> Blocker:
     """The refusal of restarts that a joiner depends on, while they depend on that joiner."""
     first = manual_step("a new server must match the members, so first change only the hosts in the inventory")
     afterwards = manual_step("then change the release, TLS or SASL, and sync again")
@@ -166,9 +167,7 @@ def _in_two_syncs(refusal: Refusal, draft: SyncDraft) -> Refusal:
     evidence = refusal.evidence
     if draft.leavers:
         evidence = (f"after the removal of {', '.join(leaver.host for leaver in draft.leavers)}:", *evidence)
-    return msgspec.structs.replace(
-        refusal, evidence=evidence, next=(first, Suggestion(COMMAND, AFTER_THAT), afterwards, override)
-    )
+    return refusal._replace(evidence=evidence, next=(first, Suggestion(COMMAND, AFTER_THAT), afterwards, override))
 
 
 def _restarts_come_first(draft: SyncDraft, comparison: Comparison, files: NewFiles) -> bool:
@@ -186,7 +185,7 @@ def _restarts_come_first(draft: SyncDraft, comparison: Comparison, files: NewFil
     return can_restart_now and len(final_voters) < MIN_VOTERS_TO_RESTART
 
 
-def _refuse_until_one_release(health: Health, comparison: Comparison) -> Refusal | None:
+def _refuse_until_one_release(health: Health, comparison: Comparison) -> Blocker | None:
     """Refuse the changes that come before the restarts, while the members run different releases."""
     running = running_releases(health.topology)
     changes_configuration_first = bool(comparison.excused or comparison.moved or comparison.never_stopped)
@@ -195,22 +194,22 @@ def _refuse_until_one_release(health: Health, comparison: Comparison) -> Refusal
     return None
 
 
-def refuse_unmanageable(health: Health) -> Refusal | None:
+def refuse_unmanageable(health: Health) -> Blocker | None:
     """Refuse an ensemble that is unsafe, has no leader, or needs `adopt`. That holds even if nothing differs."""
     return refuse_for_state(health, COMMAND, unneeded=frozenset(Gate)) or refuse_static(health.topology, COMMAND)
 
 
-def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> Refusal:
+def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> Blocker:
     """Refuse an older release without the option for it. The inventory may only be out of date."""
     running = running_releases(health.topology)
     newest = max(running.values())
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline=f"the inventory has {target}, which is older than the running release.",
+        what=f"the inventory has {target}, which is older than the running release",
         evidence=release_lines(health, running),
         next=(
             manual_step(f"to keep {newest}, set zkprov_release: {newest} in {inventory.path}"),
             Suggestion(f"{COMMAND} {ALLOW_DOWNGRADE} --reason …", f"returns to {target}, if that can read the data"),
         ),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.removed_servers import suggest_switching_off
 from zkprov.checks.silence.broken_members import is_out_of_reach
 from zkprov.checks.topology.topology import ServerStanding, Topology
@@ -16,7 +17,6 @@ from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.sync.comparison import Comparison, keeps_plain_port
 from zkprov.operations.sync.traits import COMMAND
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.admission import folders_text
 from zkprov.plan.rules.refusals import AFTER_THAT
 
@@ -47,7 +47,7 @@ def _of_former_members(topology: Topology, inventory: Inventory, comparison: Com
             )
 
 
-def refuse_running_absent_host(topology: Topology, inventory: Inventory, comparison: Comparison) -> Refusal | None:
+def refuse_running_absent_host(topology: Topology, inventory: Inventory, comparison: Comparison) -> Blocker | None:
     """Refuse a sync while an absent host runs a server that zkprov cannot reach, or whose disk the ledger does not know."""
     for host, facts in _absent_without_member(topology, inventory, comparison):
         is_running = facts.up or (facts.disk.value is not None and facts.disk.value.active)
@@ -58,12 +58,12 @@ def refuse_running_absent_host(topology: Topology, inventory: Inventory, compari
         if is_out_of_reach(facts):
             stop = suggest_switching_off(host.name)
             cause = "its host gives no answer, so zkprov cannot stop it"
-        return Refusal(
+        return Blocker(
             rule=Rule.COMPLETE_REMOVAL,
-            headline=f"{host.name} is absent and no member, but still runs a server.",
+            what=f"{host.name} is absent and no member, but still runs a server",
             evidence=(cause,),
             next=(stop, Suggestion(COMMAND, AFTER_THAT)),
-            exit_code=ExitCode.NOT_HEALTHY,
+            code=ExitCode.NOT_HEALTHY,
         )
     return None
 

@@ -6,6 +6,7 @@ from functools import partial
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Condition, Health, check_health
@@ -52,7 +53,7 @@ from zkprov.operations.sync.wrong_inventory import (
     refuse_tls_too_early,
 )
 from zkprov.operations.upgrade.request import switch_request
-from zkprov.plan.plan import Options, Plan, Refusal, Unchanged
+from zkprov.plan.plan import Options, Plan, Unchanged
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.admission import mention_removed_hosts
 from zkprov.plan.rules.readiness import refuse_silence
@@ -60,7 +61,7 @@ from zkprov.plan.rules.readiness import refuse_silence
 
 def request_sync(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, allows_downgrade: bool = False
-) -> Decision[Plan | Refusal | Unchanged]:
+) -> Decision[Plan | Blocker | Unchanged]:
     """Plans to make the ensemble match the inventory. Raises `BadInput` for a wrong inventory."""
     inventory = ensemble.inventory
     check_has_voter(inventory)
@@ -95,10 +96,10 @@ def _judge_before_hosts_are_read(inventory: Inventory, observation: Observation)
 
 def _plan(
     ensemble: Ensemble, observation: Observation, request: RestartRequest, *, allows_downgrade: bool
-) -> Plan | Refusal | Unchanged:
+) -> Plan | Blocker | Unchanged:
     health = observation.status()
     comparison = refuse_unmanageable(health) or _compare_members(ensemble, health)
-    if isinstance(comparison, Refusal):
+    if isinstance(comparison, Blocker):
         return comparison
     if comparison.release is not None and _is_downgrade(health, comparison) and not allows_downgrade:
         return refuse_downgrade(health, ensemble.inventory, comparison.release)
@@ -106,8 +107,8 @@ def _plan(
 
 
 def _plan_creation(
-    ensemble: Ensemble, health: Health, bootstrap: BootstrapPlan | Refusal | None, request: Request
-) -> Plan | Refusal:
+    ensemble: Ensemble, health: Health, bootstrap: BootstrapPlan | Blocker | None, request: Request
+) -> Plan | Blocker:
     inventory = ensemble.inventory
     if bootstrap is None:
         remedy = (
@@ -115,7 +116,7 @@ def _plan_creation(
             Verb.STATUS.suggest(purpose="shows the fence of a bootstrap, if one is left"),
         )
         raise BusyError("another run has just created the ensemble", place=inventory.ensemble, remedy=remedy)
-    if isinstance(bootstrap, Refusal):
+    if isinstance(bootstrap, Blocker):
         return bootstrap
     if refusal := check_new_hosts(ensemble, health.topology.survey, (bootstrap.host, *bootstrap.others)):
         return refusal
@@ -142,7 +143,7 @@ def _survey_at_present_addresses(ensemble: Ensemble, survey: Survey) -> Survey:
     return ensemble.survey()
 
 
-def _compare_members(ensemble: Ensemble, health: Health) -> Comparison | Refusal:
+def _compare_members(ensemble: Ensemble, health: Health) -> Comparison | Blocker:
     inventory = ensemble.inventory
     live = live_members(health.topology)
     members = _members_by_host(ensemble, health, live)
@@ -172,7 +173,7 @@ def _is_downgrade(health: Health, comparison: Comparison) -> bool:
 
 def _request_changes(
     ensemble: Ensemble, observation: Observation, comparison: Comparison, request: RestartRequest
-) -> Plan | Refusal | Unchanged:
+) -> Plan | Blocker | Unchanged:
     health = observation.status()
     drift = compare_hosts(ensemble, health, comparison.restartable_hosts, release=str(comparison.release or ""))
     files = new_files(health.topology, drift, comparison, with_leavers=False)
@@ -213,7 +214,7 @@ def _request_changes(
     plan = mention_removed_hosts(
         plan, [host.name for host in comparison.new_hosts], health.topology, ensemble.inventory
     )
-    if isinstance(plan, Refusal):
+    if isinstance(plan, Blocker):
         return plan
     changes_security = isinstance(with_leavers, NewFiles) and with_leavers.changes_security
     return check_new_places(ensemble, health.topology, plan, COMMAND, changes_security=changes_security)

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import MemberPart
 from zkprov.operations.restart.plan import RestartRequest, append_restarts, in_restart_order
@@ -17,7 +18,6 @@ from zkprov.operations.sync.traits import ALLOW_DOWNGRADE, COMMAND
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest
 from zkprov.operations.upgrade.release_switch import SwitchRequest, append_release
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Refusal
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -50,7 +50,7 @@ def _in_order(draft: SyncDraft, members: Sequence[HostedMember]) -> list[NamedSe
 
 def plan_restarts(
     draft: SyncDraft, comparison: Comparison, files: NewFiles, request: RestartRequest, switch: SwitchRequest | None
-) -> Refusal | None:
+) -> Blocker | None:
     """Gives the members their release and their files. `switch`: the request for another release, if they need one."""
     members = [member for member in comparison.members if member.server.id in draft.members.ids]
     rounds = files.rounds
@@ -73,7 +73,7 @@ def _without(round_: Round, members: Sequence[HostedMember]) -> Round:
 
 def plan_rounds(
     draft: SyncDraft, members: Sequence[HostedMember], rounds: Sequence[Round], request: RestartRequest
-) -> Refusal | None:
+) -> Blocker | None:
     """Restarts those of the members that the rounds name, one round after the other."""
     named = [member for member in members if any(member.host.name in round_.files for round_ in rounds)]
     if not named:
@@ -84,7 +84,7 @@ def plan_rounds(
 
 def _plan_release(
     draft: SyncDraft, behind: Sequence[HostedMember], switch: SwitchRequest, round_: Round
-) -> Refusal | None:
+) -> Blocker | None:
     """Changes the release of these members. The restart that starts the target also does the work of `round_`."""
     if not behind:
         return None  # only members that have left had another release

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.security.weakening import ProtectionChange
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.config.zoo_cfg import OF_VOTERS
@@ -23,7 +24,6 @@ from zkprov.operations.restart.security_rounds import Round, rounds_of
 from zkprov.operations.sync.comparison import Comparison
 from zkprov.operations.sync.traits import COMMAND
 from zkprov.plan.difference import Difference
-from zkprov.plan.plan import Refusal
 
 _ABOUT_SECURITY = re.compile(
     r"(ssl|secureClient|portUnification|quorum\.auth|authProvider|enforce\.auth|fips-mode|skipACL).*|.*\.super\w+"
@@ -44,7 +44,7 @@ class NewFiles(NamedTuple):
     """Whether TLS or SASL changes. A new server cannot join before all members have that change."""
 
 
-def new_files(topology: Topology, drift: Drift, comparison: Comparison, *, with_leavers: bool) -> NewFiles | Refusal:
+def new_files(topology: Topology, drift: Drift, comparison: Comparison, *, with_leavers: bool) -> NewFiles | Blocker:
     """The files for the members in `drift`.
 
     `with_leavers`: whether the members that leave are still there during the restarts. Even then, such a member
@@ -57,7 +57,7 @@ def new_files(topology: Topology, drift: Drift, comparison: Comparison, *, with_
     drift = msgspec.structs.replace(drift, hosts=tuple(hosts))
 
     files = files_to_write(drift, again=COMMAND)
-    if isinstance(files, Refusal):
+    if isinstance(files, Blocker):
         return files
     if not files:
         return NewFiles()

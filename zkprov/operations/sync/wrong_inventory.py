@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
@@ -18,7 +19,6 @@ from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.shell import is_plain_name
 from zkprov.operations.sync.traits import COMMAND
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.refusals import AFTER_THAT, AGAIN
 
 
@@ -100,7 +100,7 @@ def _check_seat(host: InventoryHost, server: Server, live: Members, place: str) 
     )
 
 
-def refuse_missing_members(inventory: Inventory, live: Members, members: Mapping[str, Server]) -> Refusal | None:
+def refuse_missing_members(inventory: Inventory, live: Members, members: Mapping[str, Server]) -> Blocker | None:
     """Refuse a sync if a member has no host. It is never removed, because its line may have been deleted by mistake."""
     hosted = {server.id for server in members.values()}
     missing = [server for server in live.servers if server.id not in hosted]
@@ -110,16 +110,16 @@ def refuse_missing_members(inventory: Inventory, live: Members, members: Mapping
     ids = ", ".join(str(server.id) for server in missing)
     subject = f"server {ids} is a member" if len(missing) == 1 else f"servers {ids} are members"
     lines = [manual_step(f"add to {inventory.path}: {_line_for(server, inventory)}") for server in missing]
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline=f"{subject}, but missing from the inventory.",
+        what=f"{subject}, but missing from the inventory",
         evidence=(*(server.line for server in missing), "a sync never removes a member that is only missing"),
         next=(
             *lines,
             manual_step(f"to remove a member, also give its host {STATE}: {ABSENT}"),
             Suggestion(COMMAND, AFTER_THAT),
         ),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 
@@ -149,7 +149,7 @@ def _other_ports(server: Server, model: InventoryHost) -> Iterator[tuple[str, in
         yield "zkprov_election_port", server.address.election_port
 
 
-def refuse_tls_too_early(topology: Topology, inventory: Inventory) -> Refusal | None:
+def refuse_tls_too_early(topology: Topology, inventory: Inventory) -> Blocker | None:
     """Refuse a TLS mode in which zkprov must use TLS itself, while running servers have no port for that."""
     without_port = []
     for host in inventory.hosts:
@@ -160,14 +160,14 @@ def refuse_tls_too_early(topology: Topology, inventory: Inventory) -> Refusal | 
             without_port.append(host.name)
     if not without_port:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline="clients cannot change to TLS before the members offer it.",
+        what="clients cannot change to TLS before the members offer it",
         evidence=(f"{', '.join(without_port)}: zoo.cfg has no secureClientPort, so zkprov cannot connect with TLS",),
         next=(
             manual_step(f"set zkprov_posture: {TlsMode.OPTIONAL} first"),
             Suggestion(COMMAND, AGAIN),
             manual_step("move your clients to TLS, and then set the TLS mode that you want"),
         ),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )

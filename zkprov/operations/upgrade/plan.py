@@ -9,10 +9,12 @@ import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from typing import ClassVar
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.topology.releases import needs_setting, unreadable_features
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
@@ -24,7 +26,7 @@ from zkprov.operations.upgrade.release_switch import (
     steps_to_one_release,
 )
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.traits import Permit, Traits
@@ -51,7 +53,7 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
         The operator may accept to upgrade without it.
         """
         path = self._direct_path(health, running, others)
-        if isinstance(path, Refusal):
+        if isinstance(path, Blocker):
             return path
         for release in path:
             found = needs_setting(
@@ -68,9 +70,9 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
                 suggestions.append(
                     Suggestion(f"{self.command} --accept {concern.accept}", "if this affects none of your clients")
                 )
-            return Refusal(
+            return Blocker(
                 Rule.NONE,
-                f"{release} needs a line in zoo.cfg first.",
+                f"{release} needs a line in zoo.cfg first",
                 evidence=(str(concern), *members),
                 next=tuple(suggestions),
             )
@@ -84,13 +86,11 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
             suggestions = (
                 Verb.PLAN.suggest(Verb.DOWNGRADE, to=str(target), reason=..., purpose="shows whether that is possible"),
             )
-            return Refusal(
-                Rule.NONE, f"{target} is older than the running release.", evidence=reasons, next=suggestions
-            )
+            return Blocker(Rule.NONE, f"{target} is older than the running release", evidence=reasons, next=suggestions)
         if (bad := why_refused(target)) is not None:
             better = Verb.UPGRADE.suggest(to=str(TABLE.best), purpose="a release without that problem")
-            return Refusal(
-                Rule.NONE, f"zkprov does not upgrade to {target}.", evidence=(str(bad), *evidence), next=(better,)
+            return Blocker(
+                Rule.NONE, f"zkprov does not upgrade to {target}", evidence=(str(bad), *evidence), next=(better,)
             )
         if len(others) > 1:
             return refuse_mixed(health, running)
@@ -108,14 +108,20 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
                 instead = Verb.UPGRADE.suggest(
                     to=str(direct.via[0]), purpose="the next step; add it to zkprov_releases"
                 )
-            return Refusal(Rule.NONE, f"{direct.reason}.", evidence=evidence, next=(instead,))
+            return Blocker(Rule.NONE, f"{direct.reason}", evidence=evidence, next=(instead,))
 
         if target not in running.values():
             return path
         if direct.allowed:
             return (target,)
-        headline = f"some members already run {target}, and {direct.reason}."
-        return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence=evidence, next=steps_to_one_release(health, running))
+        what = f"some members already run {target}, and {direct.reason}"
+        return Blocker(
+            Rule.ASK_EVERY_SERVER,
+            what,
+            evidence=evidence,
+            next=steps_to_one_release(health, running),
+            code=ExitCode.UNSAFE,
+        )
 
 
 class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
@@ -138,16 +144,16 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
         target = self.target
         if others[0] < target:
             suggestions = (Verb.UPGRADE.suggest(to=str(target), purpose="upgrades to it"),)
-            return Refusal(
-                Rule.NONE, f"{target} is newer than the running release.", evidence=evidence, next=suggestions
+            return Blocker(
+                Rule.NONE, f"{target} is newer than the running release", evidence=evidence, next=suggestions
             )
         if len(others) > 1:
             return refuse_mixed(health, running)
         step = may_downgrade(others[0], target)
         if why_refused(target) is not None:
-            return Refusal(
+            return Blocker(
                 Rule.NONE,
-                f"{step.reason}.",
+                f"{step.reason}",
                 evidence=evidence,
                 next=(manual_step("choose a release without that problem"),),
             )
@@ -156,12 +162,12 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
             nearer = [
                 Verb.DOWNGRADE.suggest(to=str(release), reason=..., purpose="one step back") for release in step.via[:1]
             ]
-            return Refusal(Rule.NONE, f"{step.reason}.", evidence=evidence, next=(*nearer, restore))
+            return Blocker(Rule.NONE, f"{step.reason}", evidence=evidence, next=(*nearer, restore))
         if unread := dict(unreadable_features(health.topology, target)):
             fixes = (*dict.fromkeys(manual_step(fix) for fix in unread.values()), Suggestion(self.command, AGAIN))
-            return Refusal(
+            return Blocker(
                 Rule.NONE,
-                f"{target} cannot read the data or configuration of the members.",
+                f"{target} cannot read the data or configuration of the members",
                 evidence=tuple(unread),
                 next=fixes,
             )

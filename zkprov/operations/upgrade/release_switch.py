@@ -16,6 +16,7 @@ from typing import ClassVar
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.logging_library import JarsFrom, logging_notes
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade, upgrade_path
@@ -41,13 +42,13 @@ from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.operations.draft import Draft
 from zkprov.operations.restart.plan import RestartRequest, RollingRestart, in_restart_order
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
-ReleasePath = tuple[Release, ...] | Refusal
+ReleasePath = tuple[Release, ...] | Blocker
 """The releases that members run one after another, with the target last."""
 
 
@@ -91,7 +92,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
         raise NotImplementedError
 
 
-def plan_release_change(health: Health, inventory: Inventory, request: SwitchRequest) -> Plan | Refusal | None:
+def plan_release_change(health: Health, inventory: Inventory, request: SwitchRequest) -> Plan | Blocker | None:
     """Plan another release for all members. None if all run it already.
 
     `health` must be checked for a change, with the present releases accepted.
@@ -107,7 +108,7 @@ def plan_release_change(health: Health, inventory: Inventory, request: SwitchReq
     return msgspec.structs.replace(draft.as_plan(request.kind), releases=releases_to_record(health))
 
 
-def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest) -> Refusal | None:
+def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest) -> Blocker | None:
     """Appends the steps that take these members along the upgrade path, or returns why they must keep their release."""
     health = draft.health
     # only a handover of leadership needs a dynamic configuration, and the rolling restart checks that
@@ -121,7 +122,7 @@ def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest
         without_admin_line=_without_admin_line(draft),
     )
     path = _path_to_target(health, request)
-    if isinstance(path, Refusal):
+    if isinstance(path, Blocker):
         return path
     if not path:
         return None
@@ -231,14 +232,15 @@ def release_lines(health: Health, running: Mapping[int, Release]) -> tuple[str, 
     return tuple(lines)
 
 
-def refuse_mixed(health: Health, running: Mapping[int, Release]) -> Refusal:
+def refuse_mixed(health: Health, running: Mapping[int, Release]) -> Blocker:
     """Refuse because the members run different releases, and the target is none to which all of them can change."""
     suggestions = steps_to_one_release(health, running)
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "the members run different releases.",
+        "the members run different releases",
         evidence=release_lines(health, running),
         next=suggestions,
+        code=ExitCode.UNSAFE,
     )
 
 
@@ -274,16 +276,15 @@ def commands_to_one_release(running: Iterable[Release]) -> Suggestions:
 
 def _refuse_hosts(
     health: Health, asked: Sequence[Leaver], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse if a host cannot change its release, a release on the path is not available, or a rollback is impossible."""
     again = Suggestion(request.command, AGAIN)
     if unknown := [member.name for member in asked if inventory.host(member.name) is None]:
-        return Refusal(
+        return Blocker(
             Rule.ASK_EVERY_SERVER,
-            "zkprov cannot upgrade every member.",
+            "zkprov cannot upgrade every member",
             evidence=tuple(f"{name} is not in the group {inventory.ensemble}" for name in unknown),
             next=(manual_step(f"add it to {inventory.path}, so that zkprov can stop and start it"), again),
-            exit_code=ExitCode.NOT_HEALTHY,
         )
 
     hosts = [host for member in asked if (host := inventory.host(member.name)) is not None]
@@ -301,13 +302,13 @@ def _refuse_hosts(
 
 def _refuse_other_definition(
     hosts: Sequence[InventoryHost], path: Sequence[Release], request: SwitchRequest
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse unless each file of the operator chooses the target. The release of a missing image is checked after its pull."""
     defined = {host.name: request.defined[host.name] for host in hosts if host.name in request.defined}
     if defined and len(path) > 1:
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            f"all members must run {path[0]} before {request.target}.",
+            f"all members must run {path[0]} before {request.target}",
             evidence=(f"upgrade path: {' -> '.join(map(str, path))}", "a Compose file or a unit names only one image"),
             next=(
                 manual_step(f"name an image of {path[0]} on {', '.join(defined)}"),
@@ -318,9 +319,9 @@ def _refuse_other_definition(
     others = {name: chosen for name, chosen in defined.items() if chosen.release not in ("", str(request.target))}
     if not others:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        f"not every member's image has {request.target}.",
+        f"not every member's image has {request.target}",
         evidence=tuple(
             f"{name}: {chosen.source} names {chosen.image}, which has {chosen.release}"
             for name, chosen in others.items()
@@ -332,7 +333,7 @@ def _refuse_other_definition(
     )
 
 
-def _refuse_unswitchable(hosts: Sequence[InventoryHost], request: SwitchRequest) -> Refusal | None:
+def _refuse_unswitchable(hosts: Sequence[InventoryHost], request: SwitchRequest) -> Blocker | None:
     reasons = {host.name: host.why_no_switch or request.unswitchable.get(host.name) for host in hosts}
     evidence = tuple(f"{name}: {why}" for name, why in reasons.items() if why)
     if not evidence:
@@ -343,14 +344,14 @@ def _refuse_unswitchable(hosts: Sequence[InventoryHost], request: SwitchRequest)
     suggestions.append(
         Verb.OK_TO_STOP.suggest(hosts[0].name, purpose="before you change it manually; the same for each member")
     )
-    return Refusal(
-        Rule.NONE, "zkprov cannot change the release of every member.", evidence=evidence, next=tuple(suggestions)
+    return Blocker(
+        Rule.NONE, "zkprov cannot change the release of every member", evidence=evidence, next=tuple(suggestions)
     )
 
 
 def refuse_failing_start(
     health: Health, hosts: Sequence[InventoryHost], path: Sequence[Release], then: Suggestions = ()
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse if a release on the path would not start with a member's files. `then`: what follows their correction."""
     evidence = []
     for host, release in itertools.product(hosts, path):
@@ -358,18 +359,17 @@ def refuse_failing_start(
         evidence += [f"{host.name}: {release}: {problem}" for problem in problems]
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "a member would not start with the new release.",
+        "a member would not start with the new release",
         evidence=tuple(evidence),
         next=(manual_step("correct these lines; that needs no restart"), *then),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
 def _refuse_unavailable(
     hosts: Sequence[InventoryHost], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
-) -> Refusal | None:
+) -> Blocker | None:
     if not hosts:
         return None
     releases = [str(release) for release in path]
@@ -386,12 +386,12 @@ def _refuse_unavailable(
         named = ", ".join(dict.fromkeys(release for host in hosts for release in host.releases))
         evidence = [f"zkprov_releases has {named or 'no release'}"]
         evidence += [f"the upgrade path also needs {release}" for release in unnamed[1:]]
-        return Refusal(
+        return Blocker(
             Rule.NONE,
-            f"{unnamed[0]} is not in zkprov_releases.",
+            f"{unnamed[0]} is not in zkprov_releases",
             evidence=tuple(evidence),
             next=suggestions,
-            exit_code=ExitCode.WRONG_USAGE,
+            code=ExitCode.WRONG_USAGE,
         )
 
     evidence = []
@@ -400,18 +400,18 @@ def _refuse_unavailable(
             evidence.append(f"{host.name}: {why}")
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "a release on the upgrade path is not available.",
+        "a release on the upgrade path is not available",
         evidence=tuple(evidence),
         next=suggestions,
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 
 def _refuse_without_rollback(
     health: Health, asked: Sequence[Leaver], inventory: Inventory, request: SwitchRequest
-) -> Refusal | None:
+) -> Blocker | None:
     running = running_releases(health.topology)
     evidence = []
     installs = []
@@ -432,9 +432,7 @@ def _refuse_without_rollback(
     if not evidence:
         return None
     suggestions = (*dict.fromkeys(installs), Suggestion(request.command, AGAIN))
-    return Refusal(
-        Rule.UNDO_WHAT_IS_SURE, "a rollback would be impossible.", evidence=tuple(evidence), next=suggestions
-    )
+    return Blocker(Rule.UNDO_WHAT_IS_SURE, "a rollback would be impossible", evidence=tuple(evidence), next=suggestions)
 
 
 def _add_to_releases(inventory: Inventory) -> Suggestion:

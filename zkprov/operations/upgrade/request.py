@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.logging_library import JarsFrom, changes_library, logging_file
 from zkprov.checks.topology.releases import running_releases
 from zkprov.checks.topology.topology import Topology
@@ -22,21 +23,21 @@ from zkprov.operations.restart.request import with_missing_rights
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest
 from zkprov.operations.upgrade.release_switch import SwitchRequest, plan_release_change
 from zkprov.operations.upgrade.steps import installed_releases
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.rules.ways_out import replace_lost_hosts, suggest_giving_up
 
 
 def request_upgrade(
     ensemble: Ensemble, target: str, options: Options, made_by: str | None = None
-) -> Decision[Plan | Refusal | None]:
+) -> Decision[Plan | Blocker | None]:
     """Plan to upgrade all members to `target`. None if all run it. Raises `BadInput` for an invalid release."""
     return _request_release(ensemble, UpgradeRequest, target, options, made_by)
 
 
 def request_downgrade(
     ensemble: Ensemble, target: str, options: Options, made_by: str | None = None
-) -> Decision[Plan | Refusal | None]:
+) -> Decision[Plan | Blocker | None]:
     """Like `request_upgrade`, to an older release. Also raises `BadInput` without a reason."""
     if not options.reason.strip():
         raise BadInput("a downgrade needs a reason", place="--reason", remedy="give a reason; the journal keeps it")
@@ -45,7 +46,7 @@ def request_downgrade(
 
 def _request_release(
     ensemble: Ensemble, kind: type[SwitchRequest], target: str, options: Options, made_by: str | None
-) -> Decision[Plan | Refusal | None]:
+) -> Decision[Plan | Blocker | None]:
     wanted = Release.read(target)
     if wanted is None or str(wanted) != target.strip():
         listed = parse_releases(name for host in ensemble.inventory.hosts for name in host.releases)

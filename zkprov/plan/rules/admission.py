@@ -32,8 +32,8 @@ from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.durations import utc
-from zkprov.plan.plan import Joiner, Plan, Refusal
-from zkprov.plan.rules.refusals import SHOW_MEMBERS, refusal_for, start_members
+from zkprov.plan.plan import Joiner, Plan
+from zkprov.plan.rules.refusals import SHOW_MEMBERS, start_members, with_advice
 from zkprov.plan.rules.server_lines import refuse_line
 
 MOST_SIGHTINGS = 3
@@ -52,7 +52,7 @@ class _KnownIds(NamedTuple):
 
 def joiner_of(
     host: InventoryHost, health: Health, inventory: Inventory, earlier: Sequence[Joiner], role: Role
-) -> Joiner | Refusal:
+) -> Joiner | Blocker:
     """The host as a joiner with its final server line, or the reason for a refusal.
 
     `earlier`: the joiners that the same plan adds before it
@@ -78,29 +78,29 @@ def joiner_of(
     refusal = (
         _refuse_id_in_use(host, server_id, known)
         or _refuse_id_of_removed_server(host, server_id, known)
-        or refusal_for(empty_host_blocker(host, topology), Verb.ADD_NODE.command(host.name))
+        or with_advice(empty_host_blocker(host, topology), Verb.ADD_NODE.command(host.name))
         or refuse_other_release(host, health)
         or refuse_line(host, server, topology)
     )
     return refusal or Joiner(host.name, server)
 
 
-def _refuse_member(host: InventoryHost, member: Server, role: Role, health: Health) -> Refusal:
+def _refuse_member(host: InventoryHost, member: Server, role: Role, health: Health) -> Blocker:
     suggestions = [SHOW_MEMBERS, *start_members(health, {member.id})]
     if member.role is not role:
         suggestions.append(Verb.SET_ROLE.suggest(host.name, role, purpose="changes its role"))
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline=f"{host.name} is already a member (server {member.id}).",
+        what=f"{host.name} is already a member (server {member.id})",
         evidence=(member.line,),
         next=tuple(suggestions),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 
 def mention_removed_hosts(
-    outcome: Plan | Refusal, names: Collection[str], topology: Topology, inventory: Inventory
-) -> Plan | Refusal:
+    outcome: Plan | Blocker, names: Collection[str], topology: Topology, inventory: Inventory
+) -> Plan | Blocker:
     """For a change that adds the hosts `names` only because the inventory has them: says which of them were removed."""
     ledger = ledger_in(topology)
     entries = sorted(ledger.retired if ledger else (), key=lambda entry: entry.since_ms)
@@ -113,7 +113,7 @@ def mention_removed_hosts(
         return outcome.with_warnings(f"{times}: {keep_out.purpose}")
     if outcome.rule is not Rule.EMPTY_JOINER:
         return outcome
-    return msgspec.structs.replace(outcome, next=(keep_out, *outcome.next))
+    return outcome._replace(next=(keep_out, *outcome.next))
 
 
 def suggest_keeping_out(names: Iterable[str], inventory: Inventory) -> Suggestion:
@@ -175,16 +175,16 @@ def free_id(
     raise BadInput(f"no id from 1 to {USUAL_IDS[-1]} is free", place=inventory.path, remedy=remedy)
 
 
-def _refuse_without_free_id(error: BadInput) -> Refusal:
-    return Refusal(
+def _refuse_without_free_id(error: BadInput) -> Blocker:
+    return Blocker(
         rule=Rule.EMPTY_JOINER,
-        headline=f"{error.problem}.",
+        what=f"{error.problem}",
         evidence=(f"ids in {error.place}, of members and removed servers, and on disks are taken",),
         next=error.next,
     )
 
 
-def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds) -> Refusal | None:
+def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds) -> Blocker | None:
     """Refuse the id of a member, or of an earlier joiner of the same plan."""
     if member := known.live.get(server_id):
         evidence = f"server {server_id} is {member.address}"
@@ -192,15 +192,15 @@ def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds) -> 
         evidence = "two hosts of this command have it"
     else:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.EMPTY_JOINER,
-        headline=f"id {server_id} of {host.name} is already used.",
+        what=f"id {server_id} of {host.name} is already used",
         evidence=(evidence,),
         next=(_suggest_other_id(host.name),),
     )
 
 
-def _refuse_id_of_removed_server(host: InventoryHost, server_id: int, known: _KnownIds) -> Refusal | None:
+def _refuse_id_of_removed_server(host: InventoryHost, server_id: int, known: _KnownIds) -> Blocker | None:
     """Refuse an id that the ledger knows, unless an operator has confirmed that its disk is wiped or destroyed."""
     if known.ledger is None:
         return None
@@ -216,9 +216,9 @@ def _refuse_id_of_removed_server(host: InventoryHost, server_id: int, known: _Kn
         evidence = f"/zkprov/members/{server_id} has it as a voter, but it is no member now"
     else:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.EMPTY_JOINER,
-        headline=f"a removed server had id {server_id}, and its disk could still vote.",
+        what=f"a removed server had id {server_id}, and its disk could still vote",
         evidence=(evidence,),
         next=tuple(suggestions),
     )
@@ -303,7 +303,7 @@ def _configurations_of(facts: ServerFacts) -> Iterator[tuple[str, Members]]:
         yield "its configuration by `conf`", facts.conf.value.members
 
 
-def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventory, command: str) -> Refusal | None:
+def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventory, command: str) -> Blocker | None:
     """Refuse an id from the inventory that was seen on another disk or in another configuration (R5).
 
     `free_id` avoids such ids itself. Once an operator has confirmed that a retired server's disk is
@@ -326,9 +326,9 @@ def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventor
     evidence = [str(sighting) for sighting in sightings[:MOST_SIGHTINGS]]
     if len(sightings) > MOST_SIGHTINGS:
         evidence.append(f"and {len(sightings) - MOST_SIGHTINGS} more")
-    return Refusal(
+    return Blocker(
         rule=Rule.EMPTY_JOINER,
-        headline=f"another disk has or had id {server_id} of {joiner.host}, and could still vote.",
+        what=f"another disk has or had id {server_id} of {joiner.host}, and could still vote",
         evidence=tuple(evidence),
         next=(_suggest_other_id(joiner.host), _suggest_freeing_id(sightings, command, topology, inventory)),
     )
@@ -378,7 +378,7 @@ def empty_host_blocker(host: InventoryHost, topology: Topology) -> Blocker | Non
 
 def _doubt(what: str, evidence: Iterable[str], *remedy: Suggestion) -> Blocker:
     """The blocker for a host that may be empty."""
-    return Blocker(Rule.EMPTY_JOINER, what, tuple(evidence), remedy, exit_code=ExitCode.NOT_HEALTHY)
+    return Blocker(Rule.EMPTY_JOINER, what, tuple(evidence), remedy, code=ExitCode.NOT_HEALTHY)
 
 
 def _running_server(host: InventoryHost, facts: ServerFacts, topology: Topology) -> Blocker:
@@ -496,7 +496,7 @@ def _keeps_unnamed_release(host: InventoryHost, members_release: str) -> bool:
     return bool(has_unnamed_release) and members_release not in host.releases
 
 
-def refuse_other_release(host: InventoryHost, health: Health) -> Refusal | None:
+def refuse_other_release(host: InventoryHost, health: Health) -> Blocker | None:
     """Refuse a host that would run another release than the members, before anything is installed on it.
 
     The gate `release` would notice this only when the server runs.
@@ -510,11 +510,12 @@ def refuse_other_release(host: InventoryHost, health: Health) -> Refusal | None:
     if len(running) > 1:
         set_release += "; later, zkprov upgrade changes all members"
     members_run = " and ".join(running)
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"{host.name} would run {release}, but the members run {members_run}.",
+        what=f"{host.name} would run {release}, but the members run {members_run}",
         evidence=("by zkprov_release in the inventory, and by `srvr` of the members",),
         next=(manual_step(set_release),),
+        code=ExitCode.UNSAFE,
     )
 
 

@@ -33,11 +33,11 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.commands import joiner_names, leaver_names
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import (
     AFTER_THAT,
     AGAIN,
-    refusal_for,
+    with_advice,
 )
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -87,7 +87,7 @@ def _takes_endpoints(before: Members, after: Members) -> bool:
 
 def with_brokers(
     plan: Plan, clusters: Sequence[KafkaCluster], inventory: Inventory, *, has_hook: bool = False
-) -> Plan | Refusal:
+) -> Plan | Blocker:
     """The plan with the number of members that each broker knows after each step, or why it is refused."""
     configurations = (plan.base, *(step.after for step in plan.steps))
     counts = {}
@@ -98,10 +98,10 @@ def with_brokers(
 
     if blocker := brokers_blocker(plan, clusters, inventory.hosts, has_hook=False):
         if brokers_blocker(plan, clusters, inventory.hosts, has_hook=True):
-            return refusal_for(blocker, _command(plan))
+            return with_advice(blocker, _command(plan))
         if not has_hook:
             suggestions = (*blocker.next[:-1], USE_HOOK, _suggest_override(plan))
-            return refusal_for(blocker._replace(next=suggestions), _command(plan))
+            return with_advice(blocker._replace(next=suggestions), _command(plan))
         plan = plan.with_notes(ASKED_AGAIN)
     unchecked = (*plan.unchecked, *unknown_connect_strings(clusters))
     return msgspec.structs.replace(plan, brokers=counts, unchecked=unchecked)
@@ -139,7 +139,7 @@ def _unclear_cluster(plan: Plan, cluster: KafkaCluster) -> Blocker | None:
             what="cannot determine which members each Kafka broker knows",
             evidence=evidence,
             next=(correct, again, override),
-            exit_code=ExitCode.NOT_HEALTHY,
+            code=ExitCode.NOT_HEALTHY,
         )
     if evidence := unknown_controllers(cluster):
         compare = manual_step("before Kafka 3.7, compare their zookeeper.connect manually, and override the rule")
@@ -148,7 +148,7 @@ def _unclear_cluster(plan: Plan, cluster: KafkaCluster) -> Blocker | None:
             what="cannot determine which members each KRaft controller knows",
             evidence=evidence,
             next=(manual_step(NAME_CONTROLLERS), again, compare, override),
-            exit_code=ExitCode.NOT_HEALTHY,
+            code=ExitCode.NOT_HEALTHY,
         )
     if evidence := disagreements(cluster):
         return Blocker(
@@ -156,7 +156,7 @@ def _unclear_cluster(plan: Plan, cluster: KafkaCluster) -> Blocker | None:
             what="the Kafka cluster is not healthy",
             evidence=evidence,
             next=(manual_step("wait until Kafka is complete, or repair it"), again, override),
-            exit_code=ExitCode.NOT_HEALTHY,
+            code=ExitCode.NOT_HEALTHY,
         )
     return None
 

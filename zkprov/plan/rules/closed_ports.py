@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.dependents.client_names import name_clients
 from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.verdict import listed
@@ -10,12 +11,12 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, step_then
 from zkprov.model.survey.client_look import ClientSurvey
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 
 NO_TLS = ClosedPort(is_secure=True, instead=None)
 
 
-def with_closed_ports(plan: Plan, clients: ClientSurvey, command: str) -> Plan | Refusal:
+def with_closed_ports(plan: Plan, clients: ClientSurvey, command: str) -> Plan | Blocker:
     is_accepted = STRANDED_CLIENTS in plan.options.accepted
     if not is_accepted and (
         refusal := _refuse_ending_tls(plan, clients, command) or _refuse_unlisted(plan, clients, command)
@@ -29,26 +30,26 @@ def with_closed_ports(plan: Plan, clients: ClientSurvey, command: str) -> Plan |
     return plan
 
 
-def _refuse_ending_tls(plan: Plan, clients: ClientSurvey, command: str) -> Refusal | None:
+def _refuse_ending_tls(plan: Plan, clients: ClientSurvey, command: str) -> Blocker | None:
     ending_tls = {step.server for step in plan.steps if NO_TLS in step.closes}
     all_end_tls = ending_tls and ending_tls >= plan.final.ids & plan.base.ids
     with_tls = {number: session for number, session in clients.sessions.items() if session.is_secure}
     if not (all_end_tls and with_tls):
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "clients use TLS, and no member would have a port for it.",
+        "clients use TLS, and no member would have a port for it",
         evidence=tuple(name_clients(clients, with_tls)),
         next=(
             Verb.CONNECT_STRING.suggest(purpose="names the plain ports"),
             *step_then("let these clients use them, without TLS", command),
             Suggestion(f"{command} --accept {STRANDED_CLIENTS}", "cuts them off instead"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_unlisted(plan: Plan, clients: ClientSurvey, command: str) -> Refusal | None:
+def _refuse_unlisted(plan: Plan, clients: ClientSurvey, command: str) -> Blocker | None:
     """A server that has only missed an answer is asked again in the run."""
     going = {
         step.host: {port.is_secure for port in step.closes}
@@ -60,13 +61,13 @@ def _refuse_unlisted(plan: Plan, clients: ClientSurvey, command: str) -> Refusal
     reasons = {name: why for name in asked if (why := clients.why_incomplete(name, going[name]))}
     if not reasons:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        f"cannot list all clients of {listed(reasons)}; one may know no other server.",
+        f"cannot list all clients of {listed(reasons)}; one may know no other server",
         evidence=tuple(f"{name}: {why}" for name, why in reasons.items()),
         next=(
             *step_then("let zkprov list them", command),
             Suggestion(f"{command} --accept {STRANDED_CLIENTS}", "instead; cuts such a client off"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )

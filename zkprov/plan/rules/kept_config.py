@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from msgspec.structs import replace
-
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.server import Server
@@ -14,7 +13,7 @@ from zkprov.model.host.disk_facts import Disk, Recreation, StartEvidence
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.new_service import NewContainer, misfits_of_joiner
 from zkprov.plan.step_kinds import RETIRING, StepKind
 
@@ -26,7 +25,7 @@ EDIT_ONE_BY_ONE = manual_step(
 _MOVING_ASIDE = RETIRING | {StepKind.RETURN}
 
 
-def refuse_forgetful_members(topology: Topology, command: str, except_names: Collection[str] = ()) -> Refusal | None:
+def refuse_forgetful_members(topology: Topology, command: str, except_names: Collection[str] = ()) -> Blocker | None:
     """Refuse a `reconfig` unless each member keeps its result, and can use the lines that all members then share.
 
     A member whose next container is unknown is left to the gates.
@@ -44,29 +43,29 @@ def refuse_forgetful_members(topology: Topology, command: str, except_names: Col
     )
     if refusal is None or renumbered is None:
         return refusal or renumbered
-    return replace(
-        refusal, evidence=(*refusal.evidence, *renumbered.evidence), next=(renumbered.next[0], *refusal.next)
+    return refusal._replace(
+        evidence=(*refusal.evidence, *renumbered.evidence), next=(renumbered.next[0], *refusal.next)
     )
 
 
 def _refuse_forgetful(
     recreations: Mapping[str, Recreation], command: str, *, needs_adoption: bool = False
-) -> Refusal | None:
+) -> Blocker | None:
     forgetful = {name: recreation for name, recreation in recreations.items() if not recreation.keeps_config}
     if not forgetful:
         return None
     on_hosts = {name: recreation for name, recreation in forgetful.items() if recreation.to_keep_config}
     if unknown := [name for name, recreation in on_hosts.items() if recreation.evidence is StartEvidence.UNCHANGED]:
-        return Refusal(
+        return Blocker(
             rule=Rule.LIVE_CONFIG,
-            headline=f"cannot determine whether a new container of {', '.join(unknown)} would keep the change.",
+            what=f"cannot determine whether a new container of {', '.join(unknown)} would keep the change",
             evidence=("zkprov cannot follow its start script, which may write zoo.cfg again",),
             next=(manual_step("start ZooKeeper directly, with the folder of zoo.cfg in a mount"),),
         )
     if rewriting := {name: recreation for name, recreation in forgetful.items() if recreation.rewrites_config}:
-        return Refusal(
+        return Blocker(
             rule=Rule.LIVE_CONFIG,
-            headline=f"the image of {', '.join(rewriting)} rewrites its configuration at every start.",
+            what=f"the image of {', '.join(rewriting)} rewrites its configuration at every start",
             evidence=(
                 *(f"{name}: {recreation.image}" for name, recreation in rewriting.items()),
                 "its next start would undo a reconfig, and no mount prevents that",
@@ -82,9 +81,9 @@ def _refuse_forgetful(
     suggestions.append(Verb.RESTART.suggest(purpose="creates the containers again, one at a time"))
     if needs_adoption:
         suggestions.append(ADOPT)
-    return Refusal(
+    return Blocker(
         rule=Rule.LIVE_CONFIG,
-        headline=f"a new container of {', '.join(forgetful)} would forget the change.",
+        what=f"a new container of {', '.join(forgetful)} would forget the change",
         evidence=tuple(_needed_lines(forgetful)),
         next=(*suggestions, Suggestion(command, AFTER_THAT)),
     )
@@ -103,7 +102,7 @@ def _needed_lines(forgetful: Mapping[str, Recreation]) -> Iterator[str]:
             yield f"{', '.join(hosts)}: the present container does not keep zoo.cfg where {source} has it"
 
 
-def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Refusal | None:
+def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Blocker | None:
     evidence = []
     for name, disk in disks.items():
         line = disk.start_config.as_written.get(disk.my_id) if disk.start_config and disk.my_id is not None else None
@@ -112,9 +111,9 @@ def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Refus
         evidence += [f"{name}: port {port} is published as {published[port]}" for port in renumbered]
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.DYNAMIC_CONFIG,
-        headline="a container publishes a port under another number.",
+        what="a container publishes a port under another number",
         evidence=(*evidence, "in a dynamic configuration, a server listens on the port to which the others connect"),
         next=(manual_step("let each server listen on the ports that it publishes"), Suggestion(command, AFTER_THAT)),
     )
@@ -130,7 +129,7 @@ def _peer_ports(server: Server) -> tuple[int, int]:
     return server.address.quorum_port, server.address.election_port
 
 
-def refuse_static_removal(topology: Topology, name: str, server: Server) -> Refusal | None:
+def refuse_static_removal(topology: Topology, name: str, server: Server) -> Blocker | None:
     """If the members come from a variable of their containers, restarts remove a server, and not a `reconfig`."""
     recreation = recreation_of(topology, name)
     live = topology.live
@@ -140,11 +139,11 @@ def refuse_static_removal(topology: Topology, name: str, server: Server) -> Refu
     if variables.numbers_by_position and server.id != max(live.ids):
         last = topology.name_of(max(live.ids))
         evidence = f"the ids are the positions in {variables.members}, so the later servers would get other ids"
-        return Refusal(Rule.LIVE_CONFIG, f"only {last} can be removed.", (evidence,), (Verb.REMOVE_NODE.suggest(last),))
+        return Blocker(Rule.LIVE_CONFIG, f"only {last} can be removed", (evidence,), (Verb.REMOVE_NODE.suggest(last),))
     others = topology.names_of(live.ids - {server.id})
-    return Refusal(
+    return Blocker(
         Rule.LIVE_CONFIG,
-        f"the members are in {recreation.source}, so restarts must remove {name}.",
+        f"the members are in {recreation.source}, so restarts must remove {name}",
         evidence=(
             f'{others}: delete "{variables.entry_of(server).strip()}" from {variables.members}',
             f"{name}: leave it as it is; it must run until the others have restarted",
@@ -156,7 +155,7 @@ def refuse_static_removal(topology: Topology, name: str, server: Server) -> Refu
     )
 
 
-def refuse_unfit_container(new: NewContainer, addresses: Collection[str], command: str) -> Refusal | None:
+def refuse_unfit_container(new: NewContainer, addresses: Collection[str], command: str) -> Blocker | None:
     """Refuse a new server whose container would not start with the files that zkprov writes on its host.
 
     Its host must have the settings that it takes from the members. `addresses`: those of the other servers
@@ -164,16 +163,16 @@ def refuse_unfit_container(new: NewContainer, addresses: Collection[str], comman
     host, recreation = new
     correct = (manual_step(f"correct {recreation.source} or the inventory"), Suggestion(command, AFTER_THAT))
     if recreation.config is None and not recreation.zoo_cfg:
-        headline = f"cannot determine what the container of {host.name} would start with."
-        return Refusal(Rule.ASK_EVERY_SERVER, headline, (recreation.why_unknown,), correct, ExitCode.NOT_HEALTHY)
+        what = f"cannot determine what the container of {host.name} would start with"
+        return Blocker(Rule.ASK_EVERY_SERVER, what, (recreation.why_unknown,), correct)
 
     misfits = tuple(misfits_of_joiner(new, addresses))
     if refusal := _refuse_forgetful({host.name: recreation}, command):
         has_remedy = recreation.to_keep_config and recreation.evidence is not StartEvidence.UNCHANGED
-        return replace(refusal, evidence=misfits, next=correct) if has_remedy else refusal
+        return refusal._replace(evidence=misfits, next=correct) if has_remedy else refusal
     if misfits:
-        headline = f"the container of {host.name} is not ready for zkprov's files."
-        return Refusal(Rule.EMPTY_JOINER, headline, misfits, correct, ExitCode.NOT_HEALTHY)
+        what = f"the container of {host.name} is not ready for zkprov's files"
+        return Blocker(Rule.EMPTY_JOINER, what, misfits, correct, code=ExitCode.NOT_HEALTHY)
     return None
 
 
@@ -184,7 +183,7 @@ def note_on_other_id(name: str, server: Server, recreation: Recreation) -> str:
     return f"{name} gets id {server.id}, but on an empty disk it would take {recreation.my_id}: correct {recreation.source}"
 
 
-def refuse_unremovable(plan: Plan, survey: Survey, command: str) -> Refusal | None:
+def refuse_unremovable(plan: Plan, survey: Survey, command: str) -> Blocker | None:
     """A host that the survey has not read is left to the step."""
     names = dict.fromkeys(step.host for step in plan.steps if step.kind in _MOVING_ASIDE)
     disks = {name: survey.disk(name) for name in names}
@@ -194,10 +193,10 @@ def refuse_unremovable(plan: Plan, survey: Survey, command: str) -> Refusal | No
         return None
 
     remedies = dict.fromkeys(obstacle.remedy for obstacles in blocked.values() for obstacle in obstacles)
-    return Refusal(
+    return Blocker(
         rule=Rule.COMPLETE_REMOVAL,
-        headline=f"zkprov cannot stop {', '.join(blocked)} for good and move the data aside.",
+        what=f"zkprov cannot stop {', '.join(blocked)} for good and move the data aside",
         evidence=tuple(f"{name}: {obstacle.what}" for name, obstacles in blocked.items() for obstacle in obstacles),
         next=(*map(manual_step, remedies), Suggestion(command, AFTER_THAT)),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )

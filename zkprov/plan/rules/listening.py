@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from zkprov.checks.blocker import Blocker
 from zkprov.model.cluster.server import loopback
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import step_then
 from zkprov.model.survey.listening import ADMIN, ALL, CLIENT, METRICS, PORTS, SECURE, Listener, usually_bound
-from zkprov.plan.plan import Refusal
 
 
 def refuse_unknown_address(
@@ -19,7 +19,7 @@ def refuse_unknown_address(
     members: Mapping[str, Listener],
     inventory: Inventory,
     command: str,
-) -> Refusal | None:
+) -> Blocker | None:
     """`addresses`: see `listening_addresses`, for the files that the host will get. `members`: by name."""
     is_decided = {
         CLIENT: host.client_host or addresses.get(CLIENT) != ALL,
@@ -39,10 +39,10 @@ def refuse_unknown_address(
         variables.append(PORTS[key].variable)
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        f"the inventory must say on which address {host.name} listens.",
+        f"the inventory must say on which address {host.name} listens",
         evidence=tuple(evidence),
         next=step_then(f"for {host.name}, set {' and '.join(dict.fromkeys(variables))}", command),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )

@@ -7,19 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.observer_masters import PORT_SETTING, has_observer_masters
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
-from zkprov.plan.plan import Refusal
 
 
 def refuse_observers_without_follower(
     topology: Topology, after: Members, joiners: Sequence[InventoryHost] = ()
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse the configuration `after` if it has one voter, and observers that need a follower.
 
     `joiners`: the hosts of new observers. They take the setting from the members.
@@ -31,9 +30,9 @@ def refuse_observers_without_follower(
         return None
 
     names = ", ".join(stranded)
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"no follower could serve {names}.",
+        what=f"no follower could serve {names}",
         evidence=(
             f"with {PORT_SETTING}, an observer connects only to followers",
             "the only voter would be the leader",
@@ -42,7 +41,6 @@ def refuse_observers_without_follower(
             manual_step("keep at least two voters"),
             manual_step(f"or set {PORT_SETTING}: 0 in zkprov_settings of {names}; a member needs restart --config"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

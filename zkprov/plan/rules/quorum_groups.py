@@ -17,6 +17,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.vote.giving import NEW_MAJORITY, Promotion
 from zkprov.model.cluster.members import Members, Seat
@@ -24,7 +25,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
-from zkprov.plan.plan import Joiner, Refusal
+from zkprov.plan.plan import Joiner
 from zkprov.plan.rules.refusals import bring_back
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -45,7 +46,7 @@ class SeatCandidate(msgspec.Struct, frozen=True, kw_only=True):
     """The seat that it had, or that of the server that it replaces."""
 
 
-def seat_for(candidate: SeatCandidate, live: Members, command: str) -> Seat | Refusal | None:
+def seat_for(candidate: SeatCandidate, live: Members, command: str) -> Seat | Blocker | None:
     """The server's group and weight, or a refusal.
 
     None if it needs none: without groups, or for an observer without a known group.
@@ -71,7 +72,7 @@ def seat_for(candidate: SeatCandidate, live: Members, command: str) -> Seat | Re
     return Seat(group, weight)
 
 
-def _refuse_group_without_groups(candidate: SeatCandidate, command: str) -> Refusal | None:
+def _refuse_group_without_groups(candidate: SeatCandidate, command: str) -> Blocker | None:
     """Refuse a voter that has a group or a weight in the inventory, although the ensemble has no groups."""
     host = candidate.host
     if host is None or not candidate.votes:
@@ -85,25 +86,25 @@ def _refuse_group_without_groups(candidate: SeatCandidate, command: str) -> Refu
         return None
 
     name = candidate.name
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline=f"{name} cannot vote in a group, because the ensemble has none.",
+        what=f"{name} cannot vote in a group, because the ensemble has none",
         evidence=(f"{name} has " + ", ".join(variables), "the ensemble has no groups, and zkprov does not create them"),
         next=step_then(f"remove {GROUP} and {WEIGHT} of {name} from the inventory", command),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 
-def _refuse_missing_group(name: str, live: Members, command: str) -> Refusal:
-    return Refusal(
+def _refuse_missing_group(name: str, live: Members, command: str) -> Blocker:
+    return Blocker(
         rule=Rule.NONE,
-        headline=f"{name} has no quorum group.",
+        what=f"{name} has no quorum group",
         evidence=(
             f"the ensemble has {live.seats}",
             f"every voter needs one of these or a new one; {name} has no {GROUP}",
         ),
         next=step_then(f"set {GROUP} for {name} (and {WEIGHT}, if it is not 1)", command),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )
 
 
@@ -133,14 +134,14 @@ def advice_for_weights(step: Step) -> Suggestions:
     return ()
 
 
-def refuse_lone_quorum(after: Members, server_id: int, name: str) -> Refusal | None:
+def refuse_lone_quorum(after: Members, server_id: int, name: str) -> Blocker | None:
     """Refuse a new voter whose weight makes it a quorum alone (R2). No waiting would change that."""
     seat = after.seat(server_id)
     if seat is None or not newcomers_rule(after, {server_id}):
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.NEWCOMERS,
-        headline=f"{NEW_MAJORITY}.",
+        what=f"{NEW_MAJORITY}",
         evidence=(f"{name} alone would be a quorum: {after.seats}",),
         next=(_suggest_lower_weight(seat),),
     )

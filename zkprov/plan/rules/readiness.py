@@ -28,8 +28,8 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.own_line import starts_with_real_address
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.rules.refusals import AGAIN, refusal_for
+from zkprov.plan.plan import Plan
+from zkprov.plan.rules.refusals import AGAIN, with_advice
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import ADDING, TAKING_VOTE, StepKind
 
@@ -91,7 +91,7 @@ def risks_of_plan(plan: Plan, topology: Topology, readiness: Readiness) -> list[
     return risks
 
 
-def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: str) -> Plan | Refusal:
+def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: str) -> Plan | Blocker:
     """The plan with what is waived or unchecked, or why it is refused."""
     risks = risks_of_plan(plan, topology, readiness)
     if remaining := not_waived(risks, plan):
@@ -102,7 +102,7 @@ def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command
     return msgspec.structs.replace(plan.with_notes(*waived), unchecked=unchecked)
 
 
-def refuse_silence(topology: Topology, accepted: Collection[str], command: str) -> Refusal | None:
+def refuse_silence(topology: Topology, accepted: Collection[str], command: str) -> Blocker | None:
     """Why no decision may rely on this survey."""
     risks = risks_of_silence(topology)
     return refuse_risk(risks[0], command) if risks and NEXT_START not in accepted else None
@@ -128,11 +128,11 @@ def _starts_differently(topology: Topology, restart: Step) -> bool:
     return bool(restart.release or restart.files or (recreation and recreation.is_outdated))
 
 
-def refuse_risk(risk: Blocker, command: str) -> Refusal:
+def refuse_risk(risk: Blocker, command: str) -> Blocker:
     endangers_quorum = risk.rule is Rule.SPARE_VOTER
     waiver = "--override R4 --reason …" if endangers_quorum else f"--accept {NEXT_START}"
     is_suggested = any(suggestion.command == command for suggestion in risk.next)
     again = () if is_suggested else (Suggestion(command, AGAIN),)
     suggestions = (*risk.next, *again, manual_step(f"if you know that it would work, add {waiver}"))
     exit_code = ExitCode.UNSAFE if endangers_quorum else ExitCode.NOT_HEALTHY
-    return refusal_for(risk._replace(next=suggestions, exit_code=exit_code), command)
+    return with_advice(risk._replace(next=suggestions, code=exit_code), command)

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Set
 from typing import overload
 
-import msgspec
-
 from zkprov.checks.blocker import Blocker, BlockerKind
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, current_blockers
 from zkprov.checks.cluster.dead_proposal import dead_proposal
@@ -32,12 +30,10 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger, first_stop
 from zkprov.checks.vote.giving import vote_without_data
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once, manual_step, suggest_override
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_forgetful_members
 from zkprov.plan.rules.ways_out import rebuild_static_members, replace_members, unanswered_members
 
@@ -52,7 +48,7 @@ SHOW_QUORUMS = Verb.PROVE.suggest(purpose="shows which servers could elect a lea
 ADD_VOTER_FIRST = Verb.ADD_NODE.suggest("HOST", purpose="adds another voter first")
 
 
-def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozenset()) -> Refusal | None:
+def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozenset()) -> Blocker | None:
     """Refuse to change an ensemble that is unsafe, has a static configuration, or does not pass a gate.
 
     `unneeded`: the gates that this change does not need
@@ -62,10 +58,10 @@ def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozens
     if blockers := current_blockers(health):
         return _refuse_blocked(blockers[0], health, command)
     if health.topology.live is None:
-        return refusal_for(configuration_unknown(health), command)
+        return with_advice(configuration_unknown(health), command)
 
     if Gate.DYNAMIC not in unneeded and (refusal := _refuse_unchangeable(health.topology, command)):
-        return msgspec.structs.replace(refusal, next=rebuild_static_members(health.topology) or refusal.next)
+        return refusal._replace(next=rebuild_static_members(health.topology) or refusal.next)
 
     stopping_gate = first_stop([gate for gate in health.gates if gate.gate not in unneeded])
     if stopping_gate is None:
@@ -73,7 +69,7 @@ def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozens
     return refuse_by_gate(stopping_gate, command, (*start_members(health), *replace_members(health)))
 
 
-def _refuse_unchangeable(topology: Topology, command: str) -> Refusal | None:
+def _refuse_unchangeable(topology: Topology, command: str) -> Blocker | None:
     """Refuse if the members cannot do a `reconfig`, or cannot keep its result."""
     return (
         refuse_forgetful_members(topology, command, _members_that_are_down(topology))
@@ -87,30 +83,30 @@ def _members_that_are_down(topology: Topology) -> list[str]:
     return [member.name for member in topology.members if not member.up]
 
 
-def _refuse_closed_folder(topology: Topology, command: str) -> Refusal | None:
+def _refuse_closed_folder(topology: Topology, command: str) -> Blocker | None:
     """Refuse a change of the configuration if a member could not write the new one to disk."""
     names = members_that_cannot_write_config(topology)
     if not names:
         return None
     move = Verb.ADOPT.suggest(purpose="or moves the file to a folder where it can, if root runs programs from this one")
-    return Refusal(
+    return Blocker(
         rule=Rule.DYNAMIC_CONFIG,
-        headline="ZooKeeper cannot write its configuration next to zoo.cfg.",
+        what="ZooKeeper cannot write its configuration next to zoo.cfg",
         evidence=tuple(f"{name}: {CANNOT_WRITE}" for name in names),
         next=(open_config_folder(names), move, Suggestion(command, AGAIN)),
     )
 
 
-def _refuse_blocked(blocker: Blocker, health: Health, command: str) -> Refusal:
+def _refuse_blocked(blocker: Blocker, health: Health, command: str) -> Blocker:
     """Refuse to change an ensemble that is unsafe or has no leader. `blocker`: one of `current_blockers`."""
-    refusal = refusal_for(blocker, command)
+    refusal = with_advice(blocker, command)
     if danger := first_danger(health.gates):
         # the danger may come from an edit that no container has yet
         edits = [gate.next for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
-        return msgspec.structs.replace(refusal, next=(*(edits[0] if edits else ()), SHOW_SERVERS, *danger.next))
+        return refusal._replace(next=(*(edits[0] if edits else ()), SHOW_SERVERS, *danger.next))
     evidence = refusal.evidence or (health.gate(Gate.ONE_LEADER).summary,)
     suggestions = (SHOW_SERVERS, *_how_to_get_leader(health), Suggestion(command, AGAIN))
-    return msgspec.structs.replace(refusal, evidence=evidence, next=suggestions)
+    return refusal._replace(evidence=evidence, next=suggestions)
 
 
 def _how_to_get_leader(health: Health) -> Suggestions:
@@ -133,20 +129,20 @@ def _is_quorum_down(topology: Topology) -> bool:
     return not live.quorums.contains_quorum(live.voters - down)
 
 
-def refuse_static(topology: Topology, command: str) -> Refusal | None:
+def refuse_static(topology: Topology, command: str) -> Blocker | None:
     """Refuse to change a static configuration."""
     gate = dynamic(topology, Purpose.LOOK)
     if gate.verdict is not Verdict.FAIL:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.DYNAMIC_CONFIG,
-        headline="ZooKeeper cannot change members here yet.",
+        what="ZooKeeper cannot change members here yet",
         evidence=tuple(map(str, gate.evidence)),
         next=(*gate.next, Suggestion(command, AGAIN)),
     )
 
 
-def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> Refusal:
+def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> Blocker:
     """Refuse a change because `gate` stops it. `starts`: how to start the members that are down (`start_members`)."""
     suggestions = list(gate.next)
     if gate.gate == Gate.MEMBERS_ANSWER or gate.unanswered:
@@ -156,12 +152,11 @@ def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> 
     suggestions.append(Suggestion(command, AGAIN))
 
     has_failed = gate.verdict is Verdict.FAIL
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"check `{gate.gate.label}` {'failed' if has_failed else 'is unknown'}.",
+        what=f"check `{gate.gate.label}` {'failed' if has_failed else 'is unknown'}",
         evidence=tuple(map(str, gate.evidence)) or (gate.summary,),
         next=tuple(suggestions),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -279,46 +274,35 @@ def remove_and_add(name: str, role: Role | None, purpose: str) -> Suggestions:
     return (Verb.REMOVE_NODE.suggest(name, purpose="first"), Suggestion(add, purpose))
 
 
-def refuse_maybe_running(name: str, why: str, command: str) -> Refusal:
+def refuse_maybe_running(name: str, why: str, command: str) -> Blocker:
     """Refuse to treat a server as down that does not answer, but may still be running."""
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"cannot determine whether {name} is down.",
+        what=f"cannot determine whether {name} is down",
         evidence=(why,),
         next=(manual_step(f"make sure that {name} is stopped, or that it answers"), Suggestion(command, AGAIN)),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def refuse_unread_disk(topology: Topology, name: str, command: str) -> Refusal:
+def refuse_unread_disk(topology: Topology, name: str, command: str) -> Blocker:
     """Refuse to start a member that is down, because its disk could not be read."""
     facts = topology.survey.by_name(name)
     why_unread = (str(facts.disk),) if facts is not None else ()
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"{name} is down and cannot be started safely.",
+        what=f"{name} is down and cannot be started safely",
         evidence=(f"{name}: its disk was not read", *why_unread),
         next=(manual_step(f"make {name} reachable, and its files readable for zkprov"), Suggestion(command, AGAIN)),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
 @overload
-def refusal_for(blocker: Blocker, command: str) -> Refusal: ...
+def with_advice(blocker: Blocker, command: str) -> Blocker: ...
 @overload
-def refusal_for(blocker: Blocker | None, command: str) -> Refusal | None: ...
-def refusal_for(blocker: Blocker | None, command: str) -> Refusal | None:
-    """The blocker, if there is one, as the refusal of a plan. Without advice of its own, it gets that for its rule."""
-    if blocker is None:
-        return None
-    usual_code = ExitCode.NOT_HEALTHY if blocker.rule == Rule.ASK_EVERY_SERVER else ExitCode.UNSAFE
-    return Refusal(
-        rule=blocker.rule,
-        headline=f"{blocker.what}.",
-        evidence=blocker.evidence,
-        next=blocker.next or _suggestions_for(blocker, command),
-        exit_code=blocker.exit_code or usual_code,
-    )
+def with_advice(blocker: Blocker | None, command: str) -> Blocker | None: ...
+def with_advice(blocker: Blocker | None, command: str) -> Blocker | None:
+    """The blocker, if there is one. Without advice of its own, it gets that for its rule. `command`: the refused one."""
+    return blocker and blocker._replace(next=blocker.next or _suggestions_for(blocker, command))
 
 
 def _suggestions_for(blocker: Blocker, command: str) -> Suggestions:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.client_ports import mixed_lines_warning, suggest_unmixing
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
@@ -17,16 +18,15 @@ from zkprov.model.cluster.server_ids import (
     session_byte,
 )
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import MULTI_ADDRESS, MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AFTER_THAT
 
 
-def refuse_line(host: InventoryHost, server: Server, topology: Topology) -> Refusal | None:
+def refuse_line(host: InventoryHost, server: Server, topology: Topology) -> Blocker | None:
     """Refuse a line with which the server cannot work, or which the members cannot read."""
     own_settings = {**flags_of(host.jvm_flags).settings, **host.settings}
     refusal = refuse_id_with_ttl(host.name, server, topology, own_settings)
@@ -35,7 +35,7 @@ def refuse_line(host: InventoryHost, server: Server, topology: Topology) -> Refu
 
 def refuse_id_with_ttl(
     name: str, server: Server, topology: Topology, own_settings: Mapping[str, str] | None = None
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse a voter that could not lead, or sessions that look like TTLs. `own_settings`: of a server that is not installed yet."""
     may_observe = session_byte(server.id) != TTL_BYTE
     if server.id <= HIGHEST_WITH_TTL or (may_observe and not server.votes):
@@ -50,19 +50,18 @@ def refuse_id_with_ttl(
     if may_observe:
         effect = f"a server with an id above {HIGHEST_WITH_TTL} cannot lead"
         remedy += ", or let it be an observer"
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"id {server.id} of {name} is too large for TTL znodes.",
+        what=f"id {server.id} of {name} is too large for TTL znodes",
         evidence=(
             f"{EXTENDED_TYPES} is true on " + ", ".join(with_ttl),
             f"with that setting, {effect}",
         ),
         next=(manual_step(remedy),),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def refuse_several_addresses(name: str, server: Server, topology: Topology) -> Refusal | None:
+def refuse_several_addresses(name: str, server: Server, topology: Topology) -> Blocker | None:
     """Refuse the first line with several addresses unless every member is known to accept it."""
     members_have_several = topology.live is not None and with_several_addresses(topology.live)
     if len(server.addresses) == 1 or members_have_several:
@@ -70,9 +69,9 @@ def refuse_several_addresses(name: str, server: Server, topology: Topology) -> R
     evidence = [f"{member.name}: {why}" for member in topology.members if (why := _why_one_address_only(member))]
     if not evidence:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"the members may not accept several addresses for {name}.",
+        what=f"the members may not accept several addresses for {name}",
         evidence=tuple(evidence),
         next=(
             *step_then(
@@ -80,7 +79,6 @@ def refuse_several_addresses(name: str, server: Server, topology: Topology) -> R
             ),
             manual_step(f"or remove zkprov_further_addresses of {name}"),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
@@ -99,7 +97,7 @@ def with_several_addresses(members: Members) -> list[int]:
     return [server.id for server in members.servers if len(server.addresses) > 1]
 
 
-def refuse_last_known_server(plan: Plan, topology: Topology, command: str) -> Refusal | None:
+def refuse_last_known_server(plan: Plan, topology: Topology, command: str) -> Blocker | None:
     """Refuse to remove the only servers that Curator knows. It would keep their addresses for good.
 
     While a member is down, the lines cannot be corrected, and the removal may be the repair.
@@ -108,12 +106,11 @@ def refuse_last_known_server(plan: Plan, topology: Topology, command: str) -> Re
     keeps_a_port = any(server.client for server in plan.final.servers)
     if not warning or keeps_a_port or not all(facts.serving for facts in topology.members):
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline="this removal would cut off all clients that use Curator.",
+        what="this removal would cut off all clients that use Curator",
         evidence=(warning,),
         next=(*suggest_unmixing(topology), Suggestion(command, AFTER_THAT)),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

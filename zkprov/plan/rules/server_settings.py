@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.time_limits import SYNC_LIMIT, number_of, tick_s
 from zkprov.checks.security.certificates import certificates_with_release
 from zkprov.checks.topology.topology import Topology
@@ -14,7 +15,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.model.survey.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
 from zkprov.model.text.durations import short_duration
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import switches_sasl, target_release
 from zkprov.plan.rules.refusals import AGAIN
 
@@ -22,7 +23,7 @@ NOTICEABLE_S = 2.0
 """A shorter delay of observers fits into every time limit."""
 
 
-def with_server_settings(plan: Plan, topology: Topology, command: str) -> Plan | Refusal:
+def with_server_settings(plan: Plan, topology: Topology, command: str) -> Plan | Blocker:
     """The plan with a time limit that fits the members, or why it is refused. `command`: what to type again."""
     return (
         _refuse_without_lock(plan, topology, command)
@@ -31,37 +32,36 @@ def with_server_settings(plan: Plan, topology: Topology, command: str) -> Plan |
     )
 
 
-def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Refusal | None:
+def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Blocker | None:
     """The lock is an ephemeral znode, and may be requested at any voter. The repair of a split begins without it."""
     voters = [member for member in topology.members if topology.member_id(member) in plan.base.voters]
     names = [voter.name for voter in voters if forbids_ephemeral_znodes(voter)]
     if not names or plan.split is not None:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.NONE,
-        headline="zkprov's lock is an ephemeral znode, which these servers forbid.",
+        what="zkprov's lock is an ephemeral znode, which these servers forbid",
         evidence=(", ".join(names) + f": localSessionsEnabled is true, but {UPGRADING} is not",),
         next=(
             manual_step(f"set {UPGRADING}=true in zoo.cfg there, and restart one server at a time; before each stop:"),
             Verb.OK_TO_STOP.suggest(names[0]),
             Suggestion(command, AGAIN),
         ),
-        exit_code=ExitCode.NOT_HEALTHY,
+        code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_rejected_certificates(plan: Plan, topology: Topology, command: str) -> Refusal | None:
+def _refuse_rejected_certificates(plan: Plan, topology: Topology, command: str) -> Blocker | None:
     """The first server with the new release could then not connect to the others."""
     release = Release.read(target_release(plan))
     gate = certificates_with_release(topology, release) if release else None
     if gate is None or gate.verdict is not Verdict.FAIL:
         return None
-    return Refusal(
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"servers with {release} would reject a member's certificate.",
+        what=f"servers with {release} would reject a member's certificate",
         evidence=tuple(map(str, gate.evidence)),
         next=(*gate.next, Verb.RESTART.suggest(purpose="so that the members load it"), Suggestion(command, AGAIN)),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

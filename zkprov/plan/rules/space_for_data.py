@@ -8,14 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from math import ceil
 
-import msgspec
-
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
 from zkprov.model.text.sizes import MIB, short_size
 from zkprov.plan.commands import with_override
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.next_start import NextStart
 from zkprov.plan.rules.refusals import (
     AFTER_THAT,
@@ -45,7 +44,7 @@ class Space:
         self._size = size
         self._proven = min(proven, default=None)
 
-    def refusal(self, starts: Sequence[NextStart], plan: Plan, command: str) -> Refusal | None:
+    def refusal(self, starts: Sequence[NextStart], plan: Plan, command: str) -> Blocker | None:
         """Why a server cannot hold the data: its memory, else its heap, else its disk. `command`: what to type again."""
         refusal = (
             self._refuse_small_memory(starts, command)
@@ -55,22 +54,22 @@ class Space:
         if refusal is None:
             return None
         override = Suggestion(with_override(command, plan, RULE), "if you know that the estimate is too high")
-        return msgspec.structs.replace(refusal, next=(*refusal.next, override))
+        return refusal._replace(next=(*refusal.next, override))
 
-    def _refuse_small_memory(self, starts: Sequence[NextStart], command: str) -> Refusal | None:
+    def _refuse_small_memory(self, starts: Sequence[NextStart], command: str) -> Blocker | None:
         small = [start for start in starts if self._lacks_memory(start)]
         if not small:
             return None
         memories = [f"{start.host} has {_mib(start.memory)} of memory" for start in small]
         enlarge = f"give {_names(small)} more than {_mib(self._ample_heap)} of memory"
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline=f"the memory of {_names(small)} cannot hold the data.",
+            what=f"the memory of {_names(small)} cannot hold the data",
             evidence=(self._describe_need(), *memories),
             next=step_then(enlarge, command),
         )
 
-    def _refuse_small_heap(self, starts: Sequence[NextStart], command: str) -> Refusal | None:
+    def _refuse_small_heap(self, starts: Sequence[NextStart], command: str) -> Blocker | None:
         small = [start for start in starts if self._lacks_heap(start)]
         if not small:
             return None
@@ -80,23 +79,23 @@ class Space:
         if needs_new_files and "--config" not in command:
             hosts = ",".join(start.host for start in small)
             suggestions.append(Verb.RESTART.suggest(config=True, only=hosts, purpose="applies that"))
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline=f"the heap of {_names(small)} cannot hold the data.",
+            what=f"the heap of {_names(small)} cannot hold the data",
             evidence=(self._describe_need(), *map(_describe_heap, small)),
             next=(*suggestions, Suggestion(command, AFTER_THAT)),
         )
 
-    def _refuse_small_disk(self, starts: Sequence[NextStart], command: str) -> Refusal | None:
+    def _refuse_small_disk(self, starts: Sequence[NextStart], command: str) -> Blocker | None:
         small = [start for start in starts if start.empty and self._lacks_disk(start)]
         if not small:
             return None
         need = f"the data ({self._size}) makes a snapshot of {short_size(self._size.snapshot_bytes)}"
         free = [f"{start.host} has {short_size(start.free or 0)} free for its dataDir" for start in small]
         enlarge = f"make {short_size(self._ample_disk)} free at zkprov_data_dir of {_names(small)}"
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline=f"the disk of {_names(small)} cannot hold the data.",
+            what=f"the disk of {_names(small)} cannot hold the data",
             evidence=(need, *free),
             next=step_then(enlarge, command),
         )

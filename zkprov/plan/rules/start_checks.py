@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.volatile_places import volatile_evidence
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
@@ -30,7 +31,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Fact
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.step import CURRENT, FORMER, Step
@@ -214,7 +215,7 @@ def _why_unsafe(release: Release, expected: Collection[Release]) -> str:
     return ""
 
 
-def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict]) -> Plan | Refusal:
+def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict]) -> Plan | Blocker:
     """The plan with notes on what is unknown or accepted, or why it is refused."""
     remaining = {start: not_accepted(verdict, plan) for start, verdict in verdicts.items()}
     failed = {start: verdict for start, verdict in remaining.items() if verdict.obstacles}
@@ -242,7 +243,7 @@ def _unknown_notes(verdicts: Mapping[PlannedStart, StartVerdict]) -> Iterator[st
         yield f"cannot determine whether {reason.server} would start again: {reason.what}"
 
 
-def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
+def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Blocker:
     # a missing answer must not hide a fault
     failed = {start: verdict for start, verdict in failed.items() if not verdict.is_only_unanswered} or failed
     failed = with_one_data_repair(failed)
@@ -251,20 +252,19 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> R
 
     parts = {obstacle.part for verdict in failed.values() for obstacle in verdict.obstacles}
     if parts == {StartPart.DATA_LOSS}:
-        return Refusal(
+        return Blocker(
             rule=Rule.ASK_EVERY_SERVER,
-            headline=f"{names} would start without a setting that the data needs.",
+            what=f"{names} would start without a setting that the data needs",
             evidence=tuple(dict.fromkeys(loss.text for verdict in failed.values() for loss in verdict.obstacles)),
             next=(*suggestions, ACCEPT_LOSS),
-            exit_code=ExitCode.NOT_HEALTHY,
         )
     if parts == {StartPart.LOGIN_FLAGS}:
-        return Refusal(
+        return Blocker(
             rule=Rule.NONE,
-            headline=f"{names} would lose flags for logins.",
+            what=f"{names} would lose flags for logins",
             evidence=_obstacle_lines(failed),
             next=(*suggestions, manual_step(f"if no client or server needs them, add --accept {NEXT_START}")),
-            exit_code=ExitCode.NOT_HEALTHY,
+            code=ExitCode.NOT_HEALTHY,
         )
 
     only_release = parts == {StartPart.RELEASE}
@@ -276,17 +276,16 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> R
         suggestions.append(manual_step(f"if you know that it would start, add --accept {NEXT_START}"))
 
     again = "" if all(start.change.is_new for start in failed) else " again"
-    headline = f"{names} would not start{again}."
+    what = f"{names} would not start{again}"
     if only_release:
-        headline = f"{names} would start another release."
+        what = f"{names} would start another release"
     elif parts == {StartPart.UNANSWERED}:
-        headline = f"cannot determine whether {names} would start{again}."
-    return Refusal(
+        what = f"cannot determine whether {names} would start{again}"
+    return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=headline,
+        what=what,
         evidence=_obstacle_lines(failed),
         next=tuple(suggestions),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import ceil
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.data_size import MARGIN, DataSize, sync_s, write_s
 from zkprov.checks.cluster.init_limit import InitLimit, init_limit_in, present_init_limit, shorter_than
 from zkprov.checks.topology.topology import Topology
@@ -21,7 +22,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import with_override
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.next_start import NextStart
 from zkprov.plan.rules.refusals import (
     AFTER_THAT,
@@ -49,7 +50,7 @@ class Timing:
         self._present = {topology.member_id(facts): present_init_limit(facts) for facts in topology.members}
         self._new = {start.host: limit for start in starts if (limit := init_limit_in(start.settings))}
 
-    def refusal(self, command: str) -> Refusal | None:
+    def refusal(self, command: str) -> Blocker | None:
         """Why a step could not finish within the limits. `command`: what to type again."""
         needed_s = write_s(self._size.at_least)
         for step in self._plan.steps:
@@ -59,28 +60,28 @@ class Timing:
                 return refusal
         return None
 
-    def _refuse_election(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Refusal | None:
+    def _refuse_election(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Blocker | None:
         """Refuse a change of leader unless a quorum waits long enough. `short`: the limits that are too short."""
         electorate = self._electorate(step)
         if not electorate or electorate.quorums.contains_quorum(electorate.voters - short.keys()):
             return None
         of_voters = {server_id: limit for server_id, limit in short.items() if server_id in electorate.voters}
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline="a new leader could not write its snapshot within initLimit.",
+            what="a new leader could not write its snapshot within initLimit",
             evidence=(*self._evidence(of_voters), "the followers would give up, and the elections would not end"),
             next=self._suggestions(of_voters, command),
         )
 
-    def _refuse_sync(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Refusal | None:
+    def _refuse_sync(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Blocker | None:
         """Refuse the start of an empty server unless the leader waits long enough."""
         leader = self._plan.leader
         if step.kind not in STARTING_EMPTY or leader not in short:
             return None
         of_leader = {leader: short[leader]}
-        return Refusal(
+        return Blocker(
             rule=RULE,
-            headline=f"{step.host} could not write its snapshot within initLimit.",
+            what=f"{step.host} could not write its snapshot within initLimit",
             evidence=(*self._evidence(of_leader), "the leader would end the sync before it is complete"),
             next=self._suggestions(of_leader, command),
         )

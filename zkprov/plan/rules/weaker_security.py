@@ -4,25 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.security.weakening import WEAKER_SECURITY
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.plan.plan import Refusal
 
 
-def refuse_weakening(losses: Sequence[str], accepted: Collection[str], command: str) -> Refusal | None:
+def refuse_weakening(losses: Sequence[str], accepted: Collection[str], command: str) -> Blocker | None:
     """`losses`: see `weakening_warnings`. `command`: the one that makes the plan."""
     if not losses or WEAKER_SECURITY in accepted:
         return None
     accepting = " --accept ".join([command, *sorted({*accepted, WEAKER_SECURITY}.difference(command.split()))])
-    return Refusal(
+    return Blocker(
         Rule.NONE,
-        "this change would take protection away.",
+        "this change would take protection away",
         evidence=tuple(losses),
         next=(
             manual_step("to keep the protection, put the present settings into the inventory or the definition"),
             Suggestion(accepting, "instead, if you mean to give it up"),
         ),
-        exit_code=ExitCode.WRONG_USAGE,
+        code=ExitCode.WRONG_USAGE,
     )

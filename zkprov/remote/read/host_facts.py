@@ -199,7 +199,7 @@ class FileSurvey:
     def add_named(self, path: str) -> None:
         """Adds a file that zoo.cfg names, if the owner of zoo.cfg may read it."""
         if path not in self.paths:
-            refusal = refusal_for_owner(path, self.zoo_cfg)
+            refusal = with_advice_owner(path, self.zoo_cfg)
             self.paths[path] = refusal or record(path, self.budget, self.wanted["hidden"])
 
     def full_path(self, path: str) -> str:
@@ -237,7 +237,7 @@ def record_by_kind(path: str, mode: int, budget: AnswerBudget, hidden: str) -> "
         return {"kind": "folder" if stat.S_ISDIR(mode) else "file", "closed": error.errno}
 
 
-def refusal_for_owner(path: str, zoo_cfg: str) -> "dict[str, Any] | None":
+def with_advice_owner(path: str, zoo_cfg: str) -> "dict[str, Any] | None":
     """The `record` of a file that the owner of zoo.cfg may not read; otherwise None."""
     try:
         if may_read(path, status_of(zoo_cfg)):

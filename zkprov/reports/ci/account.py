@@ -18,7 +18,8 @@ from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import suggestion_lines
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal
 from zkprov.reports.run.document import Ending
 from zkprov.reports.run.reader import RunReader
 from zkprov.reports.status.document import GateRow, StatusDocument

@@ -9,7 +9,8 @@ from collections.abc import Iterable, Sequence
 
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import suggestion_lines
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
+from zkprov.plan.refusal import Refusal
 from zkprov.reports.markdown import fenced, inline, table
 from zkprov.reports.plan.summary import NO_DIFFERENCE, difference_lines, forecast_rows
 from zkprov.reports.plan.text import data_rows, headline, note_rows, origin_text, proof_sentences, step_table

@@ -11,6 +11,7 @@ from tests.support.surveys import FakeSurvey
 from tests.unit.checks.gates.test_start_data import verdict, with_disk
 from tests.unit.checks.gates.test_start_obstacles import checked, ensemble
 from tests.unit.operations.restart.test_plan import restart
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gates.data_settings import ALGORITHM, LAST_ZXID, PASSWORDS, SettingChange
 from zkprov.checks.gates.start_obstacles import judge_start
 from zkprov.model.config.jvm_flags import flags_of
@@ -19,7 +20,6 @@ from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.host.start_facts import DataFacts
 from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import PROVIDER
-from zkprov.plan.plan import Refusal
 from zkprov.remote.files.data_properties import public, relevant
 
 TTL = "extendedTypesEnabled=true"
@@ -127,7 +127,7 @@ def test_only_its_own_word_accepts_a_loss(word: str, is_refused: bool) -> None:
     made = ensemble(settings=settings(TTL, ""))
     plan = restart(made, 2)
     plan = replace(plan, options=replace(plan.options, accepted=(word,)))
-    assert isinstance(checked(made, plan), Refusal) is is_refused
+    assert isinstance(checked(made, plan), Blocker) is is_refused
 
 
 @pytest.mark.parametrize(("present", "counts"), [("", (0, 1)), (TTL, (1, 0))])

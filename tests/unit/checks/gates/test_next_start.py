@@ -8,6 +8,7 @@ import pytest
 from tests.support.surveys import FakeSurvey, disk_of, healthy, members
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.ok_to import complete_stop
 from zkprov.checks.health import Condition, check_health
 from zkprov.checks.stop.rule import quorum_allows_stop
@@ -16,7 +17,7 @@ from zkprov.cli.inspect.prove import prove_survey
 from zkprov.model.config.starting import StartProblem
 from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 
 EVERYWHERE = StartProblem("zoo.cfg:6", "tickTime must not be 0")
 IN_39 = StartProblem("zoo.cfg:7", "syncEnabled must be true or false, not 'no'", Release(3, 9, 0))
@@ -57,13 +58,13 @@ def test_no_change_is_made_while_a_member_would_not_start_again() -> None:
     made = having(healthy(3), 2, EVERYWHERE)
     assert check_health(made.health().topology.survey, Purpose.CHANGE).gate("next start").verdict is Verdict.FAIL
     refusal = restart(made, 1)
-    assert isinstance(refusal, Refusal)
+    assert isinstance(refusal, Blocker)
     assert refusal.headline == "check `next start` failed."
 
 
 def test_a_member_that_is_down_is_not_started_in_vain() -> None:
     refusal = restart(having(healthy(3).down(2, disk=True), 2, EVERYWHERE), 2)
-    assert isinstance(refusal, Refusal)
+    assert isinstance(refusal, Blocker)
     assert refusal.evidence == ("zk2: ZooKeeper would not start: zoo.cfg:6: tickTime must not be 0",)
     assert refusal.next[0][1].startswith("correct the lines")
 
@@ -74,7 +75,7 @@ def test_no_upgrade_to_a_release_that_refuses_the_files(problems: tuple[StartPro
     assert made.health().gate("next start").verdict is Verdict.PASS
     plan = upgrade(made, "3.9.5")
     assert isinstance(plan, Plan) is planned
-    if isinstance(plan, Refusal):
+    if isinstance(plan, Blocker):
         assert plan.evidence == ("zk2: 3.9.5: zoo.cfg:7: syncEnabled must be true or false, not 'no'",)
 
 

@@ -10,6 +10,7 @@ import pytest
 from tests.support.surveys import FakeSurvey, healthy, server
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.ok_to import complete_stop
 from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
@@ -26,7 +27,7 @@ from zkprov.model.host.start_facts import (
     StartPart,
 )
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import judge_planned, planned_starts, with_start_checks
 from zkprov.plan.step import CURRENT, FORMER
 
@@ -47,7 +48,7 @@ def ensemble(release: str = "3.8.6", **of_zk2: Any) -> FakeSurvey:
     return made.starting(2, msgspec.structs.replace(sound, **of_zk2))
 
 
-def checked(made: FakeSurvey, plan: Plan | Refusal) -> Plan | Refusal:
+def checked(made: FakeSurvey, plan: Plan | Blocker) -> Plan | Blocker:
     assert isinstance(plan, Plan), plan
     topology = made.health().topology
     starts = planned_starts(plan)
@@ -170,4 +171,4 @@ def test_an_obstacle_can_be_accepted_but_another_release_not_with_it() -> None:
     assert "--accept next-start" in checked(made, restart(made, 2)).next[-1][1]
     assert "does not exist" in checked(made, restart(made, 2, accepted=("next-start",))).notes[-1]
     made = ensemble(jars=NEWER)
-    assert isinstance(checked(made, restart(made, 2, accepted=("next-start",))), Refusal)
+    assert isinstance(checked(made, restart(made, 2, accepted=("next-start",))), Blocker)

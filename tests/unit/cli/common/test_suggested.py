@@ -20,7 +20,7 @@ from zkprov.ensemble.lock import busy_with
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
-from zkprov.plan.plan import Refusal
+from zkprov.plan.refusal import Refusal
 from zkprov.plan.run_state import State
 from zkprov.remote.problem import Problem
 from zkprov.remote.process.fence import check_free

@@ -13,6 +13,7 @@ from tests.support.peers import Stubs, stubs  # noqa: F401
 from tests.support.surveys import healthy, inventory
 from tests.unit.observe.test_kafka import MIGRATING, broker, controller
 from tests.unit.plan.rules.test_brokers import removing
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Verdict
 from zkprov.checks.vote.taking import ok_to_remove
@@ -22,7 +23,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.brokers import ask_clusters, check_brokers, check_removal, with_broker_gate
 from zkprov.inventory.dependents import dependents_of
 from zkprov.model.errors import BadInput, InterruptedRun
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.step_kinds import StepKind
 
 NONE_SERVES = healthy(3).down(1, 2, 3).topology
@@ -50,7 +51,7 @@ def test_without_brokers_the_plan_says_what_is_missing(ensemble) -> None:
 def test_brokers_that_cannot_be_asked_are_each_named(ensemble, stubs: Stubs) -> None:  # noqa: F811
     at = stubs.listen(broker(connect="10.0.0.2,10.0.0.3/kafka"))
     refused = check_brokers(ensemble(brokers=[str(at), "7"]), NONE_SERVES, removing(1))
-    assert isinstance(refused, Refusal) and refused.exit_code == 4
+    assert isinstance(refused, Blocker) and refused.exit_code == 4
     assert "7: write it as host:port in zkprov_dependents" in refused.evidence
 
 

@@ -22,6 +22,7 @@ from tests.support.surveys import (
     members,
     serving,
 )
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Purpose
 from zkprov.checks.vote.giving import Promotion, too_few_in_sync
 from zkprov.model.cluster.server import HostPort, Role
@@ -31,23 +32,23 @@ from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.options import check_options, least_season_s
-from zkprov.plan.plan import Joiner, Options, Plan, Refusal
+from zkprov.plan.plan import Joiner, Options, Plan
 from zkprov.plan.rules.admission import free_id
 from zkprov.plan.step_kinds import StepKind
 
 
-def add(made: FakeSurvey, *ids: int, lab: bool = True, health: Any = None, **options: Any) -> Plan | Refusal:
+def add(made: FakeSurvey, *ids: int, lab: bool = True, health: Any = None, **options: Any) -> Plan | Blocker:
     request = AddRequest(PROVENANCE, Options(**options), tuple(host(i) for i in ids))
     return plan_add(health or made.health(Purpose.CHANGE), inventory(20, lab=lab), request)
 
 
-def planned(made: Plan | Refusal) -> Plan:
+def planned(made: Plan | Blocker) -> Plan:
     assert isinstance(made, Plan), made
     return made
 
 
-def refused(made: Plan | Refusal, rule: str, exit_code: int) -> Refusal:
-    assert isinstance(made, Refusal)
+def refused(made: Plan | Blocker, rule: str, exit_code: int) -> Blocker:
+    assert isinstance(made, Blocker)
     assert (made.rule, made.exit_code) == (rule, exit_code), made
     assert made.evidence
     assert made.next
@@ -103,7 +104,7 @@ def test_newcomers_and_joiners_are_a_quorum_of_no_configuration(
     count = len(made.live.servers)
     new = list(range(count + 1, count + 1 + more))
     plan = add(made.spare(*(f"zk{i}" for i in new)), *new, wait=wait)
-    if isinstance(plan, Refusal):
+    if isinstance(plan, Blocker):
         refused(plan, "R2", 3)
         # only what was there before the plan is refused for, and only without --wait
         first = members([*sorted(made.live.ids), new[0]])
@@ -209,7 +210,7 @@ def test_a_member_that_is_down_causes_a_refusal_by_r4_or_by_the_gate(count: int,
     elif up and not majority(after, up):
         refused(plan, "R4", 3)
     else:
-        assert isinstance(plan, Refusal)
+        assert isinstance(plan, Blocker)
         assert (plan.rule, plan.exit_code) in (("R8", 4), ("R4", 3))
 
 
@@ -330,7 +331,7 @@ class TestEntry:
         if how is FactOutcome.REFUSED:
             planned(plan)
         else:
-            assert isinstance(plan, Refusal)
+            assert isinstance(plan, Blocker)
             assert plan.rule == "R5"
 
     @pytest.mark.parametrize("how", [o for o in FactOutcome if o is not FactOutcome.OK])

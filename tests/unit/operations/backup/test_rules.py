@@ -10,6 +10,7 @@ import pytest
 from tests.support.fake_ensemble import fake_ensemble
 from tests.support.plans import PROVENANCE
 from tests.support.surveys import ZXID, FakeSurvey, disk_of, ensemble, healthy, inventory, members, outage
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.backups import Check, check_loaded_backup, data_source, named_source, newest_first, passed
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.health import check_health
@@ -23,7 +24,7 @@ from zkprov.operations.backup import result as backup_result
 from zkprov.operations.backup.manage import FoundBackups, choose_parts, create
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.plan.gate_requirements import excused_ids
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.step_kinds import StepKind
 from zkprov.reports.backups import created, show
 
@@ -121,7 +122,7 @@ class TestByHand:
 
     def test_during_a_split_the_operator_must_name_the_source(self) -> None:
         refused = create(self.ensemble, outage().health(), "op@host")
-        assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R8", 3)
+        assert isinstance(refused, Blocker) and (refused.rule, refused.exit_code) == ("R8", 3)
         assert "--data-of SERVER" in refused.next[1][0]
 
     @pytest.mark.parametrize("wanted", ["zk77", "77"])

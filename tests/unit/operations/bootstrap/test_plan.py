@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from tests.support.surveys import FakeSurvey, disk_of, ensemble, facts, found, healthy, host, inventory, members
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
@@ -17,7 +18,6 @@ from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
 from zkprov.operations.bootstrap.run import CONTINUE
 from zkprov.operations.bootstrap.steps import with_bootstrap
-from zkprov.plan.plan import Refusal
 
 OURS = "bootstrap-zk1"
 ALONE = members((1,), version=0)
@@ -25,7 +25,7 @@ GROUP = inventory(3, **{f"zk{n}": host(n, release="3.9.5") for n in (1, 2, 3)})
 BARE = FakeSurvey((), ALONE).spare("zk1", "zk2", "zk3")
 
 
-def of(made: FakeSurvey, holder: str | None = None, group: Inventory = GROUP) -> BootstrapPlan | Refusal | None:
+def of(made: FakeSurvey, holder: str | None = None, group: Inventory = GROUP) -> BootstrapPlan | Blocker | None:
     return plan_bootstrap(made.health(Purpose.LOOK), group, holder)
 
 
@@ -37,7 +37,7 @@ def stage(made: FakeSurvey, holder: str | None = None) -> Stage:
 
 def refused(made: FakeSurvey, holder: str | None, rule: str, code: int) -> str:
     plan = of(made, holder)
-    assert isinstance(plan, Refusal) and (plan.rule, plan.exit_code) == (rule, code), plan
+    assert isinstance(plan, Blocker) and (plan.rule, plan.exit_code) == (rule, code), plan
     assert plan.evidence and any(command or what for command, what in plan.next)
     return "\n".join((plan.headline, *plan.evidence))
 
@@ -154,7 +154,7 @@ def test_continues_with_a_first_server_that_leads() -> None:
 def test_missing_hosts_are_added_by_one_command_for_each_role() -> None:
     hosts = {n: host(n, release="3.9.5", role=Role.OBSERVER if n == 2 else Role.PARTICIPANT) for n in (1, 2, 3)}
     plan = of(founded(False), None, inventory(3, **{f"zk{n}": h for n, h in hosts.items()}))
-    assert isinstance(plan, Refusal) and [c for c, _ in plan.next] == ["zkprov add-node zk3", "zkprov add-node zk2"]
+    assert isinstance(plan, Blocker) and [c for c, _ in plan.next] == ["zkprov add-node zk3", "zkprov add-node zk2"]
 
 
 def test_tells_an_unfinished_bootstrap_from_a_finished_one() -> None:

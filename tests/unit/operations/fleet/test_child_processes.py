@@ -29,7 +29,7 @@ from zkprov.operations.fleet.plan import FleetOptions
 from zkprov.plan.difference import Difference
 from zkprov.plan.forecast import Forecast
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Refusal
+from zkprov.plan.refusal import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.fleet_change import FleetChangeDocument, rows_of, show_planned
 from zkprov.system import this_zkprov
@@ -134,7 +134,7 @@ def test_typed_options_are_passed_unchanged_to_the_process_that_needs_them(
 
 
 def test_the_commands_of_a_refused_plan_select_its_ensemble(capsys: pytest.CaptureFixture[str]) -> None:
-    refusal = Refusal("R8", "no leader.", (), (("", "wait"), ("zkprov restart --only zk1", "again")))
+    refusal = Refusal("R8", "no leader", (), (("", "wait"), ("zkprov restart --only zk1", "again")))
     show_planned(
         [Planned("beta", 4, refusal=refusal, headline="no leader")], set(), set(), (), "a.yml", show_plan=print
     )
@@ -177,7 +177,7 @@ def test_until_is_one_time_for_all_and_no_ensemble_starts_after_it(
 
 
 IN_SYNC = (0, ChangeOutput(notes=("zk9 is switched off",)))
-REFUSED = (3, ChangeOutput(refusal=Refusal("R4", "too few voters.")))
+REFUSED = (3, ChangeOutput(refusal=Refusal("R4", "too few voters")))
 
 
 def drifted(name: str) -> tuple[int, ChangeOutput]:

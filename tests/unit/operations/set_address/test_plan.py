@@ -10,6 +10,7 @@ import pytest
 from tests.support.fake_ensemble import FixedServers, inventory_of
 from tests.support.plans import PROVENANCE
 from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, ensemble, healthy, host, inventory, outage
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.ensemble import Ensemble
@@ -20,7 +21,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.operations.set_address.plan import SetAddressRequest, plan_address, wanted_line
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 
 
 def to(server_id: int, *, port: int = 2888, client: int = 2200) -> Server:
@@ -29,7 +30,7 @@ def to(server_id: int, *, port: int = 2888, client: int = 2200) -> Server:
     )
 
 
-def planned(made: FakeSurvey, want: Server, at: InventoryHost) -> Plan | Refusal:
+def planned(made: FakeSurvey, want: Server, at: InventoryHost) -> Plan | Blocker:
     request = SetAddressRequest(PROVENANCE, Options(settle_s=0.0), at.name, want)
     return plan_address(made.health(Purpose.CHANGE), inventory(9, **{at.name: at}), request)
 
@@ -67,7 +68,7 @@ def test_a_member_that_zkprov_reaches_at_one_address_only_must_keep_it(more: dic
     at = msgspec.structs.replace(host(1), **more)
     moved = msgspec.structs.replace(to(1), addresses=(ServerAddress("zk1.example.com", 2888, 3888),))
     made = planned(healthy(3), moved, at)
-    assert isinstance(made, Refusal) and made.exit_code == 4 and why in " ".join(made.evidence) and len(made.next) == 2
+    assert isinstance(made, Blocker) and made.exit_code == 4 and why in " ".join(made.evidence) and len(made.next) == 2
     ports = planned(healthy(3), to(1, port=2900, client=2181), at)
     assert isinstance(ports, Plan) and ports.steps, "what is between servers is no matter of it"
 

@@ -20,6 +20,7 @@ from tests.support.surveys import (
     members,
     serving,
 )
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import Role
 from zkprov.model.host.disk_facts import Disk
@@ -27,23 +28,23 @@ from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.plan import AddRequest, plan_add
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.rules.admission import refuse_other_release, with_members_release
 
 
-def add(made: FakeSurvey, name: int, given: int | None = None) -> Plan | Refusal:
+def add(made: FakeSurvey, name: int, given: int | None = None) -> Plan | Blocker:
     hosts = {f"zk{name}": host(name, id=given)}
     request = AddRequest(PROVENANCE, Options(role=Role.OBSERVER), tuple(hosts.values()))
     return plan_add(made.health(Purpose.CHANGE), inventory(9, **hosts), request)
 
 
-def given_id(plan: Plan | Refusal) -> int:
+def given_id(plan: Plan | Blocker) -> int:
     assert isinstance(plan, Plan), plan
     return plan.joiners[0].server.id
 
 
-def refused(plan: Plan | Refusal) -> str:
-    assert isinstance(plan, Refusal), plan
+def refused(plan: Plan | Blocker) -> str:
+    assert isinstance(plan, Blocker), plan
     assert (plan.rule, plan.exit_code) == ("R5", 3), plan
     assert plan.next
     return "\n".join((plan.headline, *plan.evidence))
@@ -60,7 +61,7 @@ def test_a_host_where_a_server_runs_on_other_files_is_not_empty() -> None:
     told = refused(plan)
     assert "another ZooKeeper server uses zk5" in told and "/srv/zk/zoo.cfg (zk.service)" in told
     assert (
-        isinstance(plan, Refusal) and "zkprov_config_dir" in str(plan.next) and "zkprov_other_servers" in str(plan.next)
+        isinstance(plan, Blocker) and "zkprov_config_dir" in str(plan.next) and "zkprov_other_servers" in str(plan.next)
     )
 
 
@@ -69,7 +70,7 @@ def test_the_refusal_names_each_folder_that_must_be_moved() -> None:
     there = host(5, data_log_dir="/srv/txn")
     made = made.having("zk5", disk=Disk(None, {}, has_data=True, active=False))
     plan = plan_add(made.health(Purpose.CHANGE), inventory(9, zk5=there), AddRequest(PROVENANCE, Options(), (there,)))
-    assert isinstance(plan, Refusal)
+    assert isinstance(plan, Blocker)
     assert "move /var/lib/zookeeper, /srv/txn and /etc/zookeeper aside on zk5" in plan.next[0][1]
 
 
@@ -138,7 +139,7 @@ def test_the_host_of_a_joiner_that_was_undone_may_join_again() -> None:
 def test_files_on_the_new_host_itself_are_reported_as_not_empty() -> None:
     made = stopped(healthy(3), "zk4", disk_of(4, BEFORE, active=False, has_data=False))
     plan = add(made, 4, 4)
-    assert isinstance(plan, Refusal)
+    assert isinstance(plan, Blocker)
     assert plan.headline == "zk4 is not empty."
 
 
@@ -157,7 +158,7 @@ def test_an_unsafe_ensemble_is_the_first_reason_for_a_refusal() -> None:
     for i in (4, 5):
         made = stopped(made, f"zk{i}", disk_of(i, members((1, 4, 5), version=old.version), active=False))
     plan = add(made, 6, 4)
-    assert isinstance(plan, Refusal)
+    assert isinstance(plan, Blocker)
     assert plan.rule == "R1"
 
 
@@ -165,7 +166,7 @@ def test_a_server_that_seeks_another_leader_stops_the_plan() -> None:
     words = dict.fromkeys((*WORDS, *SESSION), FactOutcome.NOT_SERVING)
     made = healthy(3).spare("zk4", "zk5").having("zk5", **words, disk=FactOutcome.NOT_ASKED)
     plan = add(made, 4)
-    assert isinstance(plan, Refusal)
+    assert isinstance(plan, Blocker)
     assert (plan.rule, plan.exit_code) == ("R8", 4)
     assert ("", "give zkprov read access to the disk of zk5, or stop the server") in plan.next
     assert refused(add(made, 5)).startswith("a server already runs on zk5.")
@@ -176,7 +177,7 @@ def test_a_member_whose_line_has_its_name_is_no_new_server() -> None:
     hosts = {"zk3": msgspec.structs.replace(host(3), address="zk3.example")}
     request = AddRequest(PROVENANCE, Options(), tuple(hosts.values()))
     plan = plan_add(healthy(3).health(Purpose.CHANGE), inventory(9, **hosts), request)
-    assert isinstance(plan, Refusal) and plan.headline == "zk3 is already a member (server 3)."
+    assert isinstance(plan, Blocker) and plan.headline == "zk3 is already a member (server 3)."
 
 
 def test_a_joiner_of_another_release_is_refused_before_it_is_installed() -> None:
@@ -184,7 +185,7 @@ def test_a_joiner_of_another_release_is_refused_before_it_is_installed() -> None
     hosts = {"zk4": host(4, release="3.8.6")}
     request = AddRequest(PROVENANCE, Options(role=Role.OBSERVER), tuple(hosts.values()))
     plan = plan_add(made.health(Purpose.CHANGE), inventory(9, **hosts), request)
-    assert isinstance(plan, Refusal) and (plan.rule, plan.exit_code) == ("R8", 3)
+    assert isinstance(plan, Blocker) and (plan.rule, plan.exit_code) == ("R8", 3)
     assert plan.headline == "zk4 would run 3.8.6, but the members run 3.9.5."
     assert plan.next == (("", "set zkprov_release of zk4 to 3.9.5"),)
     same = {"zk4": host(4, release="3.9.5")}
@@ -223,7 +224,7 @@ def test_a_host_whose_processes_are_unknown_does_not_count_as_empty() -> None:
     """`/proc` may hide other users' processes, and there may be no unit to ask."""
     files = Disk(None, {"tickTime": "2000"}, None, None, active=None)
     plan = add(stopped(healthy(3), "zk5", files), 5)
-    assert isinstance(plan, Refusal) and (plan.rule, plan.exit_code) == ("R5", 4)
+    assert isinstance(plan, Blocker) and (plan.rule, plan.exit_code) == ("R5", 4)
     assert plan.evidence == ("cannot determine whether a server uses its files",)
     assert isinstance(add(stopped(healthy(3), "zk5", msgspec.structs.replace(files, active=False)), 5), Plan)
 

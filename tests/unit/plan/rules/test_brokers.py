@@ -8,6 +8,7 @@ import pytest
 from tests.support.plans import PROVENANCE
 from tests.support.plans import plan as adding
 from tests.support.surveys import facts, healthy, host, inventory
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.dependents.kafka import brokers_know_members, controllers_know_members
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose, Verdict
@@ -17,7 +18,7 @@ from zkprov.model.repair.split_brain import SideSeen, SideServer, Split
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.remove_node.plan import RemoveRequest, plan_remove
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.rules.brokers import brokers_elsewhere, with_brokers
 from zkprov.reports.plan.text import brokers_know
 
@@ -62,7 +63,7 @@ def test_a_plan_that_relies_on_the_hook_does_not_count_by_the_old_connect_string
 
 def test_a_removal_that_strands_brokers_is_refused() -> None:
     refused = with_brokers(removing(1, 2), [cluster("123", "123", "345")], inventory(9))
-    assert isinstance(refused, Refusal)
+    assert isinstance(refused, Blocker)
     assert (refused.rule, refused.exit_code) == ("R13", 3)
     assert refused.evidence == ("k2:9092, k1:9092 (knows zk1, zk2, zk3; afterwards zk3)",)
     todo = [text for command, text in refused.next if not command]
@@ -80,12 +81,12 @@ def test_where_tls_is_optional_a_broker_is_told_the_ports_that_it_uses(port: int
     hosts = {f"zk{number}": host(number, posture=TlsMode.OPTIONAL) for number in range(1, 6)}
     kafka = cluster("12", connect=f"10.0.0.1:{port},10.0.0.2:{port}/kafka")
     refused = with_brokers(removing(1), [kafka], inventory(5, **hosts))
-    assert isinstance(refused, Refusal)
+    assert isinstance(refused, Blocker)
     assert ",".join(f"10.0.0.{number}:{port}" for number in (2, 3, 4, 5)) in refused.next[0][1]
 
 
 def test_one_known_member_is_too_few_even_if_another_one_leaves() -> None:
-    assert isinstance(with_brokers(removing(1), [cluster("3")], inventory(9)), Refusal)
+    assert isinstance(with_brokers(removing(1), [cluster("3")], inventory(9)), Blocker)
 
 
 @pytest.mark.parametrize(
@@ -102,7 +103,7 @@ def test_unknown_never_counts_as_passed(asked: KafkaCluster, headline: str) -> N
     if not headline:
         assert isinstance(found, Plan)
         return
-    assert isinstance(found, Refusal) and headline in found.headline
+    assert isinstance(found, Blocker) and headline in found.headline
     assert (found.rule, found.exit_code) == ("R13", 4)
     forced = with_brokers(removing(1, overrides={"R13": "k1 burnt"}), [asked], inventory(9))
     assert isinstance(forced, Plan) and "override R13: k1 burnt" in forced.notes
@@ -170,7 +171,7 @@ def test_kraft_controllers_must_keep_two_members(mode, known, exit_code: int, ev
     kafka = migrating(*known, mode=mode)
     judged = with_brokers(plan, [kafka], inventory(9))
     if exit_code:
-        assert isinstance(judged, Refusal) and judged.exit_code == exit_code
+        assert isinstance(judged, Blocker) and judged.exit_code == exit_code
         assert "KRaft controller" in judged.headline and evidence in judged.evidence[0]
     else:
         assert isinstance(judged, Plan) and judged.notes == plan.notes

@@ -6,16 +6,17 @@ import pytest
 from tests.support.plans import PROVENANCE
 from tests.support.surveys import healthy, inventory
 from tests.unit.checks.gates.test_start_data import with_disk
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Purpose
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.survey.client_look import ClientSurvey, Connected
 from zkprov.operations.restart.plan import RestartRequest, plan_restart
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.rules.closed_ports import with_closed_ports
 from zkprov.plan.summary.watching import with_watching
 
 
-def planned(*ids: int, is_secure: bool) -> Plan | Refusal:
+def planned(*ids: int, is_secure: bool) -> Plan | Blocker:
     made = healthy(3)
     for number in ids:
         disk = made.survey.disk(f"zk{number}")
@@ -32,7 +33,7 @@ def planned(*ids: int, is_secure: bool) -> Plan | Refusal:
 
 def test_a_client_with_tls_refuses_a_plan_that_leaves_no_port_for_it():
     refusal = planned(1, 2, 3, is_secure=True)
-    assert isinstance(refusal, Refusal) and refusal.evidence == ("1 session from 10.0.0.9",)
+    assert isinstance(refusal, Blocker) and refusal.evidence == ("1 session from 10.0.0.9",)
 
 
 def test_one_line_says_that_the_clients_of_a_new_container_are_not_tried():

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from tests.support.brute_force import List, is_quorum
 from tests.support.recording_client import RecordingClient
 from tests.support.surveys import ensemble, host, inventory, members
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.gates.one_quorum import prove_step
@@ -23,7 +24,6 @@ from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.config.dynamic_config import parse_members
-from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.quorum_groups import GROUP, WEIGHT, SeatCandidate, seat_for
 
 
@@ -270,14 +270,14 @@ class TestTheSeat:
 
     def test_a_voter_without_a_group_is_refused(self) -> None:
         said = seat_for(SeatCandidate(name="zk7", host=host(7), votes=True), THREE_OF_TWO, "zkprov add-node zk7")
-        assert isinstance(said, Refusal) and said.exit_code == 2
+        assert isinstance(said, Blocker) and said.exit_code == 2
         assert "group 2 {3,4}" in said.evidence[0] and GROUP in said.next[0][1]
 
     @pytest.mark.parametrize("variables", [{"quorum_group": 1}, {"quorum_weight": 2}])
     def test_a_group_is_refused_if_the_ensemble_has_none(self, variables: dict[str, int]) -> None:
         live = members((1, 2, 3))
         said = seat_for(SeatCandidate(name="zk7", host=host(7, **variables), votes=True), live, "zkprov add-node zk7")
-        assert isinstance(said, Refusal) and said.exit_code == 2 and WEIGHT in said.next[0][1]
+        assert isinstance(said, Blocker) and said.exit_code == 2 and WEIGHT in said.next[0][1]
         assert seat_for(SeatCandidate(name="zk7", host=host(7, **variables), votes=False), live, "zkprov") is None
         assert seat_for(SeatCandidate(name="zk7", host=host(7, quorum_weight=1), votes=True), live, "zkprov") is None
 

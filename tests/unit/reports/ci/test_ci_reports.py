@@ -20,7 +20,7 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInput, BadInputs, StaleError
 from zkprov.model.suggestion import Suggestion
-from zkprov.plan.plan import Refusal
+from zkprov.plan.refusal import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.ci.account import CaseOutcome, CiAccount
 from zkprov.reports.ci.github import annotated, summary
@@ -144,7 +144,7 @@ def test_refusal_or_exception_is_one_failed_case() -> None:
     refused.refused(
         Refusal(
             "R2",
-            "the newest voters could elect a leader on their own.",
+            "the newest voters could elect a leader on their own",
             ("4 and 5",),
             (Suggestion("zkprov add-node zk7 --wait", "goes on"),),
         )

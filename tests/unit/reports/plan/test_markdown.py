@@ -14,7 +14,8 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.waits import Wait
 from zkprov.plan.difference import Difference
 from zkprov.plan.forecast import Forecast
-from zkprov.plan.plan import HostChange, Plan, Refusal
+from zkprov.plan.plan import HostChange, Plan
+from zkprov.plan.refusal import Refusal
 from zkprov.reports.ci.account import CiAccount
 from zkprov.reports.ci.github import summary
 from zkprov.reports.plan.markdown import plan_markdown, refusal_markdown

@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import listed
-from zkprov.kubernetes.manifest.checks.finding import Finding, danger, doubt, weakness
+from zkprov.kubernetes.manifest.checks.blockers import danger, doubt, weakness
 from zkprov.kubernetes.manifest.checks.rollout import Rollout
 from zkprov.kubernetes.manifest.checks.servers import Outlook
 from zkprov.kubernetes.model.documents import Document
@@ -18,7 +19,7 @@ from zkprov.model.text.shell import shell_command
 _RETAIN = {"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}
 
 
-def check_acceptance(outlook: Outlook) -> Iterator[Finding]:
+def check_acceptance(outlook: Outlook) -> Iterator[Blocker]:
     rollout = outlook.rollout
     acceptance = rollout.acceptance
     if acceptance.immutable_fields and rollout.before.deletes_claims_with_itself:
@@ -79,7 +80,7 @@ def _new_statefulset(rollout: Rollout) -> Iterator[Suggestion]:
         yield Suggestion(delete, "or, for a new StatefulSet: leaves the pods running; then apply this manifest")
 
 
-def _applied_in_part(outlook: Outlook, what: str, reasons: Sequence[str], remedies: Sequence[Suggestion]) -> Finding:
+def _applied_in_part(outlook: Outlook, what: str, reasons: Sequence[str], remedies: Sequence[Suggestion]) -> Blocker:
     """It is a danger if the members change with the objects, because the pods and their list then no longer match."""
     for server in outlook.wanted:
         present, after_crash = server.present, server.after_crash

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.manifest_sequence import SMALLEST_ENSEMBLE, SequenceStep, steps_between
 from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.gates.new_container import KEEP_GROUPS
 from zkprov.checks.overall import Condition
-from zkprov.kubernetes.manifest.checks.finding import Finding
+from zkprov.kubernetes.manifest.checks.blockers import condition_of, is_about_members
 from zkprov.kubernetes.manifest.checks.servers import Outlook, PodServer
 from zkprov.kubernetes.manifest.checks.starts import USE_ON_DELETE
 from zkprov.kubernetes.model.statefulset import UpdateStrategy
@@ -45,10 +46,10 @@ def _wanted_size(outlook: Outlook) -> int:
     return len(target.servers)
 
 
-def advice_on_findings(outlook: Outlook, findings: Sequence[Finding]) -> Iterator[Suggestion]:
+def advice_on_findings(outlook: Outlook, findings: Sequence[Blocker]) -> Iterator[Suggestion]:
     """What to do about a manifest that is not safe."""
-    about_members = [finding for finding in findings if finding.is_about_members]
-    others = [finding for finding in findings if not finding.is_about_members]
+    about_members = [finding for finding in findings if is_about_members(finding)]
+    others = [finding for finding in findings if not is_about_members(finding)]
     yield from _advice_on_failed_joiner(outlook)
     for finding in about_members:
         yield from finding.next
@@ -62,12 +63,12 @@ def advice_on_findings(outlook: Outlook, findings: Sequence[Finding]) -> Iterato
             yield from finding.workaround
 
 
-def _allows_workarounds(findings: Sequence[Finding]) -> bool:
+def _allows_workarounds(findings: Sequence[Blocker]) -> bool:
     """Whether no workaround would also lead around another finding.
 
     Several are allowed only for weaknesses that each have one. Moving the data onto a new claim needs two.
     """
-    return len(findings) == 1 or all(each.workaround and each.condition is Condition.DEGRADED for each in findings)
+    return len(findings) == 1 or all(each.workaround and condition_of(each) is Condition.DEGRADED for each in findings)
 
 
 def _advice_on_members(outlook: Outlook, *, may_override: bool) -> Iterator[Suggestion]:

@@ -6,8 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import listed
-from zkprov.kubernetes.manifest.checks.finding import Finding, danger, danger_by_members
+from zkprov.kubernetes.manifest.checks.blockers import danger, danger_by_members
 from zkprov.kubernetes.manifest.checks.servers import Incarnation, Outlook, PodServer, under_proof
 from zkprov.kubernetes.manifest.checks.starts import SHOW_SERVERS, USE_ON_DELETE
 from zkprov.model.rules import Rule
@@ -18,7 +19,7 @@ Running = Mapping[str, Incarnation]
 """The servers that run at one moment, by name."""
 
 
-def check_availability(outlook: Outlook) -> Iterator[Finding]:
+def check_availability(outlook: Outlook) -> Iterator[Blocker]:
     """At most one finding, for the first moment without a quorum. None if the ensemble has no quorum even now."""
     up = [server.present for server in outlook.servers if server.present and not server.is_down]
     now = {run.name: run for run in (*outlook.outside, *up)}
@@ -41,7 +42,7 @@ class _Simulation:
         self._running = dict(now)
         self._tolerated_failure = _fatal_failure(now) is None
 
-    def remove_pods(self) -> Finding | None:
+    def remove_pods(self) -> Blocker | None:
         removed = [server for server in self._outlook.servers if server.pod.is_removed]
         self._running = _without(self._running, removed)
         if _has_quorum(self._running):
@@ -57,7 +58,7 @@ class _Simulation:
             if server.pod.is_added:
                 self._start(server)
 
-    def update_pods(self) -> Finding | None:
+    def update_pods(self) -> Blocker | None:
         """The rolling update of Kubernetes, from the last pod to the first."""
         statefulset = self._outlook.rollout.after
         rolled = [server for server in reversed(self._outlook.wanted) if server.pod.is_rolled]
@@ -81,7 +82,7 @@ class _Simulation:
             )
         return None
 
-    def restart_pods(self) -> Finding | None:
+    def restart_pods(self) -> Blocker | None:
         """The states before and after the restarts that the operator must add. Their planner judges those between."""
         until_then = self._check_tolerance(self._running)
         for server in self._outlook.wanted:
@@ -89,14 +90,14 @@ class _Simulation:
                 self._start(server)
         return self._check_result() or until_then
 
-    def _check_result(self) -> Finding | None:
+    def _check_result(self) -> Blocker | None:
         result = self._running
         if not _has_quorum(result):
             what = "the new pods would have no quorum"
             return danger_by_members(Rule.SPARE_VOTER, what, self._describe(result))
         return self._check_tolerance(result)
 
-    def _check_tolerance(self, running: Running) -> Finding | None:
+    def _check_tolerance(self, running: Running) -> Blocker | None:
         if self._tolerated_failure and (name := _fatal_failure(running)):
             what = f"the ensemble would tolerate no failure: it would lose its quorum if {name} fails"
             return danger_by_members(Rule.SPARE_VOTER, what, self._describe(running))
@@ -108,7 +109,7 @@ class _Simulation:
             if not server.pod.is_ready and server.present is not None:
                 self._running.setdefault(server.name, server.present)
 
-    def _lost_by_update(self, stopped: Sequence[PodServer], left: Running) -> Finding:
+    def _lost_by_update(self, stopped: Sequence[PodServer], left: Running) -> Blocker:
         evidence = self._describe(left)
         remedy: list[Suggestion] = [USE_ON_DELETE]
         if len(stopped) > 1:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import listed
-from zkprov.kubernetes.manifest.checks.finding import Finding, weakness
+from zkprov.kubernetes.manifest.checks.blockers import weakness
 from zkprov.kubernetes.manifest.checks.rollout import Rollout
 from zkprov.kubernetes.model.budget import Labels
 from zkprov.model.suggestion import manual_step
@@ -13,7 +14,7 @@ from zkprov.model.suggestion import manual_step
 _NEVER_EVICTED = "a disruption budget would keep zkprov restart from replacing the pods"
 
 
-def check_budgets(rollout: Rollout) -> Iterator[Finding]:
+def check_budgets(rollout: Rollout) -> Iterator[Blocker]:
     """Finds the disruption budgets that forbid an eviction.
 
     Only Ready pods count, so that no budget forbids the manifest that repairs a failed pod.
@@ -25,7 +26,7 @@ def check_budgets(rollout: Rollout) -> Iterator[Finding]:
             return
 
 
-def _obstacle_to_eviction(rollout: Rollout, labels: Labels) -> Finding | None:
+def _obstacle_to_eviction(rollout: Rollout, labels: Labels) -> Blocker | None:
     budgets = [budget for budget in rollout.budgets if budget.covers(labels)]
     if not budgets:
         return None

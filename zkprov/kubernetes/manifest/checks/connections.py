@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import listed
-from zkprov.kubernetes.manifest.checks.finding import Finding, danger, doubt, weakness
+from zkprov.kubernetes.manifest.checks.blockers import danger, doubt, weakness
 from zkprov.kubernetes.manifest.checks.servers import Incarnation, Outlook, PodServer
 from zkprov.kubernetes.model.pod import POD_NAME_LABEL
 from zkprov.model.cluster.server import WILDCARDS, Server
@@ -22,7 +23,7 @@ from zkprov.model.suggestion import manual_step
 _CANNOT_CONNECT = "old and new pods could not connect, so the ensemble would lose its quorum"
 
 
-def check_connections(outlook: Outlook) -> Iterator[Finding]:
+def check_connections(outlook: Outlook) -> Iterator[Blocker]:
     lines = _LineChecker(outlook)
     if renamed := list(_lost_names(outlook, lines)):
         yield from renamed
@@ -32,7 +33,7 @@ def check_connections(outlook: Outlook) -> Iterator[Finding]:
     yield from _changed_credentials(outlook)
 
 
-def _lost_names(outlook: Outlook, lines: _LineChecker) -> Iterator[Finding]:
+def _lost_names(outlook: Outlook, lines: _LineChecker) -> Iterator[Blocker]:
     """The DNS name of a pod needs the Service that the StatefulSet names."""
     before, after = outlook.rollout.before.service_name, outlook.rollout.after.service_name
     if not any(host.split(".")[1:2] == [before] for _, host in lines.working):
@@ -67,7 +68,7 @@ class _LineChecker:
         self._unknown: list[str] = []
         self._without_pod: list[str] = []
 
-    def check(self) -> Iterator[Finding]:
+    def check(self) -> Iterator[Blocker]:
         for run in self._outlook.following:
             for line in run.members.servers:
                 self._check_line(run, line)
@@ -137,7 +138,7 @@ def _ports(line: Server) -> tuple[int, int]:
     return line.address.quorum_port, line.address.election_port
 
 
-def _changed_protocols(outlook: Outlook) -> Iterator[Finding]:
+def _changed_protocols(outlook: Outlook) -> Iterator[Blocker]:
     present = [server.present.settings for server in outlook.wanted if server.present]
     following = [run.settings for run in outlook.following]
     if len(outlook.wanted) == 1:
@@ -153,7 +154,7 @@ def _changed_protocols(outlook: Outlook) -> Iterator[Finding]:
         yield danger(Rule.SPARE_VOTER, _CANNOT_CONNECT, [evidence], manual_step(steps))
 
 
-def _changed_credentials(outlook: Outlook) -> Iterator[Finding]:
+def _changed_credentials(outlook: Outlook) -> Iterator[Blocker]:
     """zkprov cannot tell which password or certificate is the one between servers, so each change counts."""
     evidence = []
     for server in outlook.wanted:

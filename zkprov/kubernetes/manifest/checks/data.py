@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade
 from zkprov.checks.gates.data_settings import (
     DATA_LOSS,
@@ -21,7 +22,7 @@ from zkprov.checks.security.weakening import ProtectionChange, protections_of_me
 from zkprov.checks.topology.releases import unreadable_features
 from zkprov.checks.topology.server_reports import reported_release
 from zkprov.checks.verdict import listed
-from zkprov.kubernetes.manifest.checks.finding import Finding, danger, doubt, weakness
+from zkprov.kubernetes.manifest.checks.blockers import danger, doubt, weakness
 from zkprov.kubernetes.manifest.checks.rollout import PlannedPod
 from zkprov.kubernetes.manifest.checks.servers import Outlook, PodServer
 from zkprov.kubernetes.manifest.checks.starts import SHOW_SERVERS, USE_ON_DELETE
@@ -39,7 +40,7 @@ _COPY_DATA = manual_step("copy the data onto the claims yourself: without a quor
 _REPLACE_MANUALLY = manual_step("then delete one pod at a time, and wait until it serves before you delete the next")
 
 
-def check_data(outlook: Outlook) -> Iterator[Finding]:
+def check_data(outlook: Outlook) -> Iterator[Blocker]:
     pods = [server.pod for server in outlook.wanted]
     moves = {pod.name: move for pod in pods if (move := _describe_move(pod))}
     if moves:
@@ -61,7 +62,7 @@ def check_data(outlook: Outlook) -> Iterator[Finding]:
         yield from _data_on_no_claim(pods, (_REPLACE_MANUALLY,) if has_copies else ())
 
 
-def check_data_settings(outlook: Outlook) -> Iterator[Finding]:
+def check_data_settings(outlook: Outlook) -> Iterator[Blocker]:
     """zkprov does not read the data of a pod. With OnDelete, `zkprov restart` lets the operator accept the loss."""
     pods = []
     losses: list[DataLoss] = []
@@ -112,7 +113,7 @@ def _starts_of(outlook: Outlook, pod: PlannedPod) -> tuple[ContainerStart, Conta
     return starts_of_container(disk, new, pod.present.start.flags)
 
 
-def _data_on_no_claim(pods: Sequence[PlannedPod], workaround: Suggestions) -> Iterator[Finding]:
+def _data_on_no_claim(pods: Sequence[PlannedPod], workaround: Suggestions) -> Iterator[Blocker]:
     """The folders of the present pod count too: a claim that the manifest adds is empty."""
     cause = "dataDir or dataLogDir is on no claim"
     stays_without_claim = any(None in pod.following.storage for pod in pods if pod.following)
@@ -164,7 +165,7 @@ def release_changes(outlook: Outlook) -> list[tuple[Release, Release]]:
     return sorted((old, new) for old in present_releases(outlook) for new in following - {old})
 
 
-def _added_with_unfit_release(outlook: Outlook) -> Finding | None:
+def _added_with_unfit_release(outlook: Outlook) -> Blocker | None:
     live = outlook.live
     for server in outlook.wanted:
         if live is None or live.version or not server.pod.is_added or server.id in live.ids:
@@ -190,7 +191,7 @@ def _why_no_commit_as_leader(outlook: Outlook, server: PodServer, *, is_replaced
     return f"{server.name} with {release}: its own line lacks its address ({concern.ids})" if concern else ""
 
 
-def _unfit_successors(outlook: Outlook) -> Finding | None:
+def _unfit_successors(outlook: Outlook) -> Blocker | None:
     """Kubernetes replaces the pods from the highest number down. zkprov replaces the leader last."""
     live = outlook.live
     leaders = {leader.id for leader in outlook.health.leaders}
@@ -220,7 +221,7 @@ def _unfit_successors(outlook: Outlook) -> Finding | None:
     return None
 
 
-def check_releases(outlook: Outlook) -> Iterator[Finding]:
+def check_releases(outlook: Outlook) -> Iterator[Blocker]:
     if finding := _added_with_unfit_release(outlook) or _unfit_successors(outlook):
         yield finding
     for old, new in release_changes(outlook):
@@ -239,7 +240,7 @@ def check_releases(outlook: Outlook) -> Iterator[Finding]:
         yield danger(Rule.NONE, f"{new} may not follow {old} in a rolling restart", [step.reason], manual_step(remedy))
 
 
-def check_claims(outlook: Outlook) -> Iterator[Finding]:
+def check_claims(outlook: Outlook) -> Iterator[Blocker]:
     """R5 and R6: a joiner is empty. With the data of another ensemble, it may win an election."""
     rollout = outlook.rollout
     if claims := sorted(rollout.old_claims or ()):

@@ -6,9 +6,15 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import newcomers_rule, newcomers_to_await
 from zkprov.checks.verdict import listed
-from zkprov.kubernetes.manifest.checks.finding import Finding, danger, danger_by_members, doubt, weakness
+from zkprov.kubernetes.manifest.checks.blockers import (
+    danger,
+    danger_by_members,
+    doubt,
+    weakness,
+)
 from zkprov.kubernetes.manifest.checks.servers import Outlook, under_proof
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids
@@ -43,7 +49,7 @@ def _servers_under_proof(outlook: Outlook, *, with_restarts: bool) -> list[Serve
     return servers
 
 
-def check_members(outlook: Outlook, proof: ProofResult) -> Iterator[Finding]:
+def check_members(outlook: Outlook, proof: ProofResult) -> Iterator[Blocker]:
     if finding := _added_pods_as_quorum(outlook):
         yield finding
     else:
@@ -59,7 +65,7 @@ def check_members(outlook: Outlook, proof: ProofResult) -> Iterator[Finding]:
     yield from _conversion(outlook)
 
 
-def _added_pods_as_quorum(outlook: Outlook) -> Finding | None:
+def _added_pods_as_quorum(outlook: Outlook) -> Blocker | None:
     """R1 by the counts alone, for pods whose start zkprov cannot follow."""
     added = [server.pod for server in outlook.wanted if server.pod.is_added]
     unknown = [pod.following.start for pod in added if pod.following and pod.following.start.is_not_followed]
@@ -74,7 +80,7 @@ def _added_pods_as_quorum(outlook: Outlook) -> Finding | None:
     return danger_by_members(Rule.ONE_QUORUM, "the manifest could create a second ensemble", evidence)
 
 
-def _second_quorum(proof: ProofResult) -> Iterator[Finding]:
+def _second_quorum(proof: ProofResult) -> Iterator[Blocker]:
     if proof.verdict is Verdict.UNSAFE and proof.witness is not None:
         evidence = map(_describe_side, proof.witness.sides)
         yield danger_by_members(Rule.ONE_QUORUM, "the manifest could create a second ensemble", evidence)
@@ -90,7 +96,7 @@ def _describe_side(side: Side) -> str:
     return f"{groups} can elect {side.leader_server} with config {side.under}"
 
 
-def _changed_ids(outlook: Outlook) -> Iterator[Finding]:
+def _changed_ids(outlook: Outlook) -> Iterator[Blocker]:
     changes = []
     names_by_id = defaultdict(list)
     for server in outlook.wanted:
@@ -108,7 +114,7 @@ def _changed_ids(outlook: Outlook) -> Iterator[Finding]:
         yield danger(Rule.ONE_QUORUM, what, shared, manual_step("derive the id from the pod's ordinal"))
 
 
-def _ignored_members(live: Members, target: Members) -> Iterator[Finding]:
+def _ignored_members(live: Members, target: Members) -> Iterator[Blocker]:
     if (live.voters, live.observers) != (target.voters, target.observers):
         yield weakness(
             f"the members {target} of the manifest would not take effect",
@@ -117,7 +123,7 @@ def _ignored_members(live: Members, target: Members) -> Iterator[Finding]:
         )
 
 
-def _new_majority(outlook: Outlook, live: Members, target: Members) -> Iterator[Finding]:
+def _new_majority(outlook: Outlook, live: Members, target: Members) -> Iterator[Blocker]:
     if target.voters == live.voters or outlook.following[-1].is_standalone:
         return
     joiners = target.voters - live.voters
@@ -140,7 +146,7 @@ def _new_majority(outlook: Outlook, live: Members, target: Members) -> Iterator[
         yield danger(Rule.NEWCOMERS, what, [str(majority)], wait)
 
 
-def check_votes(outlook: Outlook) -> Iterator[Finding]:
+def check_votes(outlook: Outlook) -> Iterator[Blocker]:
     """R3. The gates understand only a change by one, so `zkprov restart` could not finish a larger one."""
     running, target = outlook.running_configs, outlook.target
     if target is None or any(outlook.adopts_live(run) for run in outlook.following):
@@ -154,7 +160,7 @@ def check_votes(outlook: Outlook) -> Iterator[Finding]:
         yield danger_by_members(Rule.ONE_VOTE_A_STEP, f"the manifest changes {votes} votes at once", evidence)
 
 
-def _conversion(outlook: Outlook) -> Iterator[Finding]:
+def _conversion(outlook: Outlook) -> Iterator[Blocker]:
     for server in outlook.wanted:
         if server.present and server.present.is_standalone and server.following and not server.following.is_standalone:
             yield doubt(

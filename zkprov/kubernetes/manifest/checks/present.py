@@ -6,18 +6,19 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import check_health
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.verdict import GateResult, Verdict, first_stop
-from zkprov.kubernetes.manifest.checks.finding import Finding, danger, doubt, weakness
+from zkprov.kubernetes.manifest.checks.blockers import danger, doubt, weakness
 from zkprov.kubernetes.manifest.checks.servers import Outlook, PodServer
 from zkprov.kubernetes.manifest.checks.starts import SHOW_SERVERS
 from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import ServerFacts
 
 
-def check_present(outlook: Outlook) -> Iterator[Finding]:
+def check_present(outlook: Outlook) -> Iterator[Blocker]:
     """The worst gate that fails now, unless the manifest removes its cause."""
     health = outlook.health
     run = outlook.open_run

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import listed
-from zkprov.kubernetes.manifest.checks.finding import Finding, doubt, weakness
+from zkprov.kubernetes.manifest.checks.blockers import doubt, weakness
 from zkprov.kubernetes.manifest.checks.rollout import PodStart
 from zkprov.kubernetes.manifest.checks.servers import Outlook, PodServer
 from zkprov.kubernetes.model.objects import Reference
@@ -36,7 +37,7 @@ _RESIZE_MANUALLY = (
 )
 
 
-def check_starts(outlook: Outlook) -> Iterator[Finding]:
+def check_starts(outlook: Outlook) -> Iterator[Blocker]:
     yield from _unknown_starts(outlook)
     yield from _rolled_on_assumption(outlook)
     yield from _unknown_ids(outlook)
@@ -63,7 +64,7 @@ def check_starts(outlook: Outlook) -> Iterator[Finding]:
         )
 
 
-def _unread_files(outlook: Outlook) -> Iterator[Finding]:
+def _unread_files(outlook: Outlook) -> Iterator[Blocker]:
     """Without its files, zkprov knows neither the id of a server, nor whether it is a newcomer."""
     staying = {server.name for server in outlook.wanted if server.pod.exists and not server.is_down}
     unread = [facts for facts in outlook.topology.survey.servers if facts.name in staying and facts.disk.value is None]
@@ -72,7 +73,7 @@ def _unread_files(outlook: Outlook) -> Iterator[Finding]:
         yield doubt(what, (f"{facts.name}: {facts.disk}" for facts in unread), SHOW_SERVERS)
 
 
-def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
+def _unknown_starts(outlook: Outlook) -> Iterator[Blocker]:
     names_by_reason = defaultdict(list)
     unread: set[Reference] = set()
     for server in outlook.wanted:
@@ -103,7 +104,7 @@ def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
     yield doubt(what, evidence, *remedy).with_workaround(*workaround)
 
 
-def _rolled_on_assumption(outlook: Outlook) -> Iterator[Finding]:
+def _rolled_on_assumption(outlook: Outlook) -> Iterator[Blocker]:
     if rolled := [server.name for server in outlook.wanted if server.is_assumed and server.pod.is_rolled]:
         yield doubt(
             f"cannot determine which members {listed(rolled)} would start with",
@@ -131,7 +132,7 @@ def _why_unknown(pod_start: PodStart, outlook: Outlook) -> str:
     return "the server id is unknown"
 
 
-def _unknown_ids(outlook: Outlook) -> Iterator[Finding]:
+def _unknown_ids(outlook: Outlook) -> Iterator[Blocker]:
     """zkprov does not follow init containers. If they write the ids and their commands stay, it trusts them."""
     if outlook.gets_ids_from_init:
         present = {server.pod.present.init_commands for server in outlook.servers if server.pod.present}
@@ -144,7 +145,7 @@ def _unknown_ids(outlook: Outlook) -> Iterator[Finding]:
         yield doubt(f"cannot determine which ids {listed(names)} would start with", (), remedy)
 
 
-def _missing_objects(outlook: Outlook) -> Iterator[Finding]:
+def _missing_objects(outlook: Outlook) -> Iterator[Blocker]:
     starts = [server.pod.following for server in outlook.servers if server.pod.following]
     if missing := sorted({reference for start in starts for reference in start.missing}):
         yield doubt(
@@ -154,7 +155,7 @@ def _missing_objects(outlook: Outlook) -> Iterator[Finding]:
         )
 
 
-def _refused_settings(outlook: Outlook) -> Iterator[Finding]:
+def _refused_settings(outlook: Outlook) -> Iterator[Blocker]:
     causes = [
         (server.name, problem.cause or problem.reason)
         for server in outlook.wanted
@@ -167,7 +168,7 @@ def _refused_settings(outlook: Outlook) -> Iterator[Finding]:
         yield weakness(what, (cause for _, cause in causes), manual_step("correct the configuration in the manifest"))
 
 
-def _pods_outside_their_config(outlook: Outlook) -> Iterator[Finding]:
+def _pods_outside_their_config(outlook: Outlook) -> Iterator[Blocker]:
     """A pod that Kubernetes leaves alone may lose its line: the removal of a server begins so."""
     started = [server.following for server in outlook.wanted if server.pod.is_added or server.pod.is_rolled]
     if failing := [run for run in started if run and not run.can_start]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.server_reports import reported_release
 from zkprov.checks.topology.standalone import lone_standalone
 from zkprov.ensemble.ensemble import Ensemble
@@ -13,13 +14,13 @@ from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.conversion.plan import ConversionRequest, plan_conversion
 from zkprov.operations.adopt.layout_request import read_layout
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 
 
 def request_conversion(
     ensemble: Ensemble, survey: Survey, provenance: Provenance, options: Options, *, keep_unit: bool
-) -> Plan | Refusal | None:
+) -> Plan | Blocker | None:
     """None unless the inventory's only server runs standalone. `keep_unit`: see `AdoptRequest`."""
     facts = lone_standalone(survey)
     if facts is None or ensemble.inventory.host(facts.name) is None:

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.copies.all_copies import BeyondSurvey, Copies, copies_of
 from zkprov.checks.copies.dropped import lost_by_election
@@ -16,19 +17,17 @@ from zkprov.checks.start.commands import OLDER_DATA, suggest_keeping
 from zkprov.checks.start.member_states import lacks_quorum
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.operations.adopt.obstacles import ONCE_FIXED
 from zkprov.operations.adopt.repair.findings import Damage
-from zkprov.plan.plan import Refusal
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig
 
 
 def refuse_harmful_start(
     topology: Topology, config: Members, members: Sequence[Damage], known: BeyondSurvey | None
-) -> Refusal | None:
+) -> Blocker | None:
     """Refuse if the repaired members would lack committed writes, or would not be the only quorum."""
     if known is None or not lacks_quorum(topology):
         return None
@@ -38,33 +37,32 @@ def refuse_harmful_start(
     return _refuse_loss(copies, electors) or _refuse_rivals(topology, config, members)
 
 
-def refuse_beside_silent_hosts(silent: SilentQuorum | None, accepted: Collection[str]) -> Refusal | None:
+def refuse_beside_silent_hosts(silent: SilentQuorum | None, accepted: Collection[str]) -> Blocker | None:
     """Refuse if the hosts that give no answer may be the real ensemble. `accepted`: the words of `--accept`."""
     if silent is None or silent.is_accepted(accepted):
         return None
-    return Refusal(
+    return Blocker(
         Rule.ASK_EVERY_SERVER,
-        "the disks that were read may be old.",
+        "the disks that were read may be old",
         evidence=silent.evidence,
         next=suggest_ending_doubt(silent, REPAIR_DESPITE_SILENCE),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_loss(copies: Copies, electors: set[int]) -> Refusal | None:
+def _refuse_loss(copies: Copies, electors: set[int]) -> Blocker | None:
     lost = lost_by_election(copies, electors)
     if lost is None:
         return None
     give_up = Verb.RECOVER.command(data_of=lost.winner.name, accept=OLDER_DATA)
-    return Refusal(
+    return Blocker(
         Rule.EMPTY_JOINER,
-        "the voters would elect a leader that lacks committed writes.",
+        "the voters would elect a leader that lacks committed writes",
         evidence=tuple(describe_surplus(copy, lost.winner) for copy in lost.ahead),
         next=(suggest_keeping(lost), Suggestion(give_up, "instead, to serve without those writes")),
     )
 
 
-def _refuse_rivals(topology: Topology, config: Members, members: Sequence[Damage]) -> Refusal | None:
+def _refuse_rivals(topology: Topology, config: Members, members: Sequence[Damage]) -> Blocker | None:
     repaired = {member.host for member in members}
     configs = (ObservedConfig(config, "its repaired zoo.cfg"),)
     servers = [
@@ -74,9 +72,9 @@ def _refuse_rivals(topology: Topology, config: Members, members: Sequence[Damage
     proof = prove.prove(servers)
     if proof.verdict is not prove.Verdict.UNSAFE or proof.witness is None:
         return None
-    return Refusal(
+    return Blocker(
         Rule.ONE_QUORUM,
-        "other servers could elect a second leader.",
+        "other servers could elect a second leader",
         evidence=tuple(proof.witness.lines()),
         next=(*suggest_ending_rivals(topology, proof), ONCE_FIXED),
     )

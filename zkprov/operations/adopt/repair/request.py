@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.health import check_health
@@ -31,14 +32,14 @@ from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.repair.findings import Digest, Rights, may_have_stranded_writes, right_config
 from zkprov.operations.adopt.repair.plan import RepairRequest, plan_repair
 from zkprov.operations.rebuild.reading import read_beyond_survey
-from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.system.tasks import at_once
 
 
 def request_repair(
     ensemble: Ensemble, survey: Survey, provenance: Provenance, options: Options
-) -> Plan | Refusal | None:
+) -> Plan | Blocker | None:
     """None if no other program has taken anything that `adopt` itself needs."""
     survey = with_signs_of_life(ensemble, survey)
     health = check_health(survey)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.incidents.incident import HEAL
 from zkprov.checks.silence.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.topology.topology import Topology
@@ -17,7 +18,6 @@ from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.operations.adopt.repair.findings import Damage
-from zkprov.plan.plan import Refusal
 
 STRANDED = "stranded"
 """The folder, in a data folder, to which the operator moves a history that the ensemble does not have."""
@@ -25,7 +25,7 @@ STRANDED = "stranded"
 
 def refuse_two_histories(
     topology: Topology, config: Members, members: Sequence[Damage], stranded: Mapping[str, int]
-) -> Refusal | None:
+) -> Blocker | None:
     """If the other members are no quorum, their higher epoch may be that of a second ensemble. The operator must choose."""
     others = {member.id for member in members if member.has_data and member.host not in stranded}
     others |= {topology.member_id(facts) for facts in topology.members if facts.serving}
@@ -40,15 +40,15 @@ def refuse_two_histories(
         furthest = max(stranded, key=lambda name: stranded[name])
         rebuild = Verb.RECOVER.command(data_of=furthest, dry_run=True)
         suggestions.append(Suggestion(rebuild, "compares all copies, and lets you choose the data to keep"))
-    return Refusal(
+    return Blocker(
         Rule.ONE_QUORUM,
-        "the members have two histories.",
+        "the members have two histories",
         evidence=(*_evidence(stranded), f"the others are no quorum: {topology.names_of(others)}"),
         next=tuple(suggestions),
     )
 
 
-def refuse_stranded(inventory: Inventory, stranded: Mapping[str, int]) -> Refusal | None:
+def refuse_stranded(inventory: Inventory, stranded: Mapping[str, int]) -> Blocker | None:
     """A server that joins would delete these writes, or keep them and differ from the others."""
     if not stranded:
         return None
@@ -64,9 +64,9 @@ def refuse_stranded(inventory: Inventory, stranded: Mapping[str, int]) -> Refusa
     suggestions.append(Suggestion(COMMAND, "then gives them the data of the others"))
     salvage = Verb.SALVAGE_FROM.command(sources, out=STRANDED)
     suggestions.append(Suggestion(salvage, "afterwards finds these writes"))
-    return Refusal(
+    return Blocker(
         Rule.ONE_QUORUM,
-        "a member has writes that the others lack.",
+        "a member has writes that the others lack",
         evidence=_evidence(stranded),
         next=tuple(suggestions),
     )

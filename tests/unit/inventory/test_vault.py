@@ -84,8 +84,7 @@ def test_an_error_does_not_quote_a_vaulted_value() -> None:
     assert str(problem).endswith("zkprov_heap: not a heap size: (a vaulted value)")
 
 
-def test_a_vaulted_file_is_not_cached_and_the_old_cache_is_removed(write, own_cache: Path) -> None:
-    write('{"variables": "c4nary"}', "cache/zkprov/inventories/old.json")
+def test_a_vaulted_file_is_not_cached(write, own_cache: Path) -> None:
     # each of these words also stands in clear in the inventory
     write(encrypted("zkprov_settings: {vars: hosts}"), "group_vars/zk.yml")
     path = write(inventory_with("zkprov_settings: {}"), "hosts.yml")

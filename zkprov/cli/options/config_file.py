@@ -15,6 +15,7 @@ from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.shared import with_subcommands
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion
+from zkprov.system.user_folders import config_home
 
 if TYPE_CHECKING:
     from zkprov.model.inventory.defaults import Defaults
@@ -34,10 +35,10 @@ _CACHE_KEY = "zkprov.defaults"
 
 def places() -> tuple[Path, ...]:
     """Where zkprov looks for the file if `ZKPROV_CONFIG` is not set. The first file that exists counts."""
-    folder = os.environ.get("XDG_CONFIG_HOME", "")
-    # the XDG rules say that a relative path is to be ignored
-    own = Path(folder) if folder.startswith("/") else Path(os.path.expanduser("~/.config"))  # noqa: PTH111 — never raises
-    return Path(IN_THIS_FOLDER), own / "zkprov/config.toml", OF_THE_MACHINE
+    try:
+        return Path(IN_THIS_FOLDER), config_home() / "config.toml", OF_THE_MACHINE
+    except BadInput:  # the user has no home folder
+        return Path(IN_THIS_FOLDER), OF_THE_MACHINE
 
 
 def configured(ctx: click.Context) -> Defaults | None:

@@ -90,7 +90,7 @@ def test_the_timer_is_enabled_only_after_its_trial(operator: Callable[[int], Ope
     def as_ops(command: str) -> str:
         return shell(f"su - ops -c {shlex.quote(command)}")
 
-    schedule = "LANG=C.UTF-8 zkprov runbook schedule nightly.yml -i hosts.yml --print"
+    schedule = "LANG=C.UTF-8 zkprov runbook schedule nightly.yml -i hosts.yml"
     printed = as_ops(f"{schedule} 2>/dev/null")
     for unit in re.split(r"^# /", printed, flags=re.MULTILINE)[1:]:
         path, _, text = unit.partition("\n")

@@ -321,7 +321,7 @@ def runs_a_runbook(zkprov: Planted) -> None:
     heard = len(zkprov.webhook.bodies)
     zkprov("runbook schema", inventory=None)
     zkprov(f"runbook validate {book}")
-    zkprov(f"runbook schedule {timed} --print", inventory="environment")
+    zkprov(f"runbook schedule {timed}", inventory="environment")
     zkprov(f"runbook run {book} --dry-run")
     running = zkprov.start(f"runbook run {book}")
     try:

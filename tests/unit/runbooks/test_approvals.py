@@ -222,13 +222,15 @@ class TestChangedPlan:
         ended = office.go(steps(GO, RESTART))
         assert ended.exit_code == 4 and ended.steps[0].request.again and not office.applied
 
-    def test_an_approval_that_an_older_zkprov_recorded_lets_the_change_run(self, office):
+    def test_an_approval_without_a_recorded_request_covers_no_plan(self, office):
         text = steps(GO, RESTART)
         book = office.book(text)
         record = office.record(book).with_step(0, outcome=Outcome.DONE, approved_by="ann")
         stored = msgspec.json.encode(msgspec.structs.replace(record, digest=digest_of(book)))
         office.records.journal.keep("runbook", record.id, stored.replace(b',"request":null', b""))
-        assert office.go(text).state is State.DONE and office.applied == ["ab3000"]
+        office.at_each_request(lambda: office.answer("bob", yes=False))
+        assert office.go(text).exit_code == 3 and not office.applied
+        assert office.asked[0].again == "the plan of roll is not the one that ann approved"
 
     def test_the_order_and_the_waits_are_no_substance(self):
         other_leader = rolling(

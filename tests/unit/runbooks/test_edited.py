@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import msgspec
 import pytest
 
 from tests.unit.runbooks.test_resumed import HOUR, Stand, opens
 from tests.unit.runbooks.test_runs import WINDOW, steps
 from zkprov.model.errors import StaleError
 from zkprov.runbooks.record import State
-from zkprov.runbooks.select_run import _digest_of_bytes, digest_of
 
 
 @pytest.fixture
@@ -46,14 +44,6 @@ class TestChanged:
         self.rests(stand)
         ended = stand.go(change(self.TEXT), scheduled=True)
         assert ended is not None and ended.state is State.DONE
-
-    def test_a_record_of_an_older_release_continues(self, stand):
-        self.rests(stand)
-        book = stand.book(self.TEXT)
-        old = msgspec.structs.replace(stand.records.all()[0], digest=_digest_of_bytes(book))
-        assert old.digest != digest_of(book)
-        stand.records.keep(old)
-        assert stand.go(self.TEXT, scheduled=True).state is State.DONE
 
     def test_changed_steps_are_reported_with_a_remedy_before_the_window_opens(self, stand):
         self.rests(stand)

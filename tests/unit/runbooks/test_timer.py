@@ -85,11 +85,11 @@ class TestTimer:
         read = Inventory("kafka", "hosts", (), "")
         book.write_text(steps(PASS, top=WINDOW.replace(";COUNT=3", "")))
         monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: read)
-        done = CliRunner().invoke(command, ["runbook", "schedule", str(book), "--print"])
+        done = CliRunner().invoke(command, ["runbook", "schedule", str(book)])
         line = cron(["zkprov"], "/", "me", "r-kafka", timer_environment(secrets))
         assert done.exit_code == 0 and "hunter2" not in done.output + line
         assert all(name in done.stderr for name in secrets)
-        for_cron = CliRunner().invoke(command, ["runbook", "schedule", str(book), "--print", "--cron", "--user", "ops"])
+        for_cron = CliRunner().invoke(command, ["runbook", "schedule", str(book), "--cron", "--user", "ops"])
         assert "owner ops" in for_cron.stderr and "hunter2" not in for_cron.output
         assert "EnvironmentFile=-/etc/zkprov/r-kafka.env" in done.stdout and ". /etc/zkprov/r-kafka.env" in line
 

@@ -37,7 +37,7 @@ def print_record(record: RunbookRecord, book: Runbook, reboots: str) -> None:
     click.echo(f"Runbook {record.runbook} on {record.ensemble} (run {record.id} by {record.who}{windows})")
     rows = []
     for number, step in enumerate(record.steps, 1):
-        took = duration_text(step.worked_s) if step.began else ""
+        took = duration_text(round(step.worked_s)) if step.began else ""
         said = "" if record.state is State.FAILED and number == record.failed_step else step.said  # the headline has it
         rows.append([str(number), step.name, step.verb, str(step.outcome), took, said])
     table(console(), ["#", "step", "verb", "outcome", "took", "result"], rows, right=())

@@ -251,5 +251,5 @@ def test_a_timer_keeps_the_file(folder: Path, monkeypatch: pytest.MonkeyPatch) -
     write(RUNBOOK, "r.yml")
     write("settle = 1", "own/zkprov/config.toml")
     monkeypatch.setattr("zkprov.cli.runbook.command.inventory_for", lambda *_: Inventory("kafka", "hosts", (), ""))
-    printed = CliRunner().invoke(zkprov, ["runbook", "schedule", "r.yml", "--print", "--user", "other"]).stdout
+    printed = CliRunner().invoke(zkprov, ["runbook", "schedule", "r.yml", "--user", "other"]).stdout
     assert f'Environment="ZKPROV_CONFIG={folder}/own/zkprov/config.toml"' in printed

@@ -31,7 +31,7 @@ from zkprov.runbooks.notification import Occasion, RunbookNotification, default_
 from zkprov.runbooks.outbox import JournalOutbox
 from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import OPEN, Records, RunbookRecord, State, StepRecord
-from zkprov.runbooks.sealed_receiver import key_path, seal, unseal
+from zkprov.runbooks.sealed_receiver import key_path, migrated, seal, unseal
 from zkprov.system.clock import Clock
 from zkprov.terminal.line import working
 
@@ -149,7 +149,6 @@ class ScheduledFile(msgspec.Struct, frozen=True):
     """What the journal knows of a scheduled file, in case the file cannot be read later.
 
     `said`, `at`: the last problem that was notified, and when. `sealed`: `notify`, encrypted; only this is stored.
-    Earlier releases stored `notify` itself.
     """
 
     notify: Receiver | None = None
@@ -181,8 +180,7 @@ class TimerCall:
     def note_start(self, records: Records) -> None:
         """Record the receiver, and that nothing kept the runbook from running."""
         known = self._refreshed(ScheduledFile())
-        is_stored_in_clear = self._stored(records).notify is not None
-        if known != self._load(records) or is_stored_in_clear:
+        if known != self._load(records):
             self._keep(records, known)
         self._notifications(records.journal).readdress(known.notify, known.runbook, known.ensemble, known.inventory)
 
@@ -271,12 +269,17 @@ class TimerCall:
     def _load(self, records: Records) -> ScheduledFile:
         """What is stored, with its receiver decrypted. `sealed` remains only if that is impossible."""
         stored = self._stored(records)
-        to = unseal(stored.sealed, records.journal.path) if stored.sealed else stored.notify
+        to = unseal(stored.sealed, records.journal.path) if stored.sealed else None
         return msgspec.structs.replace(stored, notify=to, sealed="" if to else stored.sealed)
 
     def _stored(self, records: Records) -> ScheduledFile:
-        with contextlib.suppress(msgspec.MsgspecError, ValueError, IndexError):
-            return msgspec.json.decode(records.journal.documents(SCHEDULED, self._key)[0], type=ScheduledFile)
+        journal = records.journal
+        for document in journal.documents(SCHEDULED, self._key):
+            with contextlib.suppress(msgspec.MsgspecError, ValueError, BadInput):
+                today = migrated(document, journal.path)
+                if today != document:
+                    journal.keep(SCHEDULED, self._key, today)
+                return msgspec.json.decode(today, type=ScheduledFile)
         return ScheduledFile()
 
     def _keep(self, records: Records, known: ScheduledFile) -> None:

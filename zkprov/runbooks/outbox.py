@@ -9,11 +9,11 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from zkprov.engine.journal.store import Journal
-from zkprov.model.errors import ZkprovError
+from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.notify.outbox import Outbox, Waiting
 from zkprov.notify.receiver import Receiver
 from zkprov.runbooks.notification import message_of
-from zkprov.runbooks.sealed_receiver import fingerprint, seal, unseal
+from zkprov.runbooks.sealed_receiver import fingerprint, migrated, seal, unseal
 from zkprov.system.file_locks import try_lock
 
 KIND = "notification"
@@ -22,25 +22,24 @@ KIND = "notification"
 class Unsent(msgspec.Struct, frozen=True, omit_defaults=True):
     """An undelivered notification in the journal.
 
-    `sealed`: its encrypted receiver. Earlier releases stored `to` instead, and skip an entry without it.
+    `sealed`: its encrypted receiver.
     `owner`: the runbook and its ensemble, if the receiver is the runbook's own `notify`.
     """
 
     key: str
     at: float
     body: str
+    sealed: str
     owner: str = ""
-    sealed: str = ""
-    to: Receiver | None = None
 
 
 def unsent(journal: Journal) -> list[Unsent]:
     """All undelivered notifications, oldest first. Those in the format of a newer zkprov are left to that."""
     entries = []
     for document in journal.documents(KIND):
-        with contextlib.suppress(msgspec.MsgspecError, ValueError):
-            entries.append(msgspec.json.decode(document, type=Unsent))
-    return [notification for notification in entries if notification.sealed or notification.to]
+        with contextlib.suppress(msgspec.MsgspecError, ValueError, BadInput):
+            entries.append(msgspec.json.decode(migrated(document, journal.path), type=Unsent))
+    return entries
 
 
 class JournalOutbox(Outbox):
@@ -118,11 +117,10 @@ class JournalOutbox(Outbox):
         self._journal.keep(KIND, notification.key, msgspec.json.encode(stored))
 
     def _decrypted(self, notification: Unsent) -> Waiting:
-        to = notification.to or unseal(notification.sealed, self._journal.path)
         return Waiting(
             key=notification.key,
             at=notification.at,
-            to=to,
+            to=unseal(notification.sealed, self._journal.path),
             message=message_of(notification.body.encode()),
             owner=notification.owner,
         )

@@ -15,6 +15,7 @@ import msgspec
 
 from zkprov.model.errors import BadInput
 from zkprov.notify.receiver import Receiver
+from zkprov.stored import migrations
 
 KEY_BYTES = 44
 
@@ -46,6 +47,13 @@ def unseal(sealed: str, journal: Path) -> Receiver | None:
         return msgspec.json.decode(Fernet(_read_key(key_path(journal))).decrypt(sealed), type=Receiver)
     except (OSError, ValueError, InvalidToken, msgspec.MsgspecError):
         return None
+
+
+def migrated(document: bytes, journal: Path) -> bytes:
+    """A stored document that has a receiver, in today's form. Raises `BadInput` as `seal` does, and msgspec's errors."""
+    stored = msgspec.json.decode(document, type=migrations.Json)
+    today = migrations.with_sealed_receiver(stored, lambda to: seal(msgspec.convert(to, Receiver), journal))
+    return document if today == stored else msgspec.json.encode(today)
 
 
 def fingerprint(to: Receiver, journal: Path) -> str:

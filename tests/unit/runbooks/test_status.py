@@ -43,7 +43,9 @@ class TestStatus:
         ended = stand.go(steps(PASS, FAIL, "wait: {for: 1s}"))
         assert ended is not None and "2 of 3" in self.shown(stand)[0]
         assert msgspec.structs.replace(ended, why="other words").shown_position == 2
-        assert msgspec.structs.replace(ended, failed_step=None).shown_position == 2, "an older record"
+        before_1_14 = msgspec.json.encode(ended).replace(b',"failed_step":2', b"")
+        stand.records.journal.keep("runbook", ended.id, before_1_14)
+        assert b"failed_step" not in before_1_14 and stand.records.all()[0].shown_position == 2
         assert stand.go(steps(PASS)).shown_position == 1
 
     def test_the_hosts_that_a_step_rebooted_are_shown(self, stand):

@@ -99,7 +99,7 @@ class Outlets:
         self._metrics_file = metrics_file
         self._send = send
         self._changes = Changes()
-        self._last_write_error = ""
+        self._last_errno: int | None = None
 
     def publish(self, health: Health, document: StatusDocument, selection: str = "") -> None:
         if self._metrics_file is not None:
@@ -111,11 +111,11 @@ class Outlets:
 
         try:
             replace_file(file, metrics(document, health.topology.survey.began, with_age=False, selection=selection))
-            self._last_write_error = ""
+            self._last_errno = None
         except OSError as error:
-            if self._last_write_error != str(error):
+            if self._last_errno != error.errno:
                 warn(f"cannot write {file}: {error.strerror}")
-            self._last_write_error = str(error)
+            self._last_errno = error.errno
 
     def notify_of_change(self, document: StatusDocument, began_s: float, origin: Origin) -> None:
         """Sends a notification if the status has changed.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import dataclasses
+import json
 import subprocess
 import sys
 from pathlib import Path
@@ -11,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.inventories import calls, own_cache, refused, write
-from zkprov.inventory.ansible import Listing
-from zkprov.inventory.file_faults import check_files, fault_of
+from zkprov.inventory.ansible import Listing, _parse
+from zkprov.inventory.file_faults import check_sizes, fault_of, slips_in
 from zkprov.inventory.read import inventory_of, read_auth, read_inventory, read_password
 from zkprov.inventory.source_files import source_files
 from zkprov.inventory.text_values import structured
@@ -73,7 +74,10 @@ class TestWithAnsible:
             ("hosts.ini", "[zk]\nzk1 ZKPROV_HEAP=c4nary\n", "hosts.ini: zk1: unknown variable ZKPROV_HEAP"),
             ("group_vars/zk.yml", "a: 1\npw: *c4nary\n", "group_vars/zk.yml:2: not YAML"),
             ("group_vars/zk.yml", "a: 1\npw: !c4nary\n", "group_vars/zk.yml:2: not YAML"),
-            ("group_vars/zk.yml", "zkprov_heap: 1g\n".encode("utf-16"), "group_vars/zk.yml: the file is UTF-16"),
+            ("group_vars/zk.yml", "zkprov_heap: 1g\n".encode("utf-16"), "group_vars/zk.yml:1: not UTF-8"),
+            ("group_vars/zk.yml", "pw: !!int c4nary\n", "group_vars/zk.yml: not YAML: a value does not fit"),
+            ("group_vars/zk.yml", "pw:\u00a0c4nary\n", "group_vars/zk.yml: the file is one text with a no-break"),
+            ("hosts.ini", INI.encode("utf-16"), "hosts.ini:1: not UTF-8"),
             ("group_vars/zk.yml", b"a: 1\n# f\xfcr c4nary\n", "group_vars/zk.yml:2: not UTF-8"),
             ("group_vars/zk.YML", "zkprov_heap: 1g\n", "group_vars/zk.YML: Ansible ignores this file"),
             ("host_vars/zk1/a.yml", "a: 1\npw: c4nary: x\n", "host_vars/zk1/a.yml:2: not YAML"),
@@ -84,17 +88,33 @@ class TestWithAnsible:
         assert str(problem).startswith(message)
         assert "c4nary" not in f"{problem} {problem.remedy}"
 
+    def test_a_variable_behind_a_no_break_space_is_refused_and_its_line_named(self, capsys) -> None:
+        problem = refused(saved("group_vars/zk.yml", "a: 1\n\u00a0zkprov_client_port: 2999\n"))
+        assert "variable '\\xa0zkprov_client_port' has a no-break space" in str(problem)
+        assert "group_vars/zk.yml:2: the line has a no-break space" in capsys.readouterr().err
+
+    def test_a_file_in_utf_16_in_a_folder_does_not_take_hosts_away(self) -> None:
+        saved("folder/more", "[zk]\nzk2\n".encode("utf-16"))
+        assert str(refused(saved("folder/hosts.ini", INI))).startswith("folder/more:1: not UTF-8")
+
 
 @pytest.mark.parametrize(
-    ("name", "content", "message"),
+    ("name", "message"),
     [
-        ("hosts.ini", INI.encode("utf-16"), "hosts.ini: the file is UTF-16"),
-        ("hosts.ini", "[zk]\nzk1 rack=a\u00a0zkprov_id=1\n", "hosts.ini:2: the line has a no-break space (U+00A0)"),
-        ("group_vars/zk", "\u200bzkprov_heap: 1g\n", "group_vars/zk:1: the line has a zero width space"),
+        ("\u00a0zkprov_heap", "has a no-break space"),
+        ("\u200bansible_user", "has a zero width space"),
+        ("-zkprov_heap", "unknown variable -zkprov_heap"),
+        ("zkprov_super_password:c4nary", "unknown variable zkprov_super_password:…"),
+        ("zkprov_super_password\u00a0c4nary", "has a no-break space"),
     ],
 )
-def test_refuses_what_ansible_would_misread(name: str, content: str | bytes, message: str) -> None:
-    assert str(refused(saved(name, content))).startswith(message)
+def test_a_damaged_name_in_ansibles_answer_is_refused(name: str, message: str) -> None:
+    """A vaulted file or a program may have it, in which zkprov sees no lines."""
+    variables = {name: 1, "old_zkprov_heap": 1, "ansible_my-role": 1}
+    answer = json.dumps({"zk": {"hosts": ["zk1"]}, "_meta": {"hostvars": {"zk1": variables}}})
+    listed = _parse(answer.encode(), "hosts")
+    assert len(listed.variables["zk1"]) == 1 and "c4nary" not in repr(listed)
+    assert message in str(refused(listed))
 
 
 @pytest.mark.parametrize(
@@ -104,22 +124,22 @@ def test_refuses_what_ansible_would_misread(name: str, content: str | bytes, mes
         ("hosts.ini", "[a]\nzk[1:15000]\n[b]\nzk[1:15000]\n"),
         ("hosts.yml", YAML + "      room: Room\u00a05  # a\u00a0comment\n      part: x[0:99999999]\n"),
         ("hosts.yml", "zk:\n  hosts:\n    zk1: &usual {zkprov_heap: 1g}\n    zk2: {<<: *usual}\n"),
-        ("group_vars/zk.yml", "\u00a0title: not ours\n"),
     ],
 )
 def test_harmless_files_cause_no_finding(name: str, content: str) -> None:
     files = source_files(saved(name, content))
     assert Path(name) in [file.path for file in files]
-    assert check_files(files) == []
+    check_sizes(files)
+    assert slips_in(files) == []
 
 
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        (YAML + "\tx: 1\n", "hosts.yml:5: not YAML: the line is indented with a tab"),
+        (YAML + "\tx: 1\n", "line 5 has a tab"),
         (YAML + "      pw: 'c4nary\n\n", "that starts in line 5"),
-        (YAML + "      a:\u00a0c4nary\n      b: 1\n", "hosts.yml:5: the line has a no-break space"),
-        (YAML.replace(": 1", ":\u00a01"), "hosts.yml:4: the line has a no-break space"),
+        (YAML + "      a:\u00a0c4nary\n      b: 1\n", "line 5 has a no-break space"),
+        (YAML.replace(": 1", ":\u00a01"), "hosts.yml:3: the variables of zk1 are one text with a no-break space"),
         (YAML + "      pw: c4nary\x1b\n", "hosts.yml:5: not YAML: the line has a control character"),
     ],
 )
@@ -232,16 +252,15 @@ class TestConnections:
         assert (host.connection, host.access) == ("local", None)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 class TestFilesThatOnlyZkprovReads:
-    def test_password_files_are_read_in_any_usual_encoding(self, encoding: str) -> None:
+    def test_a_password_file_of_windows_is_read(self, encoding: str) -> None:
         Path(saved("password", "digest:me:pw\r\n  \r\n".encode(encoding))).chmod(0o600)
         assert read_password("password", "--sasl-password-file") == "digest:me:pw"
         assert read_auth("password") == ("digest", "me:pw")
 
-    def test_a_no_break_space_in_a_runbook_is_a_blank(self, encoding: str) -> None:
-        text = "steps:\r\n\u00a0\u00a0-\u00a0name:\u00a0healthy\u00a0after\r\n"
-        read = yaml_reader.read(Path(saved("book.yml", text.encode(encoding))))
+    def test_a_runbook_of_windows_is_read(self, encoding: str) -> None:
+        read = yaml_reader.read(Path(saved("book.yml", "steps:\r\n  - name: healthy after\r\n".encode(encoding))))
         assert read.value == {"steps": [{"name": "healthy after"}]}
 
 
@@ -249,7 +268,9 @@ class TestFilesThatOnlyZkprovReads:
     ("content", "message"),
     [
         (b"a: 1\n# f\xfcr\n", "book.yml:2: not UTF-8"),
-        ("a:\n\tb: 1\n", "book.yml:2: not YAML: the line has a tab"),
+        ("a:\n\tb: 1\n", "book.yml:2: not YAML: .* line 2 has a tab"),
+        ("a: 1\n".encode("utf-16"), "book.yml:1: not UTF-8"),
+        ("a:\u00a01\nb: 2\n", "line 1 has a no-break space"),
         ("a: 1\n\u200bsteps: []\n", "book.yml:2: the key has a zero width"),
     ],
 )

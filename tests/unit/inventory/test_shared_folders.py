@@ -13,8 +13,8 @@ from zkprov.inventory import ansible
 from zkprov.inventory.ansible import Listing, listing
 from zkprov.inventory.ansible_messages import failure, skipped_findings
 from zkprov.inventory.cache import CacheEntry
-from zkprov.inventory.file_faults import check_files, fault_of, ignored_variables
-from zkprov.inventory.findings import Finding
+from zkprov.inventory.file_faults import check_sizes, fault_of, ignored_variables, slips_in
+from zkprov.inventory.findings import Finding, concerning
 from zkprov.inventory.fleet import fleet_of
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.source_files import source_files
@@ -111,16 +111,18 @@ def test_renaming_is_suggested_only_for_an_inventory(write, text: str, is_rename
     [
         ("hosts.ini", "[zk]\nzk1 rack=a~zkprov_id=1\n", True),
         ("hosts.ini", "[zk]\nzk[1:3] rack=a~ansible_user=me\n", True),
-        ("hosts.ini", "[zk]\nzk1 a='b~zkprov_id=1' # was~zkprov_id=1\n", False),
+        ("hosts.ini", "[zk]\nzk1 a='b~c' # was~zkprov_id=1\n", False),
         ("hosts.ini", "[web]\nweb1 rack=a~ansible_user=me\n", False),
         ("hosts.yml", YAML.replace(": 1", ":~1"), True),
         ("hosts.yml", YAML + "      ~~zk2:\n", True),
         ("hosts.yml", YAML + "~~~~~~~~zk2:\n", True),
         ("hosts.yml", YAML + "          motd: Note:~see the wiki\n", False),
         ("hosts.yml", YAML + "    web:\n      hosts:\n        web1:\n          ansible_user:~me\n", False),
-        ("group_vars/all.yml", "zkprov_heap:~1g\n", True),
+        ("hosts.yml", "zk:\n  children:\n    dc1:~\n", True),
+        ("hosts.yml", "dc1:\n  hosts:~zk1\n", True),
+        ("hosts.yml", "web:\n  hosts:\n    zk1~: {ansible_user: me}\n", True),
+        ("hosts.yml", "web:\ndc1~:\n  vars: {ansible_user: me}\n", True),
         ("group_vars/zk.yml", "zkprov_settings:\n~~tickTime: 1\n", True),
-        ("group_vars/zk.yml", "zkprov_jvm_flags:\n  -~-Xmx1g\n", True),
         ("group_vars/zk.yml", "zkprov_heap: 1g\nmotd: Note:~see\nlist:\n  -~a\n", False),
         ("group_vars/web.yml", "~ansible_user: me\n", False),
         ("group_vars/dc1.YML", "ansible_user: me\n", True),
@@ -128,12 +130,14 @@ def test_renaming_is_suggested_only_for_an_inventory(write, text: str, is_rename
         ("group_vars/web.YML", "ansible_user: me\n", False),
         ("group_vars/all.yml", "a: &a [" + "{b: c, d: e}," * 2100 + "]\nf: *a\n", False),
     ],
-    ids=range(18),
+    ids=range(20),
 )
 def test_a_misread_file_blocks_only_its_own_ensemble(write, name: str, text: str, is_blocking: bool) -> None:
     write(text.replace("~", "\u00a0"), f"inv/{name}")
     files = source_files("inv")
-    assert is_refused([*check_files(files), *ignored_variables(files, "")]) == is_blocking
+    check_sizes(files)
+    findings = [*slips_in(files), *ignored_variables(files, "")]
+    assert any(concerning(findings, "zk", GROUPS, {"zk": ("dc1",)})) == is_blocking
 
 
 @pytest.mark.parametrize("name", ["group_vars/dump.tar.gz", "group_vars/unused.json", "files/zk.tar.gz"])

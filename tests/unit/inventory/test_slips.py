@@ -291,9 +291,9 @@ def test_a_setting_without_a_value_is_named() -> None:
     assert "tickTime: has no value" in str(refused(with_variables(zkprov_settings={"tickTime": None})))
 
 
-def test_a_copied_code_fence_is_named(write) -> None:
+def test_a_copied_code_fence_is_reported_at_its_line(write) -> None:
     (file,) = source_files(write(f"```yaml\n{YAML}```\n", "hosts.yml"))
-    assert str(fault_of(file)).endswith("hosts.yml:1: not YAML: the line is a code fence of Markdown")
+    assert str(fault_of(file)).endswith("hosts.yml:1: not YAML: found character that cannot start any token")
 
 
 def test_a_wrong_variable_of_a_group_is_reported_once() -> None:

@@ -241,7 +241,7 @@ def test_a_python_object_in_yaml_is_not_constructed(tmp_path: Path, monkeypatch:
     evil.write_text(
         f'zk:\n  hosts: {{zk1: }}\n  vars:\n    x: !!python/object/apply:os.system ["touch {tmp_path}/hit"]\n'
     )
-    with pytest.raises(BadInput, match="Ansible cannot read the inventory"):
+    with pytest.raises(BadInput, match=r"hosts.yml:4: not YAML: could not determine a constructor"):
         read_inventory(str(evil))
     assert not (tmp_path / "hit").exists()
 

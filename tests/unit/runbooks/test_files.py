@@ -133,7 +133,7 @@ def test_values_become_words_of_the_command_line_whatever_is_in_them() -> None:
     [
         ("", "r.yml: the file is empty"),
         ("- a", "r.yml:1: not a mapping"),
-        ("runbook: r\nsteps: [\n", "r.yml:3: not YAML"),
+        ("runbook: r\nsteps: [\n", "r.yml:2: not YAML"),
         ("runbook: r\nrunbook: s\n", "r.yml:2: `runbook` is there twice"),
         ("runbook: r\n---\nrunbook: s\n", "more than one document"),
         ("runbook: &a [*a]\n", "r.yml:1: anchors and aliases"),

@@ -175,14 +175,6 @@ def test_a_no_break_space_in_a_value_of_a_valid_runbook_stays(stand, word):
     assert book.steps[0].values["command"] == ["echo", "a\u00a0b"]
 
 
-@pytest.mark.parametrize("colon", [": ", ":\u00a0", ":\u00a0 ", ": \u00a0"])
-def test_a_no_break_space_outside_quotes_is_a_blank_if_the_runbook_needs_that(stand, colon):
-    probe = "{name: healthy\u00a0after, probe: {command: [echo, 'a\u00a0b']}}"
-    book = stand.book(steps(probe, top=f"notify: {{webhook{colon}'https://h.example/x'}}\n"))
-    assert book.notify == Receiver(webhook="https://h.example/x")
-    assert (book.steps[0].name, book.steps[0].values["command"]) == ("healthy after", ["echo", "a\u00a0b"])
-
-
 def test_a_no_break_space_in_a_quoted_name_is_named(stand):
     with pytest.raises(BadInput, match="the name has a no-break space"):
         stand.book(steps("{name: 'a\u00a0b', check: {}}"))

@@ -11,7 +11,8 @@ from typing import Any
 import yaml
 
 from zkprov import limited_read
-from zkprov.inventory.yaml_limits import nodes_of
+from zkprov.inventory.yaml_errors import not_yaml
+from zkprov.inventory.yaml_limits import LOADER, check_limits
 from zkprov.kubernetes.containers.manifest import Manifest, PlacedDocument, manifest_of
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.statefulset_source import StatefulSetName
@@ -20,9 +21,7 @@ from zkprov.model.saved_text import decoded, odd_character
 
 STANDARD_INPUT = "-"
 
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _BLANKS = re.compile(r"\s*")
-_QUOTED = re.compile(r""" ?['"].*""")
 _TEMPLATE_ACTION = re.compile(r"\{\{-?\s*(\.|\$|if\b|include\b|range\b|with\b|template\b|/\*)")
 _TAG = "tag:yaml.org,2002:"
 
@@ -51,8 +50,6 @@ def _read_standard_input(source: str) -> bytes:
 
 def parse_manifest(text: str, target: StatefulSetName, source: str) -> Manifest:
     """Like `read_manifest`, for text in memory."""
-    # Files that were joined with `cat` have a byte order mark each.
-    text = text.replace("\r\n", "\n").replace("\r", "\n").replace("\n\ufeff", "\n")
     documents = _json_documents(text, source)
     if documents is None:
         documents = _yaml_documents(text, source)
@@ -98,6 +95,10 @@ class _Values(yaml.SafeLoader):
     """Builds values as Kubernetes does: keys, dates, `12:30` and `=` are text."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
+        for key, _ in node.value:
+            # such a key only looks right, and would be ignored
+            if isinstance(key, yaml.ScalarNode) and odd_character(key.value):
+                raise yaml.constructor.ConstructorError(problem="a key is not printable", problem_mark=key.start_mark)
         return {str(key): value for key, value in super().construct_mapping(node, deep).items()}
 
     def construct_text(self, node: yaml.ScalarNode) -> str:
@@ -117,18 +118,10 @@ _Values.add_constructor(f"{_TAG}value", _Values.construct_text)
 
 def _yaml_documents(text: str, source: str) -> list[PlacedDocument]:
     try:
-        _check_nodes(text, source)
+        check_limits(text, source)
         return list(_build_documents(text, source))
     except yaml.YAMLError as error:
-        raise _syntax_error(error, text, source) from None
-
-
-def _check_nodes(text: str, source: str) -> None:
-    """Raises `BadInput` beyond a limit, and for a key that only looks right, before any value is built."""
-    try:
-        for node in nodes_of(text, source):
-            if node.is_key and (odd := odd_character(node.text)):
-                raise BadInput(f"a key has {odd}", place=f"{source}:{node.line}", remedy="type the line again")
+        raise _template_error(error, text, source) or not_yaml(error, text, source) from None
     except TooLarge as error:
         if error.limit is YAML_DEPTH:
             raise TooLarge(MANIFEST_DEPTH, error.place) from None
@@ -136,7 +129,7 @@ def _check_nodes(text: str, source: str) -> None:
 
 
 def _build_documents(text: str, source: str) -> Iterator[PlacedDocument]:
-    for node in yaml.compose_all(text, Loader=_LOADER):
+    for node in yaml.compose_all(text, Loader=LOADER):
         place = f"{source}:{node.start_mark.line + 1}"
         try:
             value = _Values("").construct_document(node)
@@ -146,22 +139,10 @@ def _build_documents(text: str, source: str) -> Iterator[PlacedDocument]:
         yield PlacedDocument(place, value)
 
 
-def _syntax_error(error: yaml.YAMLError, text: str, source: str) -> BadInput:
-    mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
-    if mark is None:
-        return BadInput("not YAML: it has a control character", place=source, remedy="check that this is a text file")
-    place = f"{source}:{mark.line + 1}"
-    # YAML often notices a mistake only in the next line.
-    previous, line = ["", *text.split("\n"), "", ""][mark.line : mark.line + 2]
-    if _TEMPLATE_ACTION.search(line):
-        return BadInput("this is a template", place=place, remedy="render it first, for example with helm template")
-    problem = _QUOTED.sub("", str(getattr(error, "problem", "")))
-    if odd := odd_character(line):
-        problem = f"the line has {odd}"
-    elif odd := odd_character(previous):
-        place, problem = f"{source}:{mark.line}", f"the line has {odd}"
-    elif line.lstrip().startswith("```"):
-        problem = "the line is the fence of a Markdown block"
-    elif "\t" in line[: mark.column + 1]:
-        problem = "the line has a tab, where YAML needs blanks"
-    return BadInput(f"not YAML: {problem}", place=place, remedy="correct that line")
+def _template_error(error: yaml.YAMLError, text: str, source: str) -> BadInput | None:
+    """The error for a file of a chart; None if the line that YAML rejects has no template."""
+    mark = getattr(error, "problem_mark", None)
+    if mark is None or not _TEMPLATE_ACTION.search([*text.splitlines(), "", ""][mark.line]):
+        return None
+    remedy = "render it first, for example with helm template"
+    return BadInput("this is a template", place=f"{source}:{mark.line + 1}", remedy=remedy)

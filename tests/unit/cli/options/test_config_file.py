@@ -133,8 +133,6 @@ def test_a_change_is_refused_while_a_lab_could_be_meant(
     "content",
     [
         b'\xef\xbb\xbfSeason = "20 min"\r\n',
-        'season = "20m"\n'.encode("utf-16"),
-        '# ours\r\rseason\u00a0=\u00a0"20M"\r'.encode(),
         b"season = 1200",
     ],
 )
@@ -148,6 +146,7 @@ def test_files_are_read_as_people_write_them(content: bytes) -> None:
     [
         ("season = 20m", "line 1"),
         ("season: 20m", "not TOML"),
+        ('season\u00a0= "20m"', "the file has a no-break space"),
         ("a = " + "[" * 5000, "nested too deeply"),
         ('seasn = "20m"', "write season"),
         ('season = "soon"', "not a duration"),

@@ -28,8 +28,7 @@ FORMS = {
     "comments and empty documents": f"# zk\n---\n---\n# Source: a.yaml\n{TEXT}---\n".encode(),
     "chart from a registry": f"Pulled: example/zk:1\nDigest: sha256:1f\n---\n{TEXT}".encode(),
     "byte order mark": TEXT.encode("utf-8-sig"),
-    "joined files with marks": TEXT.replace("---", "\ufeff---").encode(),
-    "PowerShell": TEXT.replace("\n", "\r\n").encode("utf-16"),
+    "Windows": TEXT.replace("\n", "\r\n").encode(),
     "List": yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": DOCUMENTS}).encode(),
     "JSON List with tabs": json.dumps({"kind": "List", "items": DOCUMENTS, "note": "\U0001f600"}, indent="\t").encode(),
     "JSON array": json.dumps(DOCUMENTS).encode(),
@@ -75,9 +74,10 @@ def test_reads_values_as_kubernetes_does() -> None:
         ("some words", "zk.yaml:1: not a Kubernetes object"),
         ("kind: StatefulSet\n", "missing required field `apiVersion`"),
         ("a: 1\nb:\n  {{- include . }}\n", "zk.yaml:3: this is a template"),
-        ("a:\n\tb: 1\n", "zk.yaml:2: not YAML: the line has a tab"),
-        ("a:\u00a01\nb: 2\n", "zk.yaml:1: not YAML: the line has a no-break space"),
-        (f"```yaml\n{TEXT}```\n", "fence of a Markdown block"),
+        ("a:\n\tb: 1\n", "line 2 has a tab"),
+        ("a:\u00a01\nb: 2\n", "line 1 has a no-break space"),
+        (TEXT.replace("---", "\ufeff---"), "has a byte order mark"),
+        (f"```yaml\n{TEXT}```\n", "zk.yaml:1: not YAML: found character that cannot start any token"),
         (LOGIN.replace("login", "Login"), "Secret 'Login': a name has only lower-case"),
         ("a: \x00", "control character"),
         (TEXT.replace("  replicas: 5", "\u00a0\u00a0replicas: 5"), "no-break space"),
@@ -162,7 +162,7 @@ def test_limits(tmp_path: Path) -> None:
 
 
 def test_a_key_that_only_looks_right_is_refused() -> None:
-    with pytest.raises(BadInput, match="a key has"):
+    with pytest.raises(BadInput, match=r"a key is not printable; line .* has a zero width space"):
         parse_manifest(TEXT.replace("replicas:", "replicas\u200b:"), TARGET, "zk.yaml")
 
 

@@ -233,7 +233,7 @@ def test_no_message_has_a_value(write) -> None:
 
 @pytest.mark.programs
 @pytest.mark.parametrize(
-    "command", ["render zk1 --offline", "restart --yes", "plan configure", "plan add zk3", "heal", "bootstrap"]
+    "command", ["render zk1 --offline", "restart --yes", "plan configure", "plan add-node zk3", "heal", "bootstrap"]
 )
 def test_no_change_is_planned(write, command: str) -> None:
     write(SECOND_SETTINGS, "hosts.yml")

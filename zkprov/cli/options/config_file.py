@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from zkprov.cli import COMMANDS, SHORT_NAMES, zkprov
+from zkprov.cli import COMMANDS, zkprov
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.shared import with_subcommands
 from zkprov.model.errors import BadInput
@@ -143,9 +143,7 @@ def default_map(defaults: Defaults, command: click.Command, words: tuple[str, ..
     table = _table_name(words)
     if isinstance(command, click.Group):
         _check_table(defaults, table, [below for _, below in with_subcommands(command, words)])
-        maps = {word: default_map(defaults, below, (*words, word)) for word, below in command.commands.items()}
-        # click looks for the name that was typed, which may be `plan add`
-        return maps | {short_name: maps[word] for word, short_name in SHORT_NAMES.items() if word in maps}
+        return {word: default_map(defaults, below, (*words, word)) for word, below in command.commands.items()}
 
     is_in_group = len(words) > 1
     if not is_in_group:

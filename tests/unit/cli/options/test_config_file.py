@@ -76,7 +76,7 @@ def test_the_manual_names_every_key() -> None:
 def test_an_option_overrides_a_table_which_overrides_the_shared_key() -> None:
     write('settle = 5\nlock_timeout = "1m"\n[add-node]\nsettle = "7s"')
     assert values("remove-node zk1")["settle_s"] == 5
-    assert values("add-node zk4")["settle_s"] == values("plan add zk4")["settle_s"] == 7
+    assert values("add-node zk4")["settle_s"] == values("plan add-node zk4")["settle_s"] == 7
     assert values("add-node zk4 --settle 0")["settle_s"] == 0
     assert values("add-node zk4")["lock_timeout_s"] == 60
 

@@ -138,7 +138,9 @@ def main() -> int:
             path.unlink()
         for n in (1, 2):
             in_a_process(lambda n=n: side(folder / f"side{n}", znodes, n))  # type: ignore[misc]
-        found = measured("salvage", "compare", str(folder / "side1"), str(folder / "side2"), "--limit", "1", codes=(4,))
+        found = measured(
+            "salvage", "compare", str(folder / "side1"), str(folder / "side2"), "--max-entries", "1", codes=(4,)
+        )
         late |= told(
             f"{znodes} znodes twice", found, on_this_machine(COMPARE_S), COMPARE_MB, found.said.rpartition(": ")[2]
         )

@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 CLUSTER = "q1Sh-9_ISia_zwGINzRvyQ"
 MIGRATES = "zookeeper.metadata.migration.enable"
 PLAIN_LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
-REMOVAL = ("plan", "replace", "zk1", "zk4", "--timeout", "3")
+REMOVAL = ("plan", "replace-node", "zk1", "zk4", "--timeout", "3")
 
 
 class Migration:

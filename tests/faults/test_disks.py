@@ -73,7 +73,7 @@ def test_damaged_journals_and_plans_are_refused(calm: Scene) -> None:
     """All of them: one error with the file's name, exit 2, and nothing is touched."""
     journal = calm.zkprov.journal
     plan = calm.folder / "plan.json"
-    calm.zkprov("plan", "add", "zk4", *QUICK[1:], "--out", str(plan)).expect(0)
+    calm.zkprov("plan", "add-node", "zk4", *QUICK[1:], "--out", str(plan)).expect(0)
     good = plan.read_text()
     made = json.loads(plan.read_text())
     edited = {**made, "plan": {**made["plan"], "leader": 2}}

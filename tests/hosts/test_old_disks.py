@@ -74,7 +74,7 @@ def test_the_printed_advice_keeps_the_writes_of_a_member_that_the_old_disks_do_n
     dead.power_cut()
     wait_for(lambda: {mode(host) for host in old.hosts[:2]} == {"leader", "follower"}, 120, "a leader")
     plan = str(tmp_path / "plan.json")
-    old.zkprov("plan", "remove", "zk3", "--no-backup", "--out", plan).expect(0)
+    old.zkprov("plan", "remove-node", "zk3", "--no-backup", "--out", plan).expect(0)
     old.zkprov("replace-node", "zk3", "zk4", "--no-backup", *QUICK, timeout_s=LONG_S).expect(0)
 
     with Load(old.hosts[3:], per_s=10) as load:

@@ -151,7 +151,7 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     plan = zkprov("plan", "add-node", "zk4", "--output", "json").expect(0).json["plan"]
     notes = [*plan["notes"], *plan["warnings"]]
     assert all("prefer an odd number" in note for note in notes), f"the inventory says what there is, but: {notes}"
-    drift = zkprov("plan", "configure", "--output", "json", "--limit", "zk1,zk2,zk3").expect(0).json["drift"]
+    drift = zkprov("plan", "configure", "--output", "json", "--only", "zk1,zk2,zk3").expect(0).json["drift"]
     for host in drift["hosts"]:
         (zoo_cfg,) = host["files"]
         told = {(s["key"], s["there"]) for s in zoo_cfg["settings"]}
@@ -191,7 +191,7 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     her_s = {p: was for p, was in before["zk4"].items() if by_hand and p not in ("/srv/zk/conf",)}
     now = files_of(joiner, "/srv", "/data", "/etc")
     assert not {p for p, was in her_s.items() if now.get(p) != was}
-    found = zkprov("plan", "configure", "--limit", "zk4", "--output", "json").expect(0).json["drift"]["hosts"][0]
+    found = zkprov("plan", "configure", "--only", "zk4", "--output", "json").expect(0).json["drift"]["hosts"][0]
     # like the members, it runs without these defaults of zkprov
     lacking = {setting["key"] for file in found["files"] for setting in file["settings"]}
     assert lacking == {"autopurge.snapRetainCount", "autopurge.purgeInterval", "observer.election.DelayMs"}
@@ -222,7 +222,7 @@ def test_a_joiner_with_its_own_unit_becomes_a_member_only_with_the_members_prope
         set_options(machine, "-Dzookeeper.extendedTypesEnabled=true -Djute.maxbuffer=4194304")
     she.found(Layout("forking"), zookeeper_archive[0])
     zkprov = she.inventory()
-    zkprov("plan", "add", "zk4").expect(0, "-Djute.maxbuffer=4194304, -Dzookeeper.extendedTypesEnabled=true")
+    zkprov("plan", "add-node", "zk4").expect(0, "-Djute.maxbuffer=4194304, -Dzookeeper.extendedTypesEnabled=true")
 
     Layout("simple").software(joiner, zookeeper_archive[0])
     refused = zkprov("add-node", "zk4", *QUICK, timeout_s=200)
@@ -260,24 +260,24 @@ def test_each_wrong_variable_is_reported_with_its_correction(
     wrong("status").expect(0, "SAFE", runs)
     wrong("check").expect(0, f"/etc/zookeeper/zoo.cfg: missing, and {runs}")
     wrong(*add).expect(4, "R8", runs, "correct zkprov_config_dir")
-    wrong("plan", "configure", "--limit", "zk1").expect(4, runs, "correct zkprov_config_dir")
+    wrong("plan", "configure", "--only", "zk1").expect(4, runs, "correct zkprov_config_dir")
     wrong = she.inventory(zkprov_data_dir=None, zkprov_data_log_dir=None)
     wrong(*add).expect(
         4, "the data is in /data/zk/snap and /data/zk/log, but the inventory says", "correct zkprov_config_dir, zk"
     )
-    wrong("plan", "configure", "--limit", "zk1").expect(3, "zkprov does not move the data of a member")
+    wrong("plan", "configure", "--only", "zk1").expect(3, "zkprov does not move the data of a member")
     wrong = she.inventory(zkprov_unit="zk")
-    wrong("plan", "add", "zk4").expect(0, "zk1: its server runs as zk-prod.service, but zkprov_unit is zk")
-    wrong("plan", "configure", "--limit", "zk1").expect(4, "the server is run by zk-prod.service: correct zkprov_unit")
+    wrong("plan", "add-node", "zk4").expect(0, "zk1: its server runs as zk-prod.service, but zkprov_unit is zk")
+    wrong("plan", "configure", "--only", "zk1").expect(4, "the server is run by zk-prod.service: correct zkprov_unit")
     wrong = she.inventory(zkprov_client_port=2181)
     wrong("status").expect(4, "its client port in the configuration is 12181 (zkprov_client_port)")
     wrong(*add).expect(3, "its client port in the configuration is 12181 (zkprov_client_port)")
     wrong = she.inventory(zkprov_quorum_port=2888, zkprov_settings=None)
-    plan = wrong("plan", "add", "zk4").expect(0, "but in the inventory zkprov_quorum_port is 2888")
+    plan = wrong("plan", "add-node", "zk4").expect(0, "but in the inventory zkprov_quorum_port is 2888")
     assert "zk4 takes from the members what the inventory does not set: " in plan.said
     assert "maxClientCnxns=500" in plan.said and "tickTime=1000" in plan.said
     wrong = she.inventory(zkprov_settings={"tickTime": 2000}, zkprov_heap=None)
-    plan = wrong("plan", "add", "zk4").expect(0, "tickTime must be the same on all servers", "heap 128m")
+    plan = wrong("plan", "add-node", "zk4").expect(0, "tickTime must be the same on all servers", "heap 128m")
 
     # nothing at all, on hosts where servers plainly run
     wrong = she.inventory(**{v: None for v in she.variables() if v not in ("zkprov_release", "zkprov_releases")})

@@ -27,15 +27,15 @@ def test_a_joiner_that_is_not_ready_is_refused_and_nothing_is_touched(operator: 
     zkprov = made.of(2, **named)
 
     second.partition(first)
-    zkprov("plan", "add", "zk2").expect(4, "not ready for each other", "zk2: does not reach", "no answer")
+    zkprov("plan", "add-node", "zk2").expect(4, "not ready for each other", "zk2: does not reach", "no answer")
     second.heal()
     with second.clock(600.0):
-        zkprov("plan", "add", "zk2").expect(4, "clock is", "s ahead of zk1's")
+        zkprov("plan", "add-node", "zk2").expect(4, "clock is", "s ahead of zk1's")
     with first.broken_dns("zk2"):
         told = f"zk2: resolves to different addresses (zk2: {second.address}, zk1: 192.0.2.1)"
-        zkprov("plan", "add", "zk2").expect(4, told)
+        zkprov("plan", "add-node", "zk2").expect(4, told)
     with first.broken_dns("zk2", None):
-        zkprov("plan", "add", "zk2").expect(4, "zk1: zk2 does not resolve there")
-    zkprov("plan", "add", "zk2").expect(0, "make zk2 a voter")
+        zkprov("plan", "add-node", "zk2").expect(4, "zk1: zk2 does not resolve there")
+    zkprov("plan", "add-node", "zk2").expect(0, "make zk2 a voter")
     assert first.shell(LIST) == config
     assert "zookeeper" not in second.shell("ls /etc /opt /var/lib")

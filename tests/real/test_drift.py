@@ -54,7 +54,7 @@ def test_a_fresh_ensemble_has_no_drift(grown: Zkprov) -> None:
     document = grown("plan", "configure", "--output", "json").expect(0)
     assert msgspec.json.decode(document.out, type=DriftDocument, strict=True).drift.ensemble == "kafka"
     assert differences(document.json["drift"]) == {}
-    grown("plan", "configure", "--limit", "zk1,zk4", "--limit", "zk1").expect(0, "zk4")
+    grown("plan", "configure", "--only", "zk1,zk4", "--only", "zk1").expect(0, "zk4")
 
 
 def test_one_variable_is_one_difference_and_the_leader_comes_last(grown: Zkprov, tmp_path: Path) -> None:
@@ -124,7 +124,7 @@ def test_a_template_that_breaks_a_rule_is_refused(grown: Zkprov, tmp_path: Path)
         '{% extends "zkprov/zoo.cfg.j2" %}{% block rules %}standaloneEnabled=true\n{% endblock %}'
     )
     grown("plan", "configure", "--templates", str(tmp_path)).expect(3, "REFUSED R1", "no drift seen")
-    grown("plan", "configure", "--limit", "zk77").expect(2, "no host 'zk77'")
+    grown("plan", "configure", "--only", "zk77").expect(2, "no host 'zk77'")
 
 
 def test_an_unreadable_file_is_reported(grown: Zkprov) -> None:

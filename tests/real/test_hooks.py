@@ -79,6 +79,6 @@ def test_a_plan_is_bound_to_its_hooks_on_this_machine_too(lab: Lab, tmp_path: Pa
     hooks.mkdir()
     hook(hooks, "before-promote", "true")
     given = ("--playbooks", str(hooks))
-    zkprov("plan", "add", "zk2", "--out", str(plan), "--settle", "0", *given).expect(0)
+    zkprov("plan", "add-node", "zk2", "--out", str(plan), "--settle", "0", *given).expect(0)
     hook(hooks, "before-promote", "false")
     zkprov("apply", str(plan), "--yes", *given).expect(6, "playbooks")

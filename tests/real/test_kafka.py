@@ -162,7 +162,7 @@ def test_brokers_stay_registered_while_all_members_are_replaced(cluster, tmp_pat
     zkprov = Zkprov(lab, tmp_path / "run", inventory)
     zkprov.secrets += (PASSWORD,)
     with Registered([lab.host(i) for i in range(1, 7)], {"1", "2"}) as registered:
-        unknown = zkprov.with_inventory(plain)("plan", "remove", "zk1", "--override", "R4", "--reason", "a test")
+        unknown = zkprov.with_inventory(plain)("plan", "remove-node", "zk1", "--override", "R4", "--reason", "a test")
         unknown.expect(4, "Refused (R13)", f"{brokers[0]}: the port accepts only TLS")
 
         both = f"{brokers[0]}, {brokers[1]}"

@@ -29,7 +29,7 @@ def test_a_small_heap_and_a_short_limit_are_refused(make_lab: MakeLab, tmp_path:
     fill(zkprov, "/wide", 6000, 200)
     plan_file = tmp_path / "plan.json"
     small = zkprov.with_inventory(edited_inventory(lab, tmp_path / "small.yml", "zk4", zkprov_jvm_flags=SMALL_HEAP))
-    small("plan", "add", "zk4", "--out", str(plan_file)).expect(0, "znodes, 1.3 MB")
+    small("plan", "add-node", "zk4", "--out", str(plan_file)).expect(0, "znodes, 1.3 MB")
 
     # the children of /wide are a list of 96 kB, which is read in pieces
     trees = zkprov("check", "--trees", "--subtree", "/wide", "--output", "json").expect(0).json["trees"]

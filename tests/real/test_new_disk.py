@@ -58,7 +58,7 @@ def test_a_member_with_a_new_disk_returns_under_load(make_lab: Any, tmp_path: Pa
         wait_for(lambda: len(load.acknowledged) > 20)
         wiped(first)
         zkprov("restart", "--only", first.name, "--yes").expect(3, f"replace-node {first.name} --same-host")
-        zkprov("plan", "replace", first.name, "--same-host", *QUICK[1:], "--out", plan).expect(
+        zkprov("plan", "replace-node", first.name, "--same-host", *QUICK[1:], "--out", plan).expect(
             0, "weakest the ensemble tolerates"
         )
         zkprov("apply", plan, "--yes").expect(0, "serves again after", "a newcomer")

@@ -98,7 +98,7 @@ def test_several_addresses_and_read_only_mode_are_supported(make_lab: Any, tmp_p
     }
     flags = [*lab.host(1).jvm_flags, "-Dreadonlymode.enabled=true"]
     zkprov = founded(lab, tmp_path, hosts, zkprov_jvm_flags=flags)
-    zkprov("plan", "add", "zk4").expect(0, "zk4 gets only one address")
+    zkprov("plan", "add-node", "zk4").expect(0, "zk4 gets only one address")
 
     both = edited_inventory(lab, tmp_path / "both.yml", "zk4", zkprov_further_addresses=["127.0.56.1"])
     zkprov = zkprov.with_inventory(both)

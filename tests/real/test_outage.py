@@ -98,7 +98,7 @@ def test_add_node_refuses_and_touches_nothing(split: Zkprov) -> None:
     touched = Touched(split.lab, "zk8")
     split.add("zk8").expect(3, "Refused (R1): the ensemble is unsafe", "zkprov status")
     split.add("zk8", "--override", "R1", "--reason", "hurry").expect(2, "R1", "cannot be overridden")
-    assert split("plan", "add", "zk8", "--output", "json").expect(3).json["refusal"]["rule"] == "R1"
+    assert split("plan", "add-node", "zk8", "--output", "json").expect(3).json["refusal"]["rule"] == "R1"
     touched.nothing()
 
 

@@ -25,7 +25,7 @@ def three(make_shared_lab: MakeLab, tmp_path_factory: pytest.TempPathFactory) ->
 
 
 def saved(zkprov: Zkprov, path: Path, *hosts: str) -> Path:
-    zkprov("plan", "add", *hosts, *FAST, "--out", str(path)).expect(0, f"saved to {path}", "zkprov apply")
+    zkprov("plan", "add-node", *hosts, *FAST, "--out", str(path)).expect(0, f"saved to {path}", "zkprov apply")
     return path
 
 
@@ -120,7 +120,7 @@ def test_a_plan_is_applied_once_and_stale_plans_are_not(three: Zkprov, tmp_path:
     three("apply", str(first)).expect(2, "without a terminal; add --yes")
     three("apply", str(first), "--yes").expect(0, "has the members {1,2,3,4}")
     before = live_config(*three.lab.founders)
-    stale = three("apply", str(second), "--yes").expect(6, "the plan was made for {1,2,3}", "zkprov plan add")
+    stale = three("apply", str(second), "--yes").expect(6, "the plan was made for {1,2,3}", "zkprov plan add-node")
     assert "the members are {1,2,3,4}" in stale.said
     three("apply", str(first), "--yes").expect(0, "nothing to do", "members {1,2,3,4}")
     assert live_config(*three.lab.founders) == before and "server.5=" not in before

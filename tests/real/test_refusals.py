@@ -97,7 +97,7 @@ def test_a_dry_run_says_that_the_right_to_run_it_is_missing(calm: Zkprov, tmp_pa
     missing = "this plan cannot be run from here: no right to reconfig"
     nobody = calm.with_inventory(path)
     nobody("add-node", "zk4", "--dry-run").expect(0, missing, "next", "ZKPROV_SUPER_PASSWORD")
-    nobody("plan", "add", "zk4").expect(0, missing)
+    nobody("plan", "add-node", "zk4").expect(0, missing)
     assert "cannot be run" not in calm("add-node", "zk4", "--dry-run").expect(0).said
     touched.nothing()
 

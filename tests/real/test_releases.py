@@ -52,7 +52,7 @@ def test_the_plan_notes_that_a_release_has_no_digests_and_no_autocreate(make_lab
     zkprov = Zkprov(lab, tmp_path / "runs")
     with client(*lab.founders) as session:
         session.create("/app", b"")
-    plan = zkprov("plan", "add", "zk3", "--output", "json").expect(0).json["plan"]
+    plan = zkprov("plan", "add-node", "zk3", "--output", "json").expect(0).json["plan"]
     assert [note[:2] for note in plan["notes"]] == ["R5", "R8"], "the missing protections are named"
     (vulnerable,) = plan["warnings"]
     assert vulnerable.startswith("3.5.10 has known vulnerabilities")

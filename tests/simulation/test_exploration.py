@@ -177,8 +177,8 @@ def test_a_sync_of_one_change_decides_as_its_command(draw):
 
 def test_a_refusal_that_only_the_command_has_is_reported(monkeypatch):
     monkeypatch.setattr("zkprov.operations.sync.member_parts.append_removals", lambda draft, servers: None)
-    findings = play_cases([Case(("healthy 3", "absent zk1"), "zkprov plan remove zk1", "zkprov plan sync")])
-    assert list(findings.counts) == [f"{Promise.SAME_DECISION}: remove ends with 3 (R4), but sync ends with 0"]
+    findings = play_cases([Case(("healthy 3", "absent zk1"), "zkprov plan remove-node zk1", "zkprov plan sync")])
+    assert list(findings.counts) == [f"{Promise.SAME_DECISION}: remove-node ends with 3 (R4), but sync ends with 0"]
 
 
 def test_a_withheld_answer_permits_nothing(draw, pytestconfig):

@@ -105,7 +105,7 @@ CHANGES = {
 """Command that makes plans → the kinds of these plans."""
 
 SHORT_NAMES = {command: kinds[0] for command, kinds in CHANGES.items()}
-"""`add-node` → `add`. The short name also works after `zkprov plan`, and in runbooks. It may be the name itself."""
+"""`add-node` → `add`. The short name also works in runbooks, and for `history --kind`. It may be the name itself."""
 
 
 ABOUT = """Change Apache ZooKeeper ensembles safely: add, remove, restart, upgrade.

@@ -6,7 +6,6 @@ The descriptions in them are the docstrings of the types.
 
 from __future__ import annotations
 
-import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -78,8 +77,6 @@ PLAIN_TYPES: dict[str, dict[str, Any]] = {
     },
 }
 """Types that the schemas do not name. A new rule or gate must not make a document invalid for an older schema."""
-PUBLISHED_NAMES = {"SideEvidence": "Weighed"}
-"""Types that the schemas know by their former names, because other schemas may refer to those."""
 
 
 def _with_plain_types(part: Any) -> Any:
@@ -98,10 +95,7 @@ def _with_plain_types(part: Any) -> Any:
 
 def schema(name: str) -> str:
     """The schema of one document, as indented JSON."""
-    text = msgspec.json.encode(msgspec.json.schema(DOCUMENTS[name])).decode()
-    for own_name, published in PUBLISHED_NAMES.items():
-        text = re.sub(rf"\b{own_name}\b", published, text)
-    definitions = _with_plain_types(msgspec.json.decode(text))
+    definitions = _with_plain_types(msgspec.json.schema(DOCUMENTS[name]))
     return schema_text(
         {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": f"zkprov {name}", **definitions}
     )

@@ -50,10 +50,10 @@ class Change(NamedTuple):
 
 
 CHANGES = (
-    Change("present zk9", "add zk9 --wait", setup=NEW_HOST, servers=("zk9",)),
-    Change("edit zk9 role=observer", "add zk9", setup=NEW_HOST, servers=("zk9",)),
-    Change("absent zk1", "remove zk1", ensembles=ENSEMBLES[1:]),
-    Change("absent zk1", "replace zk1 zk9", setup=NEW_HOST, servers=("zk9",)),
+    Change("present zk9", "add-node zk9 --wait", setup=NEW_HOST, servers=("zk9",)),
+    Change("edit zk9 role=observer", "add-node zk9", setup=NEW_HOST, servers=("zk9",)),
+    Change("absent zk1", "remove-node zk1", ensembles=ENSEMBLES[1:]),
+    Change("absent zk1", "replace-node zk1 zk9", setup=NEW_HOST, servers=("zk9",)),
     Change(
         "edit zk4 role=participant",
         "set-role zk4 participant",
@@ -88,7 +88,7 @@ FAULTS = (
 )
 CONTAINER_FAULTS = ("crash {0}", "cut off {0}")
 DEFINITIONS = ("compose {0} TZ=UTC", "compose {0} tag=3.8.6", "compose {0} tag=3.9.5")
-NEWCOMER = ("crash zk2", "wipe zk2", "wait 5s", "replace zk2 --same-host")
+NEWCOMER = ("crash zk2", "wipe zk2", "wait 5s", "replace-node zk2 --same-host")
 OVERRIDE = " --override R4 --reason test"
 
 

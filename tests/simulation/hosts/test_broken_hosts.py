@@ -9,7 +9,9 @@ REMOVE_LEADER = "remove zk3 --override R4 --reason x"
 
 def test_the_plan_warns_if_the_run_would_hand_over_instead_of_stopping():
     notes = " ".join(
-        Scene("healthy 3", "long log zk1", "lose java zk3").play(f"zkprov plan {REMOVE_LEADER}").plan.notes
+        Scene("healthy 3", "long log zk1", "lose java zk3")
+        .play("zkprov plan remove-node zk3 --override R4 --reason x")
+        .plan.notes
     )
     assert "an election is not possible: zk3 would not start" in notes
     assert "stops first" not in notes

@@ -16,7 +16,7 @@ Commands, each of which gives one summary line:
     elsewhere COMMAND   on a second machine, which has a journal of its own
     The word `RUN` stands for the id of the unfinished run: `elsewhere resume RUN`.
     The word `BACKUP` stands for the name of the newest backup (not on real servers).
-    The file `plan.json` lasts between commands: `zkprov plan add zk4 --out plan.json`, `zkprov apply plan.json`.
+    The file `plan.json` lasts between commands: `zkprov plan add-node zk4 --out plan.json`, `zkprov apply plan.json`.
 Views, each of which gives one line (not on real servers):
     show acts           what the last command has done to servers, to their files and to the configuration
     show clients        where the clients are, and how many of their sessions have expired

@@ -179,7 +179,7 @@ def test_the_run_refuses_a_promotion_that_its_plan_should_have_refused() -> None
     with_group = ",".join((*leader.config.lines, "group.1=1:2:3"))
     scene.world.reconfig(leader, None, None, with_group, leader.config.version)
     with without_rule("R4"):
-        scene.play("zkprov plan add zk4 --out plan.json")
+        scene.play("zkprov plan add-node zk4 --out plan.json")
 
     outcome = scene.play("zkprov apply plan.json")
     assert scene.summary == "failed at step 3: R4 spare; undone; members {1,2,3}"
@@ -312,5 +312,5 @@ def test_the_run_of_a_stored_plan_gives_the_joiner_the_members_settings() -> Non
     scene = Scene(*THREE)
     for name in ("zk1", "zk2", "zk3"):
         scene[name].files[scene[name].host.zoo_cfg] += "clientTcpKeepAlive=true\n"
-    scene.play("zkprov plan add zk4 --settle 0 --out plan.json", "zkprov apply plan.json")
+    scene.play("zkprov plan add-node zk4 --settle 0 --out plan.json", "zkprov apply plan.json")
     assert (scene.last.exit_code, scene["zk4"].server.settings["clientTcpKeepAlive"]) == (0, "true")

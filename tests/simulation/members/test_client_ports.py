@@ -17,7 +17,7 @@ CHANGES = (
     "add zk4 zk5 --wait",
     "add zk4|after step 2: kill|wait 30s|elsewhere resume RUN",
     "add zk4|at after reconfig: kill|wait 30s|abort",
-    "zkprov plan add zk4 --out plan.json|zkprov apply plan.json",
+    "zkprov plan add-node zk4 --out plan.json|zkprov apply plan.json",
     "replace zk1 zk4",
     "power off zk1|wait 20s|replace zk1 zk4",
     "crash zk1|wipe zk1|wait 20s|replace zk1 --same-host",
@@ -59,7 +59,7 @@ def test_a_saved_plan_that_would_mix_the_lines_is_out_of_date(monkeypatch):
     scene = Scene("adopted 3", "spare zk4")
     with monkeypatch.context() as as_in_1_14:
         as_in_1_14.setattr(client_ports, "lines_take_client_port", lambda _: True)
-        scene.play("zkprov plan add zk4 --out plan.json")
+        scene.play("zkprov plan add-node zk4 --out plan.json")
     refused = scene.play("zkprov apply plan.json")
     assert refused.exit_code == 6 and not scene.acts
     assert scene.play("add zk4").exit_code == 0
@@ -88,7 +88,7 @@ def test_sync_corrects_mixed_lines_before_it_removes_the_only_known_server():
     assert scene.play("zkprov plan sync --detailed-exitcode").exit_code == 0
 
 
-@pytest.mark.parametrize("plan", ["restart", "add zk4", "replace-node zk3 zk4"])
+@pytest.mark.parametrize("plan", ["restart", "add-node zk4", "replace-node zk3 zk4"])
 def test_other_plans_warn_of_mixed_lines(plan):
     assert any(WARNING in warning for warning in Scene(*MIXED).play(f"zkprov plan {plan}").plan.warnings)
 

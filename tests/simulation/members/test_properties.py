@@ -68,8 +68,8 @@ def test_a_sync_is_refused_only_for_a_property_that_the_members_keep() -> None:
 
 
 def test_a_plan_can_be_made_without_the_password_of_the_super_user() -> None:
-    assert members_with(line=f"{SUPER_DIGEST}=super:x\n").play("zkprov plan add zk4").exit_code == 0
-    assert members_with(line="plugin.password=x\n").play("zkprov plan add zk4").exit_code == ExitCode.NOT_HEALTHY
+    assert members_with(line=f"{SUPER_DIGEST}=super:x\n").play("zkprov plan add-node zk4").exit_code == 0
+    assert members_with(line="plugin.password=x\n").play("zkprov plan add-node zk4").exit_code == ExitCode.NOT_HEALTHY
 
 
 @pytest.mark.parametrize("command", ["restart --config", "sync"])

@@ -1,4 +1,4 @@
-"""What `plan add` plans for the roles of the inventory, and what `apply` says about the saved file."""
+"""What `plan add-node` plans for the roles of the inventory, and what `apply` says about the saved file."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def expect(scene: Scene, line: str, exit_code: int, *words: str) -> str:
 
 def test_a_truncated_edited_or_newer_plan_is_refused(scene: Scene, tmp_path: Path) -> None:
     plan = tmp_path / "saved.json"
-    expect(scene, f"plan add zk4 --out {plan}", 0)
+    expect(scene, f"plan add-node zk4 --out {plan}", 0)
     text = plan.read_text()
     document = json.loads(text)
     newer = {**document, "format": 99, "plan": {**document["plan"], "zkprov": "9.9.0"}}
@@ -43,28 +43,28 @@ def test_a_truncated_edited_or_newer_plan_is_refused(scene: Scene, tmp_path: Pat
         expect(scene, f"apply {plan}", 2, plan.name, *words)
         assert scene.acts == []
     expect(scene, f"apply {tmp_path}/none.json", 2, "does not exist")
-    expect(scene, f"plan add zk4 --out {tmp_path}/nowhere/saved.json", 2, "cannot be written", "--out")
+    expect(scene, f"plan add-node zk4 --out {tmp_path}/nowhere/saved.json", 2, "cannot be written", "--out")
 
 
 def test_all_missing_adds_every_missing_host(scene: Scene) -> None:
-    expect(scene, "plan add --all-missing --settle 0 --details", 0, "make zk4 a voter", "make zk9 a voter")
-    expect(scene, "plan add", 2, "--all-missing")
-    expect(scene, "plan add zk4 --all-missing", 2, "not both")
+    expect(scene, "plan add-node --all-missing --settle 0 --details", 0, "make zk4 a voter", "make zk9 a voter")
+    expect(scene, "plan add-node", 2, "--all-missing")
+    expect(scene, "plan add-node zk4 --all-missing", 2, "not both")
 
 
 def test_a_host_gets_its_role_from_the_inventory(scene: Scene) -> None:
     scene.play("edit zk4 role=observer")
-    assert "a voter" not in expect(scene, "plan add zk4 --details", 0, "add zk4 as an observer")
-    expect(scene, "plan add zk4 zk5", 2, "the hosts have different roles", "zk4 will be observer")
-    expect(scene, "plan add zk4 --role participant --details", 0, "make zk4 a voter")
+    assert "a voter" not in expect(scene, "plan add-node zk4 --details", 0, "add zk4 as an observer")
+    expect(scene, "plan add-node zk4 zk5", 2, "the hosts have different roles", "zk4 will be observer")
+    expect(scene, "plan add-node zk4 --role participant --details", 0, "make zk4 a voter")
 
 
 def test_a_new_plan_follows_a_stale_one(scene: Scene, tmp_path: Path) -> None:
     plan = tmp_path / "saved.json"
-    expect(scene, f"plan add zk5 --out {plan}", 0)
+    expect(scene, f"plan add-node zk5 --out {plan}", 0)
     scene.play("add zk4")
     expect(scene, f"apply {plan}", 6, "the plan was made for {1,2,3}")
-    expect(scene, f"plan add zk5 --out {plan}", 0)
+    expect(scene, f"plan add-node zk5 --out {plan}", 0)
     for _ in ("applied", "applied already"):
         text = scene.play(f"zkprov apply {plan} --output json").text
         result = json.loads(text[text.index("{\n") :])["result"]

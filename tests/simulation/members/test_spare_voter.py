@@ -43,7 +43,7 @@ def installs_and_reconfigs(scene):
 
 
 def test_no_wait_follows_the_removal_of_a_dead_member(scene):
-    kinds = [step.kind for step in scene.play(f"zkprov plan {REPLACE}").plan.steps]
+    kinds = [step.kind for step in scene.play("zkprov plan replace-node zk2 zk4").plan.steps]
     assert kinds == ["backup", "remove", "retire", "start", "admit", "promote", "settle"]
 
 
@@ -118,7 +118,7 @@ def test_surveys_do_not_wait_for_a_dead_host_once_the_gates_have_passed(scene, n
 
 
 def test_the_survey_under_the_lock_does_not_wait_for_a_dead_host_again(scene, not_awaited):
-    scene.play(f"zkprov plan {REPLACE}")
+    scene.play("zkprov plan replace-node zk2 zk4")
     for_plan = len(not_awaited)
     not_awaited.clear()
     scene.play(REPLACE)

@@ -75,7 +75,7 @@ def test_saved_plan_can_be_run_with_other_credentials(monkeypatch):
     scene = Scene("healthy 3", "spare zk4", checked=False)
     with monkeypatch.context() as patch:
         patch.setattr(SimulatedClient, "set_async", deny)
-        comment = scene.play("zkprov plan add zk4 --out plan.json --output markdown").text
+        comment = scene.play("zkprov plan add-node zk4 --out plan.json --output markdown").text
     assert comment.index(CANNOT_RUN) < comment.index("```diff")
     applied = scene.play("zkprov apply plan.json")
     assert applied.exit_code == 0 and CANNOT_RUN not in applied.text

@@ -70,7 +70,7 @@ def test_a_plan_shows_the_settings_of_new_servers_although_no_member_gets_them()
 
 def test_a_joiner_shows_only_where_it_differs_from_the_members() -> None:
     scene = Scene("healthy 3", "spare zk4, zk5", "edit zk4 settings.forceSync=no")
-    plan = scene.play("zkprov plan add zk4 zk5").plan
+    plan = scene.play("zkprov plan add-node zk4 zk5").plan
     assert _differences(plan) == {("+", "zoo.cfg forceSync", "", "no", ("zk4",))}
 
 

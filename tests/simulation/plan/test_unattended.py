@@ -61,7 +61,7 @@ def test_a_change_does_not_ask_without_a_terminal(line: str) -> None:
 
 
 def test_apply_does_not_ask_without_a_terminal(tmp_path: Path) -> None:
-    scene = Scene("healthy 3", "spare zk4", f"zkprov plan add zk4 --out {tmp_path}/saved.json")
+    scene = Scene("healthy 3", "spare zk4", f"zkprov plan add-node zk4 --out {tmp_path}/saved.json")
     expect(run_without_effect(scene, f"apply {tmp_path}/saved.json"), 2, ASKS)
 
 
@@ -130,10 +130,10 @@ def test_github_gets_annotations_and_a_summary(tmp_path: Path, monkeypatch: pyte
     canary = PausingCanary(None, [])
     monkeypatch.setattr(SimulatedServers, "canary", lambda *_: canary)
     scene = Scene("healthy 3", "spare zk5, zk6")
-    expect(scene.play(f"zkprov plan add zk5 --settle 0 --out {plan} --junit {junit}"), 0)
+    expect(scene.play(f"zkprov plan add-node zk5 --settle 0 --out {plan} --junit {junit}"), 0)
     assert "make zk5 a voter" in summary.read_text()
     assert set(cases_in(junit).values()) == {"skipped"}
-    expect(scene.play(f"zkprov plan add zk6 --settle 0 --out {other}"), 0)
+    expect(scene.play(f"zkprov plan add-node zk6 --settle 0 --out {other}"), 0)
 
     applied = scene.play(f"zkprov apply {plan} --junit {junit}", at={"event step.begun #3": lambda: canary.pause(0.3)})
     expect(applied, 0, "::notice title=zkprov apply main::Done")

@@ -138,7 +138,7 @@ def test_a_joiner_that_dies_causes_no_alarm_about_old_disks(point):
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)
-@pytest.mark.parametrize("change", ["restart", "add zk5", "replace zk2 zk5"])
+@pytest.mark.parametrize("change", ["restart", "add-node zk5", "replace-node zk2 zk5"])
 def test_a_saved_plan_is_not_applied_to_old_disks(layout, change):
     scene = scene_of(f"{layout} {IMAGES}|zkprov plan {change} --out plan.json|add zk4|power off zk4|{OLD_DISKS_SERVE}")
     assert_doubts(scene.play("zkprov apply plan.json"))

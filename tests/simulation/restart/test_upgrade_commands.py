@@ -39,5 +39,7 @@ def test_a_saved_plan_is_stale_after_another_upgrade() -> None:
 
 def test_no_server_is_added_while_the_releases_differ() -> None:
     scene = Scene("healthy 3", "spare zk4", "release 3.8.6")
-    outcome = scene.play(f"zkprov {UPGRADE}", "before step 5: interrupt", "abort --no-rollback", "zkprov plan add zk4")
+    outcome = scene.play(
+        f"zkprov {UPGRADE}", "before step 5: interrupt", "abort --no-rollback", "zkprov plan add-node zk4"
+    )
     assert outcome.exit_code == 4 and "check `release` failed" in outcome.text

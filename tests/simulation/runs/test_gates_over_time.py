@@ -299,7 +299,7 @@ def test_the_logs_are_read_only_after_a_time_limit_and_only_once(
     has_limit: bool, given: bool | None, is_explained: bool
 ) -> None:
     scene = Scene("healthy 3", "spare zk4")
-    plan = scene.play("zkprov plan add zk4").plan
+    plan = scene.play("zkprov plan add-node zk4").plan
     scene["zk1"].last_failure = "IOException: no space"
     run = Parts(scene).run(plan)
     gate = failed_gate(Gate.SAME_CONFIG, "not yet", evidence=(Evidence("zk1", "lags behind"),))

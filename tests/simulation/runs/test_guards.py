@@ -225,7 +225,7 @@ def test_a_plan_with_an_unsafe_name_is_not_run(tmp_path: Path) -> None:
 
 def test_an_old_plan_that_gives_only_the_joiner_a_client_port_is_not_run(tmp_path: Path) -> None:
     scene = Scene("adopted 3", "spare zk4", checked=False)
-    planned = scene.play("zkprov plan add zk4").plan
+    planned = scene.play("zkprov plan add-node zk4").plan
     (joiner,) = planned.joiners
     with_port = replace(joiner.server, client=scene["zk4"].host.client_part)
     old = replace(planned, joiners=(replace(joiner, server=with_port),))

@@ -550,7 +550,7 @@ def test_no_hook_runs_around_a_backup() -> None:
 def test_on_this_machine_hooks_run_around_the_start_too(scene: Scene) -> None:
     """Over SSH, the playbooks of that step run them."""
     scene.world.hooks = {"before-start"}
-    plan = scene.play("zkprov plan add zk4").plan
+    plan = scene.play("zkprov plan add-node zk4").plan
     scene.set_variables("zk4", connection="local")
     parts = Parts(scene)
     parts.at("after hook before-start zk4", raises(NotHealthyError("the hook has failed")))

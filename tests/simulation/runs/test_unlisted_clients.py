@@ -55,7 +55,7 @@ def test_only_the_ports_that_go_need_a_list(monkeypatch: pytest.MonkeyPatch, lin
 
 @pytest.mark.parametrize("gap", [NO_TLS_PORT, FORBIDDEN], ids=["one port", "forbidden"])
 def test_a_list_that_has_become_incomplete_stops_the_run(monkeypatch: pytest.MonkeyPatch, gap: dict) -> None:
-    scene = Scene("healthy 4", "zkprov plan remove zk1 --out plan.json", checked=False)
+    scene = Scene("healthy 4", "zkprov plan remove-node zk1 --out plan.json", checked=False)
     hide(monkeypatch, gap)
     assert scene.play("zkprov apply plan.json").exit_code == 7 and scene.stage.members() == "{1,2,3,4}"
     assert scene.play(f"resume {ACCEPT}").exit_code == 0

@@ -93,7 +93,7 @@ def test_a_client_leaves_a_silent_server_before_its_session_expires():
 
 def test_a_survey_lists_the_sessions():
     scene = Scene("healthy 4", "client app knows zk1, zk2 count=3")
-    assert "clients of zk1: 3 sessions from " in scene.play("zkprov plan remove zk1").text
+    assert "clients of zk1: 3 sessions from " in scene.play("zkprov plan remove-node zk1").text
 
 
 def test_a_session_that_expires_without_a_fault_breaks_a_promise():

@@ -23,7 +23,7 @@ ONE_VALUE = {
     "--ssh-key": "Add further keys to your SSH agent.",
     "--notify": "For several receivers, name a command that tells them all.",
     **dict.fromkeys(
-        ("--statefulset", "--context", "--subtree", "--to", "--outcome", "--verb", "--data-of", "--side", "--run"),
+        ("--statefulset", "--context", "--subtree", "--to", "--outcome", "--kind", "--data-of", "--side", "--run"),
         "Run the command once for each.",
     ),
     **dict.fromkeys(("--keep", "--kept"), "Only one side can be kept."),

@@ -81,15 +81,12 @@ class StepOptions(NamedTuple):
         return check_options(msgspec.structs.replace(shared, **own_fields), inventory)
 
 
-def step_options(
-    settle: str = "30s",
-    overridable: str = OVERRIDE_HELP,
-    risks: tuple[str, ...] = (),
-) -> Decorator:
-    """The options for the steps of a plan. `overridable`: the help of `--override`. `risks`: more words for `--accept`."""
+def step_options(settle: str = "30s", risks: tuple[str, ...] = (), *, has_override: bool = True) -> Decorator:
+    """The options for the steps of a plan. `risks`: more words for `--accept`."""
+    override = click.option("--override", "overrides", multiple=True, metavar="RULE", help=OVERRIDE_HELP)
     return with_options(
         pace_options(settle),
-        click.option("--override", "overrides", multiple=True, metavar="RULE", help=overridable),
+        *([override] if has_override else []),
         accept_option(*risks, "data-loss", "digest-md5", "next-start", "unknown-release", "weaker-security"),
         click.option(
             "--reason",

@@ -41,7 +41,7 @@ def printed(line: str, code: int = 0) -> str:
     return done.output
 
 
-@pytest.mark.parametrize("command", ["", "add-node", "backup create", "plan add", "lab break outage"])
+@pytest.mark.parametrize("command", ["", "add-node", "backup create", "plan add-node", "lab break outage"])
 def test_help_is_the_same_as_the_option(command: str) -> None:
     assert printed(f"help {command}") == printed(f"{command} --help")
 
@@ -83,7 +83,8 @@ def test_errors_are_json_with_each_form_of_the_option(line: str, wanted: bool) -
 @pytest.mark.parametrize("command", CHANGES)
 def test_a_change_has_one_name_for_running_planning_and_runbooks(command: str) -> None:
     short = CHANGES[command][0]
-    assert printed(f"plan {command} -h").splitlines()[1:4] == printed(f"plan {short} -h").splitlines()[1:4]
+    assert f"plan {command}" in printed(f"plan {command} -h")
+    assert short == command or f"Did you mean {command}?" in printed(f"plan {short} zk4", 2)
     assert verbs()[command].command == verbs()[short].command == ("plan", command)
 
 
@@ -96,16 +97,8 @@ def test_servers_of_a_restart_need_one_ensemble() -> None:
     assert "SERVER works with one ensemble only" in printed("restart zk2 --all", 2)
 
 
-@pytest.mark.parametrize(
-    ("command", "new", "value"),
-    [("plan configure", "--only", "zk1"), ("history", "--last", "5"), ("runbook status", "--last", "5")],
-)
-def test_limit_keeps_working_beside_its_new_name(command: str, new: str, value: str) -> None:
-    assert parsed(f"{command} --limit {value}") == parsed(f"{command} {new} {value}") != parsed(command)
-
-
-def test_limit_is_the_first_name_only_where_it_selects_ensembles() -> None:
-    assert {option.name for _, option in every_option() if option.opts[0] == "--limit"} == {"fleet_limit"}
+def test_limit_only_selects_ensembles() -> None:
+    assert {option.name for _, option in every_option() if "--limit" in option.opts} == {"fleet_limit"}
 
 
 def test_every_option_for_a_duration_has_the_shared_type() -> None:

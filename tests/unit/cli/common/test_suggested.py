@@ -135,7 +135,7 @@ def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None
     ("typed", "suggested", "shown"),
     [
         ("plan upgrade --to 3.9.4 --out p", "upgrade --to 3.9.4", "plan upgrade --to 3.9.4 --out p"),
-        ("plan add zk4 -E kafka", "add-node zk4", "plan add-node zk4 -E kafka"),
+        ("plan add-node zk4 -E kafka", "add-node zk4", "plan add-node zk4 -E kafka"),
         ("plan add-node zk4", "add-node zk4 --yes", "add-node zk4 --yes --dry-run"),
         ("plan add-node zk4", "status", "status"),
         ("add-node zk4 --dry-run", "add-node zk4", "add-node zk4 --dry-run"),

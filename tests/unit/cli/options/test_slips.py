@@ -34,7 +34,6 @@ def every_command() -> Iterator[tuple[tuple[str, ...], click.Command]]:
     yield (), zkprov
     for name in COMMANDS:
         yield from with_subcommands(zkprov.get_command(root(), name), (name,))
-    yield ("plan", "add"), zkprov.get_command(root(), "plan").commands["add-node"]
     yield ("salvage",), zkprov.get_command(root(), "salvage").commands["from"]
     yield ("lab", "break", "outage"), zkprov.get_command(root(), "lab").commands["break"].get_command(root(), "outage")
 

@@ -238,7 +238,7 @@ class TestWhich:
         whole_id = ran(journal, "history", "4f1c00").output
         beginning = ran(journal, "history", "4f1").output
         assert whole_id == beginning and "step.done" in whole_id
-        refused(ran(journal, "history", "4f1", "--limit", "3"), "they filter the list")
+        refused(ran(journal, "history", "4f1", "--last", "3"), "they filter the list")
 
 
 class TestOutputs:
@@ -290,12 +290,12 @@ class TestHistory:
     def test_filters_select_runs(self, journal: Path) -> None:
         assert self.ids(journal) == ["9a0b22", "4f2d11", "4f1c00"]
         assert self.ids(journal, "--kind", "restart") == ["4f2d11"]
-        assert self.ids(journal, "--verb", "add-node") == ["9a0b22", "4f1c00"]
+        assert self.ids(journal, "--kind", "add-node") == ["9a0b22", "4f1c00"]
         assert self.ids(journal, "--outcome", "undone") == ["4f2d11"]
         assert self.ids(journal, "--outcome", "running") == []
         assert self.ids(journal, "--outcome", "refused") == ["9a0b22"]
-        assert self.ids(journal, "--limit", "2") == ["9a0b22", "4f2d11"]
-        assert self.ids(journal, "-E", "kafka", "--kind", "add", "--limit", "1") == ["4f1c00"]
+        assert self.ids(journal, "--last", "2") == ["9a0b22", "4f2d11"]
+        assert self.ids(journal, "-E", "kafka", "--kind", "add", "--last", "1") == ["4f1c00"]
 
     def test_the_newest_are_listed(self, journal: Path) -> None:
         written = Journal(journal)
@@ -305,7 +305,7 @@ class TestHistory:
         done = ran(journal, "history")
         assert "c00017" in done.stdout and "4f2d11" in done.stdout and "4f1c00" not in done.stdout
         assert "the newest 20 runs" in done.stderr
-        whole = ran(journal, "history", "--limit", "30")
+        whole = ran(journal, "history", "--last", "30")
         assert "4f1c00" in whole.stdout and not whole.stderr
         assert len(self.ids(journal)) == 21
 
@@ -320,7 +320,7 @@ class TestHistory:
         "wrong",
         [
             ("--since", "yesterday"), ("--since", "7x"), ("--until", ""), ("--kind", "dance"), ("--outcome", "well"),
-            ("--limit", "0"), ("--until", "9999-12-31"),
+            ("--last", "0"), ("--until", "9999-12-31"),
         ],
     )  # fmt: skip
     def test_invalid_filter_exits_with_2(self, journal: Path, wrong: tuple[str, str]) -> None:

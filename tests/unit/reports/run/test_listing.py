@@ -100,7 +100,7 @@ def test_a_killed_run_is_not_shown_as_running(tmp_path: Path) -> None:
     assert states(path) == {"aaa": "stopped", "bbb": "running", "ccc": "running"}
     assert "interrupted  1/4" in shown(path)
     assert states(path, "--outcome", "stopped").keys() == {"aaa"}
-    assert states(path, "--outcome", "running", "--limit", "1").keys() == {"ccc"}
+    assert states(path, "--outcome", "running", "--last", "1").keys() == {"ccc"}
     present.close()
 
 

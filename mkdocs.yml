@@ -95,7 +95,6 @@ nav:
       - dev/testing.md
       - dev/formats.md
       - dev/other-limits.md
-not_in_nav: upgrading-from-0.1.md
 validation:
   omitted_files: warn
   absolute_links: warn

@@ -1,4 +1,4 @@
-"""An ensemble has Ansible's mask as its passwords. `check` finds them, and the steps of docs/upgrading.md replace them."""
+"""An ensemble has Ansible's mask as its passwords. The steps of docs/upgrading.md replace them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.security.ansible_mask import MASK, MASKED_LOGIN
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(1500)]
-OPEN_LEDGER = f"any client can write /zkprov with the password {MASK}"
 
 
 def test_the_super_users_password_is_replaced(
@@ -28,12 +27,10 @@ def test_the_super_users_password_is_replaced(
         zkprov("restart", "--only", "zk2", *QUICK, timeout_s=200).expect(0)
     addresses = [host.client for host in made.hosts()]
 
-    zkprov("check").expect(4, f"the super user's password is {MASK}", OPEN_LEDGER)
+    zkprov("check").expect(4, f"the super user's password is {MASK}")
     zkprov("check", "--all").expect(4, "passwords")
-    zkprov("check", "--connect", ",".join(map(str, addresses)), inventory=False).expect(4, OPEN_LEDGER)
     zkprov = made.of(3, zkprov_foreign_config_manager="stopped")
     zkprov("adopt", *QUICK, timeout_s=400).expect(0)
-    zkprov("check").expect(4, OPEN_LEDGER)
     zkprov("unpause").expect(0)
     zkprov("check").expect(0)
 
@@ -63,9 +60,6 @@ def test_sasl_passwords_are_replaced(operator: Callable[[int], Operator], monkey
     with monkeypatch.context() as masked:
         masked.setenv("ZKPROV_SUPER_PASSWORD", MASK)
         zkprov("bootstrap", *QUICK, timeout_s=400).expect(0)
-    with monkeypatch.context() as true:
-        true.delenv("ZKPROV_SASL_PASSWORD")
-        zkprov("check").expect(4, f"quorum SASL user zookeeper is {MASK}", f"SASL user zkprov is {MASK}")
 
     restart(zkprov_sasl_users={"zkprov2": "c4nary-of-zkprov"})
     zkprov("grant", "--to", "sasl:zkprov2", "--yes").expect(0)

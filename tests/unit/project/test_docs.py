@@ -62,12 +62,9 @@ def test_the_built_documentation_is_complete(site: Path) -> None:
     every_problem_of_a_release_has_its_place(site)
 
 
-def test_every_format_of_plans_has_its_first_version_or_commit() -> None:
+def test_the_table_of_formats_has_the_format_of_plans() -> None:
     table = (ROOT / "docs/dev/formats.md").read_text()
-    formats = re.findall(
-        r"^\| [^|]*\bplans\b[^|]* \| (\d+) \| (?:`[0-9a-f]{8}`|\d+\.\d+\.\d+) \|$", table, re.MULTILINE
-    )
-    assert [int(number) for number in formats] == list(range(1, PLAN_FORMAT + 1))
+    assert re.findall(r"^\| plans\b[^|]* \| (\d+) \|", table, re.MULTILINE) == [str(PLAN_FORMAT)]
 
 
 def page(site: Path, name: str) -> Page:

@@ -280,6 +280,8 @@ def check(args: CheckArguments) -> None:
         if is_plugin or args.metrics_file or args.trees:
             raise click.UsageError(_NOT_FOR_FLEETS)
         show_fleet_status(args.target, args.fleet, args.output, strict=True)
+    from zkprov.checks.security.masked_passwords import with_password_gate
+
     if (args.subtree or args.max_znodes) and not args.trees:
         raise click.UsageError("--subtree and --max-znodes need --trees")
     max_znodes = args.max_znodes
@@ -296,7 +298,7 @@ def check(args: CheckArguments) -> None:
         if args.trees:
             health, compared = _compare_trees(watcher, health, args.subtree or "/", max_znodes)
         health = watcher.with_brokers(health)
-        health = watcher.with_passwords(health)
+        health = with_password_gate(health)
 
     monitoring.publish(health, _print(health, watcher, args.output, is_check=True, trees=compared), _selection(watcher))
     overall = health.overall

@@ -16,7 +16,6 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
 from zkprov.model.security.acls import Identity
-from zkprov.model.security.ansible_mask import MASKED_LOGIN
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import short_duration
@@ -95,10 +94,6 @@ class OwnCredentials:
         auth = ("digest", digest) if digest else None
         uses_sasl = identity.scheme == "sasl" or not self._inventory.hosts[0].sasl_super
         return self._keyring(auth=auth, sasl=self._sasl if uses_sasl else None)
-
-    def with_masked_password(self) -> Keyring:
-        """The credentials of a survey, and the login that the gate `passwords` looks for."""
-        return self._keyring(auth=("digest", MASKED_LOGIN), sasl=self._sasl)
 
     def demanded_by(self, at: HostPort) -> Keyring | None:
         """The credentials for a survey's session, if the inventory says that this server demands their scheme."""

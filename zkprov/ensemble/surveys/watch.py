@@ -112,12 +112,6 @@ class Watcher:
 
         return with_broker_gate(self._ensemble, health)
 
-    def with_passwords(self, health: Health) -> Health:
-        """The same result, with the passwords that any client can know."""
-        from zkprov.ensemble.surveys.masked_passwords import with_password_gate
-
-        return with_password_gate(self._ensemble, health)
-
     def with_readiness(self, health: Health) -> Health:
         """The same survey, judged again with the latent faults."""
         self._readiness = RecentReadiness(self._ensemble, is_routine=False)

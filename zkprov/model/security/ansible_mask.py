@@ -1,4 +1,4 @@
-"""The text that ansible-core prints in place of a secret, from 2.22 on. Up to 1.8.5, zkprov took it for the value."""
+"""The text that ansible-core prints in place of a secret, from 2.22 on. Any client can try it as a password."""
 
 from __future__ import annotations
 

@@ -11,6 +11,7 @@ import msgspec
 
 from zkprov.checks.gates.leaders import deposed_limit_s
 from zkprov.checks.health import Health
+from zkprov.checks.security.masked_passwords import with_password_gate
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveyor import MembersReader, should_ask_again
@@ -50,7 +51,7 @@ class _WatchedEnsemble:
     def add_readiness(self) -> None:
         if self.health is not None:
             self.health = self.watcher.with_readiness(self.health)
-            self.health = self.watcher.with_passwords(self.health)
+            self.health = with_password_gate(self.health)
 
     def is_settled(self, health: Health) -> bool:
         """Whether another survey would show nothing new."""

@@ -14,7 +14,7 @@ def switches_release(plan: Plan) -> bool:
 
 
 def switches_sasl(plan: Plan) -> bool:
-    """Whether it has rounds that switch SASL between servers. An older zkprov would mix them when the leader changes."""
+    """Whether it has rounds that switch SASL between servers."""
     return any(not SWITCHING.isdisjoint(step.settings) for step in plan.steps)
 
 

@@ -40,7 +40,7 @@ _OF_SYSTEMD = frozenset(
     {"Restart", "RestartSec", "RestartForceExitStatus", "TimeoutStopSec", "SuccessExitStatus", "SyslogIdentifier"}
 )
 _IGNORED_BY_SYSTEMD = re.compile(r"(?m)^# needs a newer systemd: (\w+)=")
-"""How the unit's template leaves a setting out. A unit of an earlier zkprov may keep it, because it has no effect."""
+"""How the unit's template leaves a setting out. A unit on a host may keep it, because it has no effect."""
 _RELOADS_ITSELF = re.compile(r"<configuration\b[^<>]*\bscan\s*=\s*[\"']true[\"']")
 """Matches a logback.xml that the server watches for changes."""
 _LONGEST_VALUE = 60

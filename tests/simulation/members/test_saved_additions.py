@@ -32,7 +32,7 @@ def test_a_truncated_edited_or_newer_plan_is_refused(scene: Scene, tmp_path: Pat
     wrong = [
         (text[: len(text) // 2], "not a plan, or it is incomplete"),
         ("", "not a plan, or it is incomplete"),
-        (text.replace('"season_s": 900.0', '"season_s": 1.0'), "the plan was edited after it was made"),
+        (text.replace('"season_s": 900.0', '"season_s": 1.0'), "the plan was edited or reformatted after it was made"),
         (json.dumps(newer), "the plan has format 99", "use zkprov 9.9.0"),
         ("[1, 2]", "not a plan"),
         ("\x00\xff", "not a plan"),

@@ -24,6 +24,7 @@ from zkprov.ensemble.ledger.store import RUN, decode_run
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode
+from zkprov.plan.plan import Plan
 from zkprov.stored.migrations import is_before
 
 STORED = Path(__file__).parents[2] / "stored/simulated"
@@ -71,11 +72,14 @@ def test_the_plan_the_journal_and_the_ledger_open(release: str, tmp_path: Path) 
     file = unpacked(release, "plan.json", tmp_path)
     shown = " ".join(said("show", file).split())
     assert f"with zkprov {release}" in shown and "make zk4 a voter" in shown
+    assert json.loads(stored(release, "plan.json"))["plan"].keys() <= set(Plan.__struct_fields__)
 
     journal = ("--journal", unpacked(release, "journal.db", tmp_path))
     (run,) = json.loads(said(*journal, "history", "--output", "json"))
     assert (run["kind"], run["state"], run["head"]) == ("add", "running", 2)
-    assert "add zk4 as an observer" in said(*journal, "report", run["id"])
+    assert "Unfinished before step 2" in said(*journal, "report", run["id"])
+    report = json.loads(said(*journal, "report", run["id"], "--output", "json"))
+    assert [step["ending"] for step in report["steps"]] == ["done", "done", "not reached", "not reached"]
 
     for path, text in json.loads(stored(release, "ledger.json")).items():
         if path == RUN:
@@ -104,7 +108,7 @@ def test_the_killed_run_is_resumed(release: str, tmp_path: Path) -> None:
     scene = killed_addition(release, tmp_path)
     outcome = scene.play("resume")
     if release == SHIPPED_FILES_IN_DIGEST:
-        assert outcome.exit_code == ExitCode.STALE_PLAN and "zkprov abort" in outcome.error.remedy
+        assert outcome.exit_code == ExitCode.STALE_PLAN and "playbooks or templates" in str(outcome.error)
     else:
         assert scene.summary == "done; members {1,2,3,4}" and not scene.fenced, outcome
 
@@ -135,11 +139,12 @@ def test_the_killed_recovery_continues(release: str, tmp_path: Path) -> None:
     assert scene["zk1"].server.leads and not scene.has_unfinished_run
 
 
-@pytest.mark.parametrize("release", ["1.14.0", "1.15.0"])
+@pytest.mark.parametrize("release", ["1.8.5", "1.15.0"], ids=["only as a note", "as both"])
 def test_a_warning_is_no_note(release: str, tmp_path: Path) -> None:
     assert f"warning: {EVEN}" in json.loads(stored(release, "plan.json"))["plan"]["notes"]
     plan = load_plan(Path(unpacked(release, "plan.json", tmp_path)))
-    assert (plan.warnings, plan.notes) == ((EVEN,), ())
+    even, vulnerable = plan.warnings
+    assert (even, plan.notes) == (EVEN, ()) and vulnerable.startswith("3.9.5 has known vulnerabilities")
 
 
 def test_advice_gets_four_blanks_before_its_purpose(tmp_path: Path) -> None:

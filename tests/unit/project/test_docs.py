@@ -135,6 +135,8 @@ def test_no_page_names_an_unknown_variable() -> None:
     known = VARIABLES | more | set(re.findall(r"^(zkprov_\w+):", playbooks, re.MULTILINE))
     for path in written_pages():
         named = set(re.findall(r"\bzkprov_[a-z0-9_]*[a-z0-9]\b", path.read_text()))
+        if path.name == "upgrading.md":
+            named -= {"zkprov_label", "zkprov_service"}  # it names the replacements of deleted names
         assert named <= known, (path.name, named - known)
 
 

@@ -280,7 +280,7 @@ def check(args: CheckArguments) -> None:
         if is_plugin or args.metrics_file or args.trees:
             raise click.UsageError(_NOT_FOR_FLEETS)
         show_fleet_status(args.target, args.fleet, args.output, strict=True)
-    from zkprov.checks.security.masked_passwords import with_password_gate
+    from zkprov.checks.masked_passwords import with_password_gate
 
     if (args.subtree or args.max_znodes) and not args.trees:
         raise click.UsageError("--subtree and --max-znodes need --trees")

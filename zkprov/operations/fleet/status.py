@@ -11,7 +11,7 @@ import msgspec
 
 from zkprov.checks.gates.leaders import deposed_limit_s
 from zkprov.checks.health import Health
-from zkprov.checks.security.masked_passwords import with_password_gate
+from zkprov.checks.masked_passwords import with_password_gate
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveyor import MembersReader, should_ask_again

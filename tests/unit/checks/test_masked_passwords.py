@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.surveys import disk_of, healthy
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.security.masked_passwords import with_password_gate
+from zkprov.checks.masked_passwords import with_password_gate
 from zkprov.checks.verdict import Purpose
 from zkprov.inventory.super_user import hashed
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST

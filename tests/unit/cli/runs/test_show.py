@@ -64,4 +64,4 @@ def test_an_edited_plan_is_not_shown(saved: Path, capsys: Capture) -> None:
     assert show(saved, "--output", "markdown") == 2
     printed = capsys.readouterr()
     assert printed.out.startswith("### No plan: ") and "tickTime" not in printed.out
-    assert "the plan was edited after it was made" in printed.err
+    assert "the plan was edited or reformatted after it was made" in printed.err

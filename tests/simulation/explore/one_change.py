@@ -88,7 +88,7 @@ FAULTS = (
 )
 CONTAINER_FAULTS = ("crash {0}", "cut off {0}")
 DEFINITIONS = ("compose {0} TZ=UTC", "compose {0} tag=3.8.6", "compose {0} tag=3.9.5")
-NEWCOMER = ("crash zk2", "wipe zk2", "wait 5s", "replace-node zk2 --same-host")
+NEWCOMER = ("crash zk2", "wipe zk2", "wait 5s", "replace zk2 --same-host")
 OVERRIDE = " --override R4 --reason test"
 
 

@@ -8,18 +8,15 @@ REMOVE_LEADER = "remove zk3 --override R4 --reason x"
 
 
 def test_the_plan_warns_if_the_run_would_hand_over_instead_of_stopping():
-    notes = " ".join(
-        Scene("healthy 3", "long log zk1", "lose java zk3")
-        .play("zkprov plan remove-node zk3 --override R4 --reason x")
-        .plan.notes
-    )
-    assert "an election is not possible: zk3 would not start" in notes
-    assert "stops first" not in notes
+    scene = Scene("healthy 3", "long log zk1", "lose java zk3")
+    plan = scene.play("zkprov plan remove-node zk3 --override R4 --reason x").plan
+    assert "an election is not possible: zk3 would not start" in " ".join(plan.warnings)
+    assert "stops first" not in " ".join((*plan.notes, *plan.warnings))
 
 
 def test_a_server_that_zkprov_cannot_stop_is_named_until_it_is_off():
     scene = Scene("healthy 5", "no ssh zk1", "remove zk1")
-    assert "keeps running" in " ".join(scene.last.plan.notes)
+    assert "keeps running" in " ".join(scene.last.plan.warnings)
     assert "switch zk1 off" in scene.last.text and "switch zk1 off" in scene.play("status").text
     assert "switch zk1 off" not in scene.play("power off zk1", "wait 20s", "status").text
 

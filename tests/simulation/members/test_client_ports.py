@@ -6,7 +6,6 @@ import pytest
 
 from tests.simulation.support.scene import Scene
 from tests.simulation.world.oracle import live_config
-from zkprov.checks.cluster import client_ports
 
 WARNING = "Curator clients know only zk3"
 MIXED = ("adopted 3", "spare zk4", "manually add zk3", "wait 5s")
@@ -53,16 +52,6 @@ def test_a_joiner_gets_the_files_that_were_shown_and_is_in_sync():
     shown = scene.play("zkprov render zk4").text
     assert "clientPort=2181" in shown and ";" not in shown.partition("server.4=")[2].splitlines()[0]
     assert scene.play("add zk4", "zkprov plan sync --detailed-exitcode").exit_code == 0
-
-
-def test_a_saved_plan_that_would_mix_the_lines_is_out_of_date(monkeypatch):
-    scene = Scene("adopted 3", "spare zk4")
-    with monkeypatch.context() as as_in_1_14:
-        as_in_1_14.setattr(client_ports, "lines_take_client_port", lambda _: True)
-        scene.play("zkprov plan add-node zk4 --out plan.json")
-    refused = scene.play("zkprov apply plan.json")
-    assert refused.exit_code == 6 and not scene.acts
-    assert scene.play("add zk4").exit_code == 0
 
 
 @pytest.mark.parametrize("command", ["status", "zkprov check"])

@@ -17,6 +17,7 @@ from zkprov.cli.inspect.status import status
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.lock import busy_with
+from zkprov.hosts.transport import problem_of
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion, manual_step, step_then
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
@@ -111,7 +112,7 @@ def test_commands_for_an_unfinished_run_get_the_typed_options(tmp_path: Path) ->
     with pytest.raises(Problem) as busy:
         (tmp_path / "run").write_text("abc 0")
         check_free(str(tmp_path), "another")
-    remedies.append(busy.value.remedy)
+    remedies.append(problem_of(busy.value, "zk1").remedy)
     with context(**TARGET):
         for remedy in remedies:
             lines = [completed(line) for line in remedy.splitlines()]

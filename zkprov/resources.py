@@ -77,8 +77,10 @@ def imported_modules(module: str) -> Iterator[str]:
     package = f"{REMOTE_PACKAGE}.{module}".rpartition(".")[0]
     for line in module_text(module).splitlines():
         if line.lstrip().startswith("from ."):
-            relative_name = line.split()[1]
-            yield resolve_name(relative_name, package).removeprefix(f"{REMOTE_PACKAGE}.")
+            name = resolve_name(line.split()[1], package).removeprefix(f"{REMOTE_PACKAGE}.")
+            # only mypy reads the types of the requests
+            if not name.startswith("requests."):
+                yield name
 
 
 def needed_modules(module: str) -> list[str]:

@@ -4,12 +4,15 @@
 The folder counts as a backup once it is sealed.
 """
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.backup.actions import backup_problem, copy, drop, seal, unusable_data
 from ansible.module_utils.zkprov.files.safe_files import follow_no_links_in
 from ansible.module_utils.zkprov_failure import failing_on_problem
+
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import Backup
 
 
 def main() -> None:
@@ -27,7 +30,8 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
-    params: dict[str, Any] = {**module.params, "host": str(module.params["about"].get("host", ""))}
+    params: Backup = module.params
+    params["host"] = str(params["about"].get("host", ""))
     follow_no_links_in(params["mounted_folders"])
     with failing_on_problem(module, lambda error: backup_problem(error, params)):
         saved = copy(params, module.check_mode)

@@ -1,10 +1,15 @@
 #!/usr/bin/python
 """Writes the files of a new server, which zkprov has rendered and checked: see `zkprov/remote/server/new_server.py`."""
 
+from typing import TYPE_CHECKING
+
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.server.new_server import write_new_files
 from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
+
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import Files
 
 
 def main() -> None:
@@ -20,12 +25,13 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
+    params: Files = module.params
     with failing_on_problem(module):
-        check_no_container(module.params)
+        check_no_container(params["container"])
         try:
-            result = write_new_files(module.params, module.check_mode)
+            result = write_new_files(params, module.check_mode)
         except KeyError:
-            raise Problem("unhealthy", f"no user {module.params['user']}", "install first") from None
+            raise Problem("unhealthy", f"no user {params['user']}", "install first") from None
     module.exit_json(**result)
 
 

@@ -3,7 +3,7 @@
 
 import pwd
 import shutil
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.files.file_changes import make_folders, own_folder
@@ -11,6 +11,9 @@ from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.programs import run_program
 from ansible.module_utils.zkprov_failure import failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
+
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import Folders, OwnedFolder
 
 
 def main() -> None:
@@ -22,19 +25,20 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
+    params: Folders = module.params
     changes = []
     with failing_on_problem(module):
-        if not is_user(module.params["user"]):
-            changes.append({"path": "user " + module.params["user"], "before": "not there", "after": "a system user"})
+        if not is_user(params["user"]):
+            changes.append({"path": "user " + params["user"], "before": "not there", "after": "a system user"})
             if not module.check_mode:
-                create_user(module.params["user"], module.params["home"])
-        for wanted in module.params["folders"]:
-            change = differs(wanted, module.params["user"])
+                create_user(params["user"], params["home"])
+        for wanted in params["folders"]:
+            change = differs(wanted, params["user"])
             if not change:
                 continue
             changes.append(change)
             if not module.check_mode:
-                set_up_folder(wanted, module.params["user"])
+                set_up_folder(wanted, params["user"])
     before = "".join(f"{change['path']}: {change['before']}\n" for change in changes)
     after = "".join(f"{change['path']}: {change['after']}\n" for change in changes)
     module.exit_json(changed=bool(changes), diff={"before": before, "after": after})
@@ -60,7 +64,7 @@ def create_user(name: str, home: str) -> None:
             raise Problem("unhealthy", f"{command[0]}: {reason}", "create the user manually, or correct zkprov_user")
 
 
-def set_up_folder(wanted: "dict[str, Any]", user: str) -> None:
+def set_up_folder(wanted: "OwnedFolder", user: str) -> None:
     owner = pwd.getpwnam(wanted["owner"]).pw_uid, pwd.getpwnam(user).pw_gid
     make_folders(wanted["path"])
     own_folder(wanted["path"], int(wanted["mode"], 8), owner)

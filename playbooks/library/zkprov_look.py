@@ -8,7 +8,7 @@ With `require`, the module fails if anything is missing, and its one error names
 import hashlib
 import os
 import pwd
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.process.fence import holder
@@ -20,6 +20,9 @@ from ansible.module_utils.zkprov.software.operator_unit import keeps_operator_un
 from ansible.module_utils.zkprov.software.requirements import problem_with, read_requirements
 from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
+
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import Look
 
 
 def sha1_of(path: str) -> str:
@@ -34,7 +37,7 @@ def sha1_of(path: str) -> str:
         return ""
 
 
-def folder_changes(params: "dict[str, Any]", foreign: bool) -> "list[dict[str, str]]":
+def folder_changes(params: "Look", foreign: bool) -> "list[dict[str, str]]":
     """The folders whose owner or mode must change.
 
     With a `foreign` unit, the existing folders are the operator's. Only that of zoo.cfg is closed to others, because it gets a secret.
@@ -47,7 +50,7 @@ def folder_changes(params: "dict[str, Any]", foreign: bool) -> "list[dict[str, s
     return [change for change in ours if change["path"] != params["install_dir"]]
 
 
-def read_host(params: "dict[str, Any]") -> "dict[str, Any]":
+def read_host(params: "Look") -> "dict[str, Any]":
     expect_server(params["user"], (params["data_dir"], params["data_log_dir"]))
     foreign = not params["replaces_unit"] and keeps_operator_unit(params)
     try:
@@ -98,10 +101,11 @@ def main() -> None:
         supports_check_mode=True,
         no_log=True,  # the URL of the archive may have a token, which must not reach the host's syslog
     )
+    params: Look = module.params
     with failing_on_problem(module):
-        check_no_container(module.params)
-        seen = read_host(module.params)
-    problem = problem_with(module.params, seen) if module.params["require"] else None
+        check_no_container(params["container"])
+        seen = read_host(params)
+    problem = problem_with(params, seen) if params["require"] else None
     if problem:
         module.fail_json(**problem.as_failure(), **seen)
     module.exit_json(changed=False, zkprov_result={"java": seen["java"]["path"], "current": seen["current"]}, **seen)

@@ -21,7 +21,7 @@ import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.files.file_changes import (
@@ -39,6 +39,9 @@ from ansible.module_utils.zkprov.software.releases import folder_of, has_release
 from ansible.module_utils.zkprov.software.releases import point_current_to as point_to
 from ansible.module_utils.zkprov_failure import failing_on_problem
 
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import Release
+
 MOST = 2_000_000_000
 """Bytes of an archive when unpacked; an official one has 30 MB."""
 SPARE = 50_000_000
@@ -52,8 +55,8 @@ LARGEST_KEYRING = 50_000_000
 ARMORED_KEY = re.compile(rb"-----BEGIN PGP PUBLIC KEY BLOCK-----(.*?)-----END", re.DOTALL)
 
 
-def place_of(params: "dict[str, Any]") -> str:
-    return str(folder_of(params["install_dir"], params["release"]))
+def place_of(params: "Release") -> str:
+    return folder_of(params["install_dir"], params["release"])
 
 
 def check_disk_space(folder: str, needed: int) -> None:
@@ -243,7 +246,7 @@ def repair(install_dir: str, check: bool) -> bool:
     return bool(wrong)
 
 
-def unpack(path: str, params: "dict[str, Any]") -> None:
+def unpack(path: str, params: "Release") -> None:
     top = os.path.basename(place_of(params))
     try:
         with tarfile.open(path) as archive:
@@ -274,7 +277,7 @@ def remove_unfinished(install_dir: str) -> None:
                 remove_tree(os.path.join(install_dir, name))
 
 
-def point(params: "dict[str, Any]", check: bool) -> bool:
+def point(params: "Release", check: bool) -> bool:
     """Makes the link `current` lead to the release. Returns whether it has changed, or would with `check`."""
     current = f"{params['install_dir']}/current"
     wanted = os.path.basename(place_of(params))
@@ -289,7 +292,7 @@ def point(params: "dict[str, Any]", check: bool) -> bool:
 
 
 def install(module: Any) -> "dict[str, Any]":
-    params = module.params
+    params: Release = module.params
     if not params["release"]:
         raise Problem("unhealthy", "no release is set", "set zkprov_release")
     repaired = repair(params["install_dir"], module.check_mode)
@@ -338,11 +341,12 @@ def main() -> None:
         supports_check_mode=True,
         no_log=True,  # the URL may have a token, which must not reach the host's syslog
     )
+    params: Release = module.params
     with failing_on_problem(module):
-        if module.params["control"]:
-            check_fence(module.params["control"], module.params["run"], module.params["attempt"])
+        if params["control"]:
+            check_fence(params["control"], params["run"], params["attempt"])
         result = install(module)
-    result["diff"] = {"before": "", "after": f"{place_of(module.params)}\n" if result["changed"] else ""}
+    result["diff"] = {"before": "", "after": f"{place_of(params)}\n" if result["changed"] else ""}
     module.exit_json(**result)
 
 

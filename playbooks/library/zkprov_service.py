@@ -4,7 +4,7 @@
 The function for each state returns whether anything has changed, or would change with `check`.
 """
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.files.zoo_cfg import zoo_cfg_in_use
@@ -17,8 +17,11 @@ from ansible.module_utils.zkprov.server.unit_start import start_unit
 from ansible.module_utils.zkprov.server.unit_stop import stop_unit
 from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import Service
 
-def start(params: "dict[str, Any]", check: bool) -> bool:
+
+def start(params: "Service", check: bool) -> bool:
     check_enabled(params["control"])
     if params["start_command"]:
         if runs_by_command(params):
@@ -26,10 +29,10 @@ def start(params: "dict[str, Any]", check: bool) -> bool:
         if not check:
             commands(params).start(params["start_command"])
         return True
-    return bool(start_unit(params, check))
+    return start_unit(params, check)
 
 
-def stop(params: "dict[str, Any]", check: bool) -> bool:
+def stop(params: "Service", check: bool) -> bool:
     if params["stop_command"]:
         if not runs_by_command(params):
             return False
@@ -38,14 +41,14 @@ def stop(params: "dict[str, Any]", check: bool) -> bool:
         return True
     if check:
         return not at_rest(zoo_cfg_in_use(params), params["unit"])
-    return bool(stop_unit(zoo_cfg_in_use(params), params["unit"], params["timeout"]))
+    return stop_unit(zoo_cfg_in_use(params), params["unit"], params["timeout"])
 
 
-def runs_by_command(params: "dict[str, Any]") -> bool:
-    return not params["is_active_command"] or bool(commands(params).is_active(params["is_active_command"]))
+def runs_by_command(params: "Service") -> bool:
+    return not params["is_active_command"] or commands(params).is_active(params["is_active_command"])
 
 
-def commands(params: "dict[str, Any]") -> Any:
+def commands(params: "Service") -> OperatorCommands:
     return OperatorCommands(ServerFiles(zoo_cfg_in_use(params), params["user"], params["data_folders"]))
 
 
@@ -60,16 +63,16 @@ def main() -> None:
             "attempt": {"type": "int", "default": 0},
             "timeout": {"type": "float", "default": 30.0},
             "data_folders": {"type": "list", "elements": "str", "default": []},
-            "ports": {"type": "dict"},
+            "ports": {"type": "dict", "default": {}},
         },
         supports_check_mode=True,
         no_log=True,  # a command may have a secret, which must not reach the host's syslog
     )
-    params = module.params
+    params: Service = module.params
     expect_server(params["user"], ())
     acts = {"started": start, "stopped": stop}
     with failing_on_problem(module):
-        check_no_container(params)
+        check_no_container(params["container"])
         # an operator may start and stop a server manually, even if a run has the fence
         if params["run"]:
             check_fence(params["control"], params["run"], params["attempt"])

@@ -1,6 +1,8 @@
 #!/usr/bin/python
 """Writes a systemd unit and lets systemd read it. This is one module, because each task takes time."""
 
+from typing import TYPE_CHECKING
+
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.files.file_changes import write_file
 from ansible.module_utils.zkprov.files.records import text_in
@@ -8,6 +10,9 @@ from ansible.module_utils.zkprov.files.safe_files import is_folder, is_there
 from ansible.module_utils.zkprov.process.systemd import systemctl
 from ansible.module_utils.zkprov.secrets.disclosure_files import masked_lines
 from ansible.module_utils.zkprov_failure import failing_on_problem
+
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import UnitFile
 
 OURS = "Written by zkprov"
 NEEDRESTART = "/etc/needrestart/conf.d"
@@ -26,15 +31,16 @@ def main() -> None:
         supports_check_mode=True,
         no_log=True,  # the unit may have a secret, which must not reach the host's syslog
     )
-    path = f"/etc/systemd/system/{module.params['name']}.service"
-    text = module.params["text"]
+    params: UnitFile = module.params
+    path = f"/etc/systemd/system/{params['name']}.service"
+    text = params["text"]
     with failing_on_problem(module):
         before = text_in(path)
         if not module.check_mode:
             if before and OURS not in before:
                 # the unit of an adopted member that gets a new disk
                 write_file(path + ".before-zkprov", f"{before}\n".encode(), 0o600, (0, 0))
-            exempt_from_needrestart(f"{module.params['name']}.service")
+            exempt_from_needrestart(f"{params['name']}.service")
             write_file(path, text.encode(), 0o644, (0, 0))
             systemctl("daemon-reload")
     shown_before = masked_lines(f"{before}\n") if before else ""

@@ -18,8 +18,8 @@ def failing_on_problem(module: Any, problem_of: "Callable[[OSError], Problem]" =
         module.fail_json(**problem_of(error).as_failure())
 
 
-def check_no_container(params: "dict[str, Any]") -> None:
+def check_no_container(container: str) -> None:
     """Raises `Problem` if the inventory gives the server a container, which this module would ignore."""
-    if params["container"]:
+    if container:
         text = "this playbook does not work for a server in a container"
         raise Problem("unhealthy", text, "use zkprov restart, add-node or remove-node")

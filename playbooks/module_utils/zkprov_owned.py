@@ -3,14 +3,17 @@
 import grp
 import pwd
 import stat
-from typing import Any, Dict  # noqa: UP035
+from typing import TYPE_CHECKING, Dict  # noqa: UP035
 
 from ansible.module_utils.zkprov.files.file_changes import SYSTEM_FOLDERS
 from ansible.module_utils.zkprov.files.safe_files import status_of
 
+if TYPE_CHECKING:
+    from ansible.module_utils.zkprov.requests.modules import OwnedFolder
 
-def differs(wanted: Dict[str, Any], user: str) -> Dict[str, str]:  # noqa: UP006
-    """`path`, `before` and `after` of a folder that is not as `wanted` (path, owner, mode) says; its group must be that of `user`.
+
+def differs(wanted: "OwnedFolder", user: str) -> Dict[str, str]:  # noqa: UP006
+    """`path`, `before` and `after` of a folder that is not as `wanted` says; its group must be that of `user`.
 
     A release may be installed in a folder of the operating system such as /opt, which then stays as it is.
     """

@@ -11,12 +11,13 @@ import msgspec
 from zkprov.hosts.acts import backup as acts
 from zkprov.hosts.backups import MANIFEST, PIECE
 from zkprov.hosts.host import Host
-from zkprov.hosts.transport import Act, Result
+from zkprov.hosts.transport import Act, Result, server_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host.backup import Backup, Manifest, check_format
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.remote.backup import actions as program
@@ -50,7 +51,8 @@ class BackupCopy:
     def _perform(self, act: Act[Result]) -> Result:
         if self.host is not None:
             return self.host.transport.perform(act)
-        reply = program.answer({"dir": str(Path(self.folder).parent), **act.arguments()})
+        here = server_of(InventoryHost("", ""), control="", tag=act.tag)
+        reply = program.answer(act.request(here | {"dir": str(Path(self.folder).parent), "lasting_dir": ""}))
         return act.result_in(reply, self.folder)
 
     def about(self) -> Backup:

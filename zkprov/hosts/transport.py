@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, TypeVar, cast, get_args
 
@@ -22,6 +23,7 @@ from zkprov.model.suggestion import Suggestion, Verb, as_suggestions
 
 if TYPE_CHECKING:
     from zkprov.remote.problem import Problem
+    from zkprov.remote.requests.parts import Fenced, Server
 
 Result = TypeVar("Result")
 
@@ -38,7 +40,7 @@ NO_HOLDER = FenceHolder("")
 
 
 class Act(msgspec.Struct, Generic[Result], frozen=True, tag_field="act"):
-    """The program on the host finds the tag of a subclass in `arguments["act"]`, and each field under its name."""
+    """The program on the host gets its `request`, with the tag of its class in `act`."""
 
     program: ClassVar[str]
     """Which of the `zkprov.resources.PROGRAMS` serves it."""
@@ -61,12 +63,9 @@ class Act(msgspec.Struct, Generic[Result], frozen=True, tag_field="act"):
     def tag(self) -> str:
         return str(self.__struct_config__.tag)
 
-    def arguments(self) -> dict[str, Any]:
-        """The tag and the fields for JSON. Bytes are in Base64, and a `holder` becomes `run` and `attempt`."""
-        arguments: dict[str, Any] = msgspec.to_builtins(self)
-        if holder := arguments.pop("holder", None):
-            arguments |= FenceHolder(*holder)._asdict()
-        return arguments
+    def request(self, server: Server) -> Server:
+        """What its program gets. An act with fields adds them, and returns its own type."""
+        return server
 
     def result_in(self, reply: object, place: str) -> Result:
         """The result in the reply of a program. Raises the problem that it reported. `place`: the host's name."""
@@ -101,35 +100,49 @@ class Transport(ABC):
         """The folder that has the backup `name`; otherwise the one that gets the next backup."""
         return self.host.backups
 
-    def arguments(self, act: Act[Any]) -> dict[str, Any]:
+    def arguments(self, act: Act[Any]) -> Server:
         """What the program of `act` gets: the places of the server, and the act's own fields."""
-        host = self.host
-        places = {
-            "host": host.name,
-            "control": self.control,
-            "zoo_cfg": host.zoo_cfg,
-            "config_dir": host.config_dir,
-            "own_config_dir": host.own_config_dir,
-            "lasting_config_dir": host.lasting_config_dir,
-            "list_folders": host.dynamic_file_dirs,
-            "data_dir": host.data_dir,
-            "data_log_dir": host.data_log_dir,
-            "data_folders": [host.data_dir, host.data_log_dir],
-            "log_dir": host.log_dir,
-            "install_dir": host.install_dir,
-            "dir": host.backups,
-            "lasting_dir": host.lasting_backups,
-            "keep": host.backup_keep,
-            "unit": host.unit,
-            "user": host.user,
-            "address": host.address,
-            "ports": {
-                "zkprov_client_port": host.client_port,
-                "zkprov_quorum_port": host.quorum_port,
-                "zkprov_election_port": host.election_port,
-            },
-        }
-        return places | act.arguments()
+        return act.request(self._server_for(act))
+
+    def _server_for(self, act: Act[Any]) -> Server:
+        return server_of(self.host, self.control, act.tag)
+
+
+def server_of(host: InventoryHost, control: str, tag: str) -> Server:
+    return {
+        "act": tag,
+        "host": host.name,
+        "control": control,
+        "zoo_cfg": host.zoo_cfg,
+        "config_dir": host.config_dir,
+        "own_config_dir": host.own_config_dir,
+        "lasting_config_dir": host.lasting_config_dir,
+        "list_folders": list(host.dynamic_file_dirs),
+        "data_dir": host.data_dir,
+        "data_log_dir": host.data_log_dir,
+        "data_folders": [host.data_dir, host.data_log_dir],
+        "log_dir": host.log_dir,
+        "install_dir": host.install_dir,
+        "dir": host.backups,
+        "lasting_dir": host.lasting_backups,
+        "keep": host.backup_keep,
+        "unit": host.unit,
+        "user": host.user,
+        "address": host.address,
+        "ports": {
+            "zkprov_client_port": host.client_port,
+            "zkprov_quorum_port": host.quorum_port,
+            "zkprov_election_port": host.election_port,
+        },
+    }
+
+
+def fenced(server: Server, holder: FenceHolder) -> Fenced:
+    return {**server, "run": holder.run, "attempt": holder.attempt}
+
+
+def in_base64(files: dict[str, bytes]) -> dict[str, str]:
+    return {name: base64.b64encode(content).decode() for name, content in files.items()}
 
 
 class HostCommand(msgspec.Struct, frozen=True):

@@ -9,13 +9,15 @@ from importlib.machinery import ModuleSpec
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from types import CodeType, ModuleType
-    from typing import Any, Mapping
+    from typing import Mapping
 
 
 class SourceImporter:
     """Imports modules from their texts. It is both a finder and a loader of Python's import system."""
 
-    def __init__(self, sources: "Mapping[str, str | CodeType]", program: str, arguments: "dict[str, Any]") -> None:
+    def __init__(
+        self, sources: "Mapping[str, str | CodeType]", program: str, arguments: "Mapping[str, object]"
+    ) -> None:
         """`sources`: full name of a module or package → its text or code. The module `program` gets `arguments` as `ARGUMENTS`."""
         self._sources = sources
         self._program = program
@@ -39,7 +41,7 @@ class SourceImporter:
         exec(code, module.__dict__)  # noqa: S102 - the text is zkprov's own
 
 
-def run_program(program: str, sources: "Mapping[str, str | CodeType]", arguments: "dict[str, Any]") -> None:
+def run_program(program: str, sources: "Mapping[str, str | CodeType]", arguments: "Mapping[str, object]") -> None:
     """Import the module `program`, which prints its answer because it finds `ARGUMENTS`."""
     importer = SourceImporter(sources, program, arguments)
     sys.meta_path.insert(0, importer)

@@ -3,9 +3,7 @@
 This saves each program the start of a session, of sudo and of Python, and the transfer and compilation of its modules.
 `zkprov.connect.ssh.worker` sends this file after `importer.py`, followed by a call of `serve`.
 
-A request is a line of JSON: `number`, `program` (a module; null asks only for a sign of life), `arguments`, the `sources`
-that no earlier request had, and `not_after` (in seconds since the worker's start).
-An answer consists of frames: a line `NUMBER KIND LENGTH`, and as many bytes.
+A request is a line of JSON. An answer consists of frames: a line `NUMBER KIND LENGTH`, and as many bytes.
 """
 
 import contextlib
@@ -18,9 +16,11 @@ import time
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from types import CodeType
-    from typing import Any, Callable
+    from typing import Callable, Mapping
 
-    RunProgram = Callable[[str, dict[str, CodeType], dict[str, Any]], None]
+    from .requests.worker import WorkerRequest
+
+    RunProgram = Callable[[str, dict[str, CodeType], Mapping[str, object]], None]
 
 ACCEPTED = "accepted"
 OUT = "out"
@@ -51,7 +51,7 @@ class Worker:
         self._is_connected = True
         self._began = time.monotonic()
 
-    def next_request(self) -> "dict[str, Any] | None":
+    def next_request(self) -> "WorkerRequest | None":
         """Returns a request in the new process that must run it. Returns None once the session and all programs have ended.
 
         If zkprov is gone, a program continues until it prints, because a change must not stop halfway.
@@ -71,13 +71,13 @@ class Worker:
             os.waitpid(pid, 0)
         return None
 
-    def _read_requests(self) -> "list[dict[str, Any]]":
+    def _read_requests(self) -> "list[WorkerRequest]":
         piece = os.read(STDIN, AT_ONCE)
         self._is_connected = bool(piece)
         *lines, self._received = (self._received + piece).split(b"\n")
         return [json.loads(line.decode("ascii")) for line in lines]
 
-    def _accept(self, request: "dict[str, Any]") -> bool:
+    def _accept(self, request: "WorkerRequest") -> bool:
         """Returns whether this is the new process for the request."""
         if time.monotonic() - self._began > request["not_after"]:
             # a jump host may deliver a request long after zkprov has given it up, and the ensemble may have changed since
@@ -134,7 +134,7 @@ def serve(marker: str, run_program: "RunProgram") -> None:
     print(marker, flush=True)
     worker = Worker()
     request = worker.next_request()
-    if request is not None:
+    if request is not None and request["program"]:
         sys.stdout.write(marker + "\n")
         sys.stdout.flush()
         run_program(request["program"], worker.modules, request["arguments"])

@@ -91,7 +91,9 @@ class ProgramCall:
     def standalone(self) -> Acts:
         change, holder, given = self._change, self._holder, self._given
         return {
-            "try_ports": lambda: self._read(standalone.try_ports, given["address"], given["ports"], given["on_all"]),
+            "try_ports": lambda: self._read(
+                standalone.try_ports, given["address"], given["tried_ports"], given["on_all"]
+            ),
             "write_myid": lambda: change("write-myid", standalone.write_myid, holder, given["server"]),
             "restore_myid": lambda: change("restore-myid", standalone.restore_myid, holder, given["server"]),
             "forget_dynamic_config": lambda: change("forget-dynamic-config", standalone.forget_dynamic_config, holder),

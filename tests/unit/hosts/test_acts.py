@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import ast
+import re
+import sys
 from functools import cache
+from importlib import import_module
 from types import ModuleType
-from typing import Any
+from typing import Any, get_args
 from unittest.mock import Mock
 
 import msgspec
 import pytest
+from typing_extensions import get_type_hints
 
 from zkprov import resources
 from zkprov.hosts.acts import backup, container, files, server
@@ -25,7 +29,24 @@ from zkprov.remote.server.host_actions import FENCED
 
 HOLDER = FenceHolder("r1", 2)
 HOST = InventoryHost("zk1", "zk1")
-ONLY_FOR_CONTAINERS = {"recreates"}
+
+
+@cache
+def stub(name: str) -> ModuleType:
+    """A stub of `remote/requests/`, run as a module of a package that only this test has."""
+    module = ModuleType(f"request_stubs.{name}")
+    module.__package__ = "request_stubs"
+    sys.modules.setdefault("request_stubs", ModuleType("request_stubs"))
+    sys.modules[module.__name__] = module
+    text = resources.resource_text("remote", f"requests/{name}.pyi")
+    for imported in re.findall(r"(?m)^from \.(\w+)", text):
+        stub(imported)
+    exec(compile(text, name, "exec", dont_inherit=True), vars(module))
+    return module
+
+
+def request_type(stub_name: str, name: str) -> Any:
+    return (vars(stub("parts")) | vars(stub(stub_name)))[name]
 
 
 def acts_in(*modules: ModuleType) -> list[type[Act[Any]]]:
@@ -36,7 +57,7 @@ def acts_in(*modules: ModuleType) -> list[type[Act[Any]]]:
 
 
 def example_of(act: type[Act[Any]]) -> Act[Any]:
-    values = {"holder": HOLDER, "files": {}, "folders": []}
+    values = {"holder": HOLDER, "files": {}, "folders": [], "piece": b"", "observer": server.ObserverWatch(1, 1, 1.0)}
     return act(**{name: values.get(name, "c4nary") for name in act.__struct_fields__})
 
 
@@ -55,75 +76,60 @@ def sent_for(act: Act[Any], *, in_container: bool) -> tuple[str, dict[str, Any]]
     return resources.program_name(text), arguments
 
 
-def is_arguments(node: ast.expr) -> bool:
-    return ast.unparse(node).endswith(("arguments", "request"))
-
-
-def keys_read(tree: ast.AST) -> tuple[set[str], set[str]]:
-    """The keys of the arguments that the code needs, and those that it takes if they are there."""
-    needed = set()
-    optional = set()
-    for node in ast.walk(tree):
-        match node:
-            case ast.Subscript(value, ast.Constant(key), ast.Load()) if is_arguments(value):
-                needed.add(key)
-            case ast.Call(ast.Attribute(value, "get"), [ast.Constant(key), *_]) if is_arguments(value):
-                optional.add(key)
-    return needed, optional
-
-
-@cache
-def code_of(program: str, *, with_imports: bool) -> ast.Module:
-    main = resources.PROGRAMS[program]
-    modules = resources.needed_modules(main) if with_imports else [main]
-    return ast.parse("\n".join(map(resources.module_text, modules)))
-
-
-def function_for(program: str, tag: str) -> ast.AST | None:
-    """The function or the expression that the program's table of acts has for `tag`."""
-    own_nodes = list(ast.walk(code_of(program, with_imports=False)))
-    nodes = [*code_of(program, with_imports=True).body, *own_nodes]
-    functions = {node.name: node for node in nodes if isinstance(node, ast.FunctionDef)}
-    for table in (node for node in own_nodes if isinstance(node, ast.Dict)):
-        for key, value in zip(table.keys, table.values, strict=True):
-            if isinstance(key, ast.Constant) and key.value == tag:
-                return functions.get(ast.unparse(value).removeprefix("self."), value)
-    return None
-
-
 ON_HOSTS = [(act, False) for act in acts_in(files, server, backup)]
 IN_CONTAINERS = [
     (act, True) for act in acts_in(container, server) if issubclass(act, container.ContainerAct | server.ServiceAct)
 ]
-PROGRAMS_WITH_TABLE = {"host_actions", "container_actions", "backup", "disk_files", "layout"}
 
 
-@pytest.mark.slow
+def type_read_by(program: str, tag: str) -> Any:
+    """The type of request that the program takes with this tag. Its table of acts says that, or else the types."""
+    if program == "volatile_places":
+        return request_type("acts", "ListVolatilePlaces")
+    module = import_module(f"zkprov.remote.{resources.PROGRAMS[program]}")
+    tables = [table for name, table in vars(module).items() if name.endswith("ACTS")]
+    function = tables[0][tag] if tables else module.answer
+    if function.__name__ == "<lambda>":
+        return request_type("parts", "Server")
+    stub_name = "backups" if module.__package__ == "zkprov.remote.backup" else "acts"
+    taken = request_type(stub_name, next(iter(function.__annotations__.values())))
+    if not get_args(taken):
+        return taken
+    (with_tag,) = (one for one in get_args(taken) if tag in get_args(get_type_hints(one)["act"]))
+    return with_tag
+
+
 @pytest.mark.parametrize(("kind", "in_container"), ON_HOSTS + IN_CONTAINERS)
-def test_an_act_fits_the_function_that_serves_it(kind: type[Act[Any]], in_container: bool) -> None:
+def test_the_tag_of_an_act_selects_a_type_that_its_request_has(kind: type[Act[Any]], in_container: bool) -> None:
+    """mypy checks what an act builds and what a function reads, but not that the tag leads from one to the other."""
     act = example_of(kind)
-    program, arguments = sent_for(act, in_container=in_container)
-    needed, optional = keys_read(code_of(program, with_imports=True))
-    fields = set(act.arguments()) - {"act", *HOLDER._fields}
-    assert fields - needed - optional <= (set() if in_container else ONLY_FOR_CONTAINERS)
+    program, request = sent_for(act, in_container=in_container)
+    read = type_read_by(program, act.tag)
+    assert read.__required_keys__ <= set(request)
 
-    if program in PROGRAMS_WITH_TABLE:
-        function = function_for(program, act.tag)
-        assert function is not None
-        assert keys_read(function)[0] <= set(arguments)
+    name = kind.request.__annotations__["return"].removeprefix("requests.")
+    built = get_type_hints(request_type("backups" if kind.__module__ == backup.__name__ else "acts", name))
+    fields = {key: hint for key, hint in get_type_hints(read).items() if key in built and key != "act"}
+    assert fields.items() <= built.items()
 
 
-@pytest.mark.parametrize("program", sorted({act.program for act, _ in ON_HOSTS}))
-def test_a_program_needs_no_argument_that_none_of_its_acts_has(program: str) -> None:
-    acts = [example_of(act) for act, _ in ON_HOSTS if act.program == program]
-    calls = [sent_for(act, in_container=in_container) for act in acts for in_container in (False, True)]
-    sent = {key for name, arguments in calls if name == program for key in arguments}
-    assert keys_read(code_of(program, with_imports=False))[0] <= sent
+@pytest.mark.parametrize("name", ["backup", "files", "folders", "look", "reboot", "release", "service", "unit"])
+def test_an_ansible_module_has_the_parameters_of_its_type(name: str) -> None:
+    tree = ast.parse(resources.resource_text("playbooks", f"library/zkprov_{name}.py"))
+    (main,) = (node for node in tree.body if isinstance(node, ast.FunctionDef) and node.name == "main")
+    end, declared = next((at, node) for at, node in enumerate(main.body) if isinstance(node, ast.AnnAssign))
+    names: dict[str, Any] = {"AnsibleModule": dict}
+    exec(compile(ast.Module(main.body[:end], []), name, "exec"), names)
+
+    parameters = request_type("modules", ast.unparse(declared.annotation).strip("'"))
+    added_by_module = {"host"} if name == "backup" else set()
+    assert set(names["module"]["argument_spec"]) | added_by_module >= parameters.__required_keys__
+    assert set(names["module"]["argument_spec"]) <= set(get_type_hints(parameters))
 
 
 def test_an_act_needs_a_holder_if_the_host_checks_the_fence() -> None:
     changes = [act for act in acts_in(files) if issubclass(act, files.FileChange)]
-    assert {example_of(act).tag for act in (*changes, server.EnableAfterRepair)} == FENCED
+    assert {example_of(act).tag for act in (*changes, server.EnableAfterRepair)} == set(FENCED)
 
 
 @pytest.mark.parametrize("kind", acts_in(files, server, backup, container))
@@ -132,8 +138,8 @@ def test_the_repr_of_an_act_has_no_argument(kind: type[Act[Any]]) -> None:
 
 
 def test_a_holder_and_bytes_are_sent_as_the_host_takes_them() -> None:
-    arguments = server.Configure(HOLDER, {"myid": b"4\n"}).arguments()
-    assert arguments == {"act": "configure", "run": "r1", "attempt": 2, "files": {"myid": "NAo="}}
+    _, request = sent_for(server.Configure(HOLDER, {"myid": b"4\n"}), in_container=False)
+    assert request.items() >= {"act": "configure", "run": "r1", "attempt": 2, "files": {"myid": "NAo="}}.items()
 
 
 @pytest.mark.parametrize("reply", [[], {"ok": None}, {"ok": {"size": "large"}}])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import subprocess
 import sys
 from importlib.util import resolve_name
@@ -10,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.resources import PACKAGE, PROGRAMS, imported_modules, module_text, needed_modules, resource_folder
+from zkprov.resources import PACKAGE, PROGRAMS, imported_modules, module_text, needed_modules, program, resource_folder
 
 REMOTE = PACKAGE / "remote"
 
@@ -45,8 +46,25 @@ def test_the_quick_search_for_imports_finds_what_the_parser_finds(name: str) -> 
     package = f"remote.{name}".rpartition(".")[0]
     imports = [node for node in ast.walk(ast.parse(module_text(name))) if isinstance(node, ast.ImportFrom)]
     parsed = {resolve_name("." * node.level + (node.module or ""), package) for node in imports if node.level}
-    assert {f"remote.{module}" for module in imported_modules(name)} == parsed
+    sent = {module for module in parsed if not module.startswith("remote.requests.")}
+    assert {f"remote.{module}" for module in imported_modules(name)} == sent
     assert set(imported_modules(name)) <= set(MODULES)
+
+
+def test_no_host_gets_or_imports_the_types_of_requests() -> None:
+    """Python and Ansible look only for `.py` files, and Ansible skips an indented import that it does not find."""
+    assert {path.suffix for path in (REMOTE / "requests").iterdir()} == {".pyi"}
+    assert not [name for name in PROGRAMS if "TypedDict" in program(name)]
+
+    playbooks = resource_folder("playbooks")
+    users = 0
+    for path in (*REMOTE.rglob("*.py"), *playbooks.glob("library/*.py"), *playbooks.glob("module_utils/*.py")):
+        nodes = list(ast.walk(ast.parse(path.read_text())))
+        guards = [node for node in nodes if isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"]
+        imports = [node for node in nodes if isinstance(node, ast.ImportFrom) and "requests." in (node.module or "")]
+        assert all(any(node in guard.body for guard in guards) for node in imports), path
+        users += bool(imports)
+    assert users > 50
 
 
 def creates_with_umask(call: ast.Call) -> bool:
@@ -97,3 +115,14 @@ def test_ansible_gets_the_same_modules() -> None:
     linked = modules_in(links)
     for name in linked:
         assert set(needed_modules(name)) <= set(linked), name
+
+
+def test_mypy_sees_each_function_to_which_ansible_passes_a_request() -> None:
+    """Without its stub in `typings/`, such a module would have no types under the name that it has in Ansible."""
+    stubs = PACKAGE.parent / "typings/ansible/module_utils/zkprov"
+    library = "".join(path.read_text() for path in resource_folder("playbooks").glob("library/*.py"))
+    imported = set(re.findall(r"from ansible\.module_utils\.zkprov\.([\w.]+)", library))
+    with_types = {name for name in imported if name.startswith("requests.") or ".requests." in module_text(name)}
+    assert with_types
+    for name in with_types:
+        assert (stubs / f"{name.replace('.', '/')}.pyi").read_text().startswith(f"from zkprov.remote.{name} import *")

@@ -27,6 +27,8 @@ from zkprov.system.waiting import Deadline
 if TYPE_CHECKING:
     import paramiko
 
+    from zkprov.remote.requests.worker import WorkerRequest
+
 TRUSTED_S = 5.0
 """For so long after a sign of life, a request is sent at once.
 
@@ -106,9 +108,9 @@ class Worker:
     def _line(self, number: int, program: Modules | None, arguments: Mapping[str, Any], deadline: Deadline) -> bytes:
         needed = program.sources if program else {}
         sources = {name: text for name, text in needed.items() if name not in self._sent_modules}
-        request = {
+        request: WorkerRequest = {
             "number": number,
-            "program": program and program.main,
+            "program": program.main if program else None,
             "sources": sources,
             "arguments": arguments,
             "not_after": deadline.instant - self._began,

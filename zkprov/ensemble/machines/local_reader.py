@@ -10,7 +10,7 @@ import contextlib
 import time
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import msgspec
 from msgspec.structs import replace
@@ -48,6 +48,7 @@ from zkprov.remote.process.server_processes import java_started_at, read_server_
 if TYPE_CHECKING:
     from zkprov.hosts.host import Host
     from zkprov.observe.host.installed import InstalledAnswer
+    from zkprov.remote.requests.reads import ServerLookup
 
 AGAIN_S = 0.9
 """How long the list of connections is used again. The kernel takes 4 ms to list all, and surveys follow fast."""
@@ -148,7 +149,7 @@ class LocalReader(HostReader):
         processes = [] if self.host.start_command else LocalHost(self.host).processes(self._running)
         return own_flags(processes[0]) if processes else None
 
-    def _server_arguments(self) -> dict[str, Any]:
+    def _server_arguments(self) -> ServerLookup:
         """The server runs as the user that starts zkprov."""
         return super()._server_arguments() | {"user": ""}
 

@@ -23,6 +23,7 @@ from zkprov.remote.files.zoo_cfg import properties
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
+    from zkprov.remote.requests.parts import Server
 
 STOP_MORE_S = 120.0
 """Additional time for the unit's own stop command, and to end a container by force."""
@@ -64,32 +65,34 @@ class ContainerTransport(SshTransport):
                 limit_s = ContainerAct.limit_s
         return super().perform(act, limit_s=limit_s, ready=ready)
 
-    def arguments(self, act: Act[Any]) -> dict[str, Any]:
-        of_act = self._arguments_from_definition(act)
+    def arguments(self, act: Act[Any]) -> Server:
+        match act:
+            case acts.ReplaceFiles():
+                act = acts.ReplaceFiles(act.holder, self.for_container(act.files))
+            case acts.HasFolders():
+                act = acts.HasFolders(self._used_by_server(act.folders))
+            case acts.SetAside():
+                act = acts.SetAside(self._used_by_server(act.folders), act.label)
+        return super().arguments(act)
+
+    def _server_for(self, act: Act[Any]) -> Server:
+        server = super()._server_for(act)
+        match act:
+            case Start() | Restart() | LoadBackup():
+                # the host may have no Java, so a temporary container loads a backup
+                server = {**server, "image": self.definition().image}
+            case BackupAct():
+                server["has_config"] = bool(self._used_by_server([self.host.zoo_cfg]))
+            case ReadBoot():
+                server["own_pids"] = self._server_pids()
         # the defaults of the inventory name a unit and a user that this host need not have
-        of_container = {
+        return server | {
             "unit": self.container.unit,
             "user": "",
             "container": self.container.arguments,
             "source": self.container.definition,
             "mounted_folders": self._mounted_folders(),
         }
-        return super().arguments(act) | of_container | of_act
-
-    def _arguments_from_definition(self, act: Act[Any]) -> dict[str, object]:
-        match act:
-            case acts.ReplaceFiles():
-                return {"files": self.for_container(act.files)}
-            case acts.HasFolders() | acts.SetAside():
-                return {"folders": self._used_by_server(act.folders)}
-            case Start() | Restart() | LoadBackup():
-                # the host may have no Java, so a temporary container loads a backup
-                return {"image": self.definition().image}
-            case BackupAct():
-                return {"has_config": bool(self._used_by_server([self.host.zoo_cfg]))}
-            case ReadBoot():
-                return {"own_pids": self._server_pids()}
-        return {}
 
     def _program_of(self, act: Act[Any]) -> str:
         return ContainerAct.program if isinstance(act, ServiceAct) else act.program

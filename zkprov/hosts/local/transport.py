@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
 from importlib import import_module
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
 from zkprov.debug_log import Exchange
 from zkprov.hosts.acts import files as acts
@@ -29,6 +29,10 @@ from zkprov.remote.server import data_folders, host_actions, server_files
 from zkprov.resources import PROGRAMS, program
 from zkprov.system.environment import for_others
 
+if TYPE_CHECKING:
+    from zkprov.remote.requests.acts import HostRequest
+    from zkprov.remote.requests.parts import Server
+
 
 class LocalTransport(Transport):
     """Here a server has no unit, zkprov need not be root, and several hosts share one process.
@@ -41,8 +45,8 @@ class LocalTransport(Transport):
         super().__init__(host, control)
         self._software = software
 
-    def arguments(self, act: Act[Any]) -> dict[str, Any]:
-        return super().arguments(act) | {"user": ""}
+    def _server_for(self, act: Act[Any]) -> Server:
+        return super()._server_for(act) | {"user": ""}
 
     def perform(self, act: Act[Result]) -> Result:
         logged_as = act.change
@@ -68,8 +72,8 @@ class LocalTransport(Transport):
             case LoadBackup():
                 # the release that wrote the data must read it
                 software = self._software()
-                of_release = {"java": software.java, "classpath": software.classpath}
-                return _load_in_own_process(self.arguments(act) | of_release, self.host.name)
+                request = act.request(self._server_for(act)) | {"java": software.java, "classpath": software.classpath}
+                return _load_in_own_process(request, self.host.name)
         return import_module(f"zkprov.remote.{PROGRAMS[act.program]}").answer(self.arguments(act))
 
     def _check_allowed(self, act: acts.HostAct[Any]) -> None:
@@ -97,7 +101,7 @@ class LocalTransport(Transport):
                 return server_files.mark_disk([host.data_dir, host.data_log_dir], write_file, (PermissionError,))
             case acts.SetAside(folders, label):
                 return data_folders.set_aside(folders, label, _is_mount)
-        return host_actions.result_of_act(self.arguments(act) | {"unit": ""})
+        return host_actions.result_of_act(cast("HostRequest", self.arguments(act) | {"unit": ""}))
 
     def check_fence(self, holder: FenceHolder) -> None:
         """Raises `BusyError` or `InterruptedRun` unless `holder` has the fence."""

@@ -17,6 +17,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
+    from zkprov.remote.requests.parts import Server
 
 
 class SshTransport(Transport):
@@ -42,7 +43,7 @@ class SshTransport(Transport):
                 reply = self._connections.run(self.host, text, self.arguments(act), timeout_s=timeout_s, ready=ready)
         return act.result_in(reply, self.host.name)
 
-    def arguments(self, act: Act[Any]) -> dict[str, Any]:
+    def arguments(self, act: Act[Any]) -> Server:
         if isinstance(act, DropBackup):
             act = DropBackup(act.name, late=True)
         return super().arguments(act)

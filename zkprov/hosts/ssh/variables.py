@@ -13,6 +13,7 @@ from zkprov.resources import program
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
+    from zkprov.remote.requests.reads import Interpreter
 
 LEAST_JAVA = 11
 """The oldest Java with which zkprov installs any release."""
@@ -73,7 +74,8 @@ class HostPython:
 
     def _ask(self) -> Any:
         oldest, newest = supported_pythons()
-        return self._connections.run(self._host, program("interpreter"), {"minimum": oldest, "newest": newest})
+        request: Interpreter = {"minimum": oldest, "newest": newest}
+        return self._connections.run(self._host, program("interpreter"), request)
 
     def _too_old(self, configured: str, version: str) -> NotHealthyError:
         oldest = ".".join(map(str, supported_pythons().oldest))

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from zkprov.model.inventory.hosts import InventoryHost
+
+if TYPE_CHECKING:
+    from zkprov.remote.requests.reads import PlacesToCheck
 
 
 class Content(StrEnum):
@@ -45,7 +49,7 @@ class VolatilePlace(msgspec.Struct, frozen=True):
         return f"{_EMPTIERS[self.when]} {self.path}, with its {self.content} ({self.why})"
 
 
-def places_to_check(host: InventoryHost, *, is_new: bool = False) -> dict[str, object] | None:
+def places_to_check(host: InventoryHost, *, is_new: bool = False) -> PlacesToCheck | None:
     """The argument of `remote/read/volatile_places.py`. None for a server that zkprov itself runs, as in a lab.
 
     `is_new`: whether the host gets a new server, so that its present zoo.cfg does not count

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from enum import StrEnum
-from typing import Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from zkprov.model.text.shell import shell_command
+
+if TYPE_CHECKING:
+    from zkprov.remote.requests.parts import Container
 
 MOVE_COMPOSE_FILE = "make the paths in the Compose file absolute, move it and its .env out of that folder, and correct zkprov_compose_file"
 
@@ -58,6 +61,14 @@ class HostContainer(msgspec.Struct, frozen=True):
         ]
 
     @property
-    def arguments(self) -> dict[str, Any]:
+    def arguments(self) -> Container:
         """The container as the functions of `remote/container/` take it."""
-        return {**msgspec.structs.asdict(self), "runtime": self.runtime.value, "compose_files": [*self.compose_files]}
+        return {
+            "name": self.name,
+            "runtime": self.runtime.value,
+            "compose_files": list(self.compose_files),
+            "service": self.service,
+            "project": self.project,
+            "env_file": self.env_file,
+            "unit": self.unit,
+        }

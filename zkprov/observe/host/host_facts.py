@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -32,6 +32,9 @@ from zkprov.model.survey.kept_settings import kept_keys
 from zkprov.observe.host.disk import NEXT, read_host, with_write_times, zoo_cfg_places
 from zkprov.observe.host.files import MAX_BYTES, DataDirFacts, FetchedFiles, FetchedPath, FetchedStores
 from zkprov.observe.host.key_stores import inventory_stores
+
+if TYPE_CHECKING:
+    from zkprov.remote.requests.reads import Facts
 
 
 class Unit(msgspec.Struct, frozen=True):
@@ -104,10 +107,9 @@ class HostFacts(msgspec.Struct, frozen=True):
     stores: Stores = Stores()
 
 
-def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = None) -> dict[str, Any]:
+def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = None) -> Facts:
     """The arguments of the program.
 
-    `data_files` includes folders; the program reports whether there is anything in them.
     `more`: further files, by argument. A store is never among the files, because those are sent whole.
     """
     further = more or {}

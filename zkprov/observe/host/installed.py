@@ -7,7 +7,7 @@ repeated often and do not need it.
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -18,6 +18,10 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.installed import Installed, InstalledUnit, RunningDifferences
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.files import MAX_BYTES, Files, NotRead
+from zkprov.observe.host.programs import server_lookup
+
+if TYPE_CHECKING:
+    from zkprov.remote.requests import reads
 
 NAMES = ("zoo.cfg", "zoo.cfg.dynamic", "jvm_flags", "logback.xml", "log4j.properties", "myid", jaas.NAME)
 
@@ -88,8 +92,7 @@ class InstalledAnswer(msgspec.Struct):
         )
 
 
-def installed_arguments(host: InventoryHost) -> dict[str, Any]:
-    """The arguments of `remote/read/installed.py`."""
+def installed_arguments(host: InventoryHost) -> reads.Installed:
     return {
         "files": paths_of(host),
         "zoo_cfg": host.zoo_cfg,
@@ -102,8 +105,8 @@ def installed_arguments(host: InventoryHost) -> dict[str, Any]:
     }
 
 
-def running_arguments(host: InventoryHost) -> dict[str, Any]:
-    """The arguments of `remote/read/running.py`. A default is not compared, because the operator has not asked for it."""
+def running_arguments(host: InventoryHost) -> reads.Running:
+    """What the inventory asks of the running server. A default is not compared, because the operator has not asked for it."""
     defaults = InventoryHost(host.name, host.address)
     values = {field: getattr(host, field) for field in ("java", "user", "log_dir", "classpath")}
     flags = [flag for flag in host.jvm_flags if is_for_any_start(flag)]
@@ -113,11 +116,7 @@ def running_arguments(host: InventoryHost) -> dict[str, Any]:
     if host.has_sasl and not host.has_image:
         flags.append(host.jaas_flag)
     return {
-        "zoo_cfg": host.zoo_cfg,
-        "config_dir": host.config_dir,
-        "user": host.user,
-        "folders": [host.data_dir, host.data_log_dir],
-        "container": host.container.arguments if host.container else None,
+        **server_lookup(host),
         "unit": host.unit,
         "install_dir": host.install_dir,
         "flags": flags,

@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Executor, Future
-from typing import Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -18,6 +18,9 @@ from zkprov.observe.host.programs import Call
 from zkprov.observe.host.reader import CONNECT_S, MARGIN_S, HostReader
 from zkprov.remote.links.names import HOSTS_FILE_FLAG
 from zkprov.system.tasks import THREADS
+
+if TYPE_CHECKING:
+    from zkprov.remote.requests import reads
 
 LISTEN_S = 4.0
 """On quick hosts, a listener ends after this time at the latest."""
@@ -90,7 +93,7 @@ class _LinkRun:
     def _listen(self, test: LinkTest, ready: threading.Event) -> ListenerReport:
         name = test.host.name
         attempts = [attempt for other in self._tests.values() for attempt in other.attempts]
-        arguments = {
+        arguments: reads.Listen = {
             "places": [place for places in test.listens.values() for place in places],
             "test": self._id,
             "reply": name,
@@ -106,12 +109,12 @@ class _LinkRun:
             return ListenerReport(detail=error.problem)
 
     def _connect(self, test: LinkTest, listening: set[str]) -> LinkReport:
-        def wanted(attempt: Attempt) -> dict[str, Any]:
+        def wanted(attempt: Attempt) -> reads.Attempt:
             has_listener = attempt.target in listening and self._is_for_listener(attempt)
             reply = attempt.target if has_listener else ""
             return {"host": attempt.at.host, "port": attempt.at.port, "reply": reply, "protocol": attempt.protocol}
 
-        arguments = {
+        arguments: reads.Connect = {
             "attempts": list(map(wanted, test.attempts)),
             "test": self._id,
             "timeout_s": CONNECT_S,

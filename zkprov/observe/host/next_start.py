@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 from zkprov.limited_read import read_bytes
 from zkprov.model.disclosure import public_value
@@ -16,6 +16,9 @@ from zkprov.observe.host.passed_trials import passed_inputs, trusts_running
 from zkprov.remote.shell.trace import SERVER_CLASS
 from zkprov.resources import PACKAGE
 
+if TYPE_CHECKING:
+    from zkprov.remote.requests.reads import Logins, NextStart
+
 
 def start_arguments(
     host: InventoryHost,
@@ -24,7 +27,7 @@ def start_arguments(
     software: ReleaseSource | None = None,
     flags: Sequence[str] = (),
     own_playbook: bool = False,
-) -> dict[str, Any]:
+) -> NextStart:
     """`software`, `flags`: the Java, the jars and the options, if zkprov itself starts Java on this machine.
 
     `own_playbook`: whether a playbook of the operator starts the server
@@ -54,7 +57,7 @@ def start_arguments(
     }
 
 
-def login_arguments(host: InventoryHost) -> dict[str, Any]:
+def login_arguments(host: InventoryHost) -> Logins:
     """On this machine, a new server runs as the user of zkprov."""
     return {"user": "" if host.is_local else host.user, "flags": list(host.flags), "settings": _public_settings(host)}
 

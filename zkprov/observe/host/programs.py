@@ -14,10 +14,12 @@ from zkprov.remote.problem import Problem
 from zkprov.resources import program
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from threading import Event
 
     from zkprov.connect.ssh.connections import Connections
     from zkprov.model.inventory.hosts import InventoryHost
+    from zkprov.remote.requests.reads import ServerLookup
 
 _FUNCTIONS = {
     "capacity": "zkprov.remote.read.capacity:capacity",
@@ -36,12 +38,23 @@ _FUNCTIONS = {
 
 
 class Call(NamedTuple):
-    """`program`: one of `resources.PROGRAMS`. `timeout_s`, `ready`: see `Connections.run`."""
+    """`program`: one of `resources.PROGRAMS`. `arguments`: see `remote/requests/reads.pyi`. `timeout_s`, `ready`: see `Connections.run`."""
 
     program: str
-    arguments: dict[str, Any]
+    arguments: Mapping[str, object]
     timeout_s: float | None = None
     ready: Event | None = None
+
+
+def server_lookup(host: InventoryHost) -> ServerLookup:
+    return {
+        "zoo_cfg": host.zoo_cfg,
+        "config_dir": host.config_dir,
+        "user": host.user,
+        "folders": [host.data_dir, host.data_log_dir],
+        "unit": host.unit if host.has_unit else "",
+        "container": host.container.arguments if host.container else None,
+    }
 
 
 class ProgramRunner(ABC):

@@ -25,7 +25,7 @@ from zkprov.model.survey.facts import Fact, FactOutcome, Reach
 from zkprov.observe.host.files import NotFetched
 from zkprov.observe.host.key_stores import unread_stores
 from zkprov.observe.host.passed_trials import remember_trial
-from zkprov.observe.host.programs import Call, ProgramRunner
+from zkprov.observe.host.programs import Call, ProgramRunner, server_lookup
 
 if TYPE_CHECKING:
     from zkprov.model.config.secrets import Seal
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from zkprov.observe.host.host_facts import HostFacts
     from zkprov.observe.host.installed import InstalledAnswer
     from zkprov.observe.host.server_setup import Wanted
+    from zkprov.remote.requests import reads
 
 T = TypeVar("T")
 
@@ -160,36 +161,28 @@ class HostReader:
 
     def first_failure(self, within_s: float) -> ServerFailure | None:
         """Why the server fails, by what it has logged within this time; None if there is no error, or no access."""
+        arguments: reads.Failure = {**self._log_arguments(), "within_s": within_s, "starts": 0}
         try:
-            fields = self._runner.run(self.host, Call("server_error", self._log_arguments() | {"within_s": within_s}))
+            fields = self._runner.run(self.host, Call("server_error", arguments))
             return msgspec.convert(fields, ServerFailure) if fields else None
         except (UnreachableError, msgspec.ValidationError):
             return None
 
     def server_state(self) -> Fact[ServerState]:
         """What the host knows about a server that does not serve."""
-        arguments = self._log_arguments() | {"client_port": self.host.client_port}
+        arguments: reads.State = {**self._log_arguments(), "client_port": self.host.client_port}
         try:
             state = self.ask(Call("server_state", arguments, NEXT_START_S), ServerState)
         except UnreachableError as error:
             return self._unread("state", error)
         return Fact(f"state@{self.host.name}", FactOutcome.OK, state)
 
-    def _log_arguments(self) -> dict[str, Any]:
-        logs = {"folder": self.host.log_dir, "transactions": f"{self.host.data_log_dir}/version-2"}
-        return self._server_arguments() | logs
+    def _log_arguments(self) -> reads.Logs:
+        transactions = f"{self.host.data_log_dir}/version-2"
+        return {**self._server_arguments(), "folder": self.host.log_dir, "transactions": transactions}
 
-    def _server_arguments(self) -> dict[str, Any]:
-        """What a program needs to find the server's process and unit."""
-        host = self.host
-        return {
-            "zoo_cfg": host.zoo_cfg,
-            "config_dir": host.config_dir,
-            "user": host.user,
-            "folders": [host.data_dir, host.data_log_dir],
-            "unit": host.unit if host.has_unit else "",
-            "container": host.container.arguments if host.container else None,
-        }
+    def _server_arguments(self) -> reads.ServerLookup:
+        return server_lookup(self.host)
 
     def next_start(self, change: StartChange, playbooks: Path | None = None) -> Fact[StartFacts]:
         """What would start after `change`. `playbooks`: the operator's folder, if there is one."""
@@ -223,7 +216,7 @@ class HostReader:
 
         host = self.host
         try:
-            return setup_of(self._runner.run(host, Call("server_setup", msgspec.to_builtins(wanted), SETUP_S)))
+            return setup_of(self._runner.run(host, Call("server_setup", wanted.arguments(), SETUP_S)))
         except UnreachableError as refused:
             # with a password, the operator has asked for sudo, and an inventory without it would be wrong
             access = host.access
@@ -239,7 +232,7 @@ class HostReader:
 
     def reach(self, ports: Sequence[tuple[str, int]], names: Sequence[str]) -> Reach:
         """How the host resolves `names`, and which of these addresses and ports it reaches."""
-        arguments = {"names": list(names), "connect": [list(port) for port in ports], "timeout_s": CONNECT_S}
+        arguments: reads.Reachability = {"names": list(names), "connect": list(ports), "timeout_s": CONNECT_S}
         began = time.time()
         try:
             answer = self.ask(Call("reachability", arguments, CONNECT_S + MARGIN_S), _ReachAnswer)

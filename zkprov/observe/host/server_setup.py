@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import base64
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -17,6 +17,9 @@ from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import ConfigOnDisk
 from zkprov.model.host.server_setup import ContainerSetup, HostSetup, OtherServer, ServerSetup, Supervised
+
+if TYPE_CHECKING:
+    from zkprov.remote.requests.reads import Setup
 
 
 class _Unit(msgspec.Struct, frozen=True):
@@ -96,6 +99,15 @@ class Wanted(msgspec.Struct, frozen=True):
     alone: bool = False
     names: frozenset[str] = frozenset()
     installed: bool = False
+
+    def arguments(self) -> Setup:
+        return {
+            "ports": list(self.ports),
+            "zoo_cfgs": list(self.zoo_cfgs),
+            "alone": self.alone,
+            "names": list(self.names),
+            "installed": self.installed,
+        }
 
 
 def setup_of(answer: Any) -> HostSetup:

@@ -3,8 +3,6 @@
 A backup is a folder `<dir>/<name>` with `config/` and `data/`. `manifest.json` with the SHA-256 of each file is written last, so a folder
 without it is incomplete. Files are copied, not linked, because ZooKeeper truncates finished logs in place.
 They get a `portable_name`. If two files have the same name, the one in use keeps it, and the other gets `.2`.
-
-`request`: the arguments, see `zkprov.hosts.acts.backup`.
 """
 
 import base64
@@ -13,7 +11,7 @@ import errno
 import hashlib
 import json
 import os
-from typing import Any, BinaryIO, Dict, List, Optional
+from typing import TYPE_CHECKING, Any, BinaryIO, Dict, List, Optional
 
 from ..files.data_format import CHUNK
 from ..files.data_needs import data_needs
@@ -72,6 +70,10 @@ from .folder import (
 )
 from .replay import Replay, read_progress
 
+if TYPE_CHECKING:
+    from ..requests.backups import Copy, Drop, OwnBackup, ReadPiece, Restore, Seal, Stored
+    from ..requests.parts import BackupPlace, BackupSource, DataPlace, Server
+
 RESERVE = 100_000_000
 """Bytes that stay free on ZooKeeper's disk, because a full one can cause a split (ZOOKEEPER-3701)."""
 TRIES = 3
@@ -83,7 +85,7 @@ SUMMARY_KEYS = ("size", "zxid", "snapshot", "damage")
 """The part of a manifest that `copy` returns."""
 
 
-def copy(request: Dict[str, Any], check: bool = False) -> Dict[str, Any]:
+def copy(request: "Copy", check: bool = False) -> Dict[str, Any]:
     """Copies configuration and epochs, and with `data` also snapshots and logs, for `seal`. A complete backup of that name stays as it is.
 
     Damaged data is copied too. The result then has `damage`, and the caller decides. `check`: copy nothing.
@@ -106,7 +108,7 @@ def copy(request: Dict[str, Any], check: bool = False) -> Dict[str, Any]:
         return {"changed": True, **copy_with_retries(request, target)}
 
 
-def copy_with_retries(request: Dict[str, Any], target: str) -> Dict[str, Any]:
+def copy_with_retries(request: "Copy", target: str) -> Dict[str, Any]:
     """Like `copy_files`. A failed attempt leaves nothing. ZooKeeper may truncate a log or purge a file meanwhile."""
     reason = ""
     for attempt in range(1, TRIES + 1):
@@ -128,7 +130,7 @@ def unusable_data(reason: str) -> Problem:
     return Problem("unusable", f"cannot back up: {reason}", commands=[BACK_UP_ANOTHER])
 
 
-def data_size(request: Dict[str, Any]) -> int:
+def data_size(request: "DataPlace") -> int:
     """Bytes of the snapshots and logs that `copy` would save now."""
     snapshots, logs = data_files(request)
     older = older_files(request, snapshots, logs)
@@ -139,7 +141,7 @@ def size_of_copies(snapshots: List[str], logs: List[str]) -> int:
     return sum(map(size_in_bytes, snapshots)) + sum(map(saved_size, logs))
 
 
-def copy_files(request: Dict[str, Any], target: str) -> Dict[str, Any]:
+def copy_files(request: "Copy", target: str) -> Dict[str, Any]:
     """Copies the files to the empty folder `target`, and lists them in `UNSEALED`. Returns the `SUMMARY_KEYS`."""
     snapshots, logs = data_files(request) if request["data"] else DataFiles([], [])
     config = config_files(request)
@@ -217,7 +219,7 @@ def copy_content(file: BinaryIO, out: BinaryIO, most: Optional[int] = None, zero
     return {"size": size, "sha256": digest.hexdigest()}
 
 
-def check_space(request: Dict[str, Any], need: int) -> None:
+def check_space(request: "BackupSource", need: int) -> None:
     """Raises `Problem` unless `need` bytes are free, and `RESERVE` more on a disk of ZooKeeper."""
     disk = os.statvfs(request["dir"])
     free = disk.f_bavail * disk.f_frsize
@@ -234,7 +236,7 @@ def mb(size: int) -> str:
     return f"{size / 1_000_000:.1f}"
 
 
-def seal(request: Dict[str, Any]) -> Dict[str, Any]:
+def seal(request: "Seal") -> Dict[str, Any]:
     """Writes the manifest of a copy, with `about` in it, and removes old backups. Returns it `without_files`."""
     target = folder_of_backup(request)
     with locked(request["dir"]):
@@ -253,7 +255,7 @@ def seal(request: Dict[str, Any]) -> Dict[str, Any]:
     return without_files(content)
 
 
-def prune(request: Dict[str, Any], keep: int) -> None:
+def prune(request: "OwnBackup", keep: int) -> None:
     """Removes this server's oldest backups. `name` and the newest others remain, `keep` in total.
 
     The newest backup with intact data remains too, because most hosts save only their configuration.
@@ -269,13 +271,13 @@ def prune(request: Dict[str, Any], keep: int) -> None:
         remove_backup(request, name)
 
 
-def has_saved_data(request: Dict[str, Any], name: str) -> bool:
+def has_saved_data(request: "Stored", name: str) -> bool:
     """Whether the backup has data that was not damaged when it was copied."""
     content = manifest(os.path.join(request["dir"], name)) or {}
     return bool(content.get("data")) and "damage" not in content
 
 
-def newest_intact(request: Dict[str, Any], names: List[str]) -> str:
+def newest_intact(request: "Stored", names: List[str]) -> str:
     """The first of these backups whose files match its manifest, or else the last one."""
     for name in names[:-1]:
         is_just_made = name == request["name"]
@@ -291,7 +293,7 @@ def has_file(target: str, entry: Dict[str, Any]) -> bool:
     return is_there(path) and size_in_bytes(path) == entry["size"]
 
 
-def drop(request: Dict[str, Any]) -> None:
+def drop(request: "Drop") -> None:
     """Removes a copy without manifest. `late`: a program may still be about to start that copy."""
     target = folder_of_backup(request)
     if is_folder(request["dir"]):
@@ -304,7 +306,7 @@ def drop(request: Dict[str, Any]) -> None:
                 discard(target)
 
 
-def restore(request: Dict[str, Any]) -> Dict[str, Any]:
+def restore(request: "Restore") -> Dict[str, Any]:
     """Copies the data of a complete backup to data_dir and data_log_dir, which must have no data. The copy belongs to the folders' owner.
 
     The caller has the fence, and no server runs there. `epoch`, if given, replaces the accepted epoch of the copy.
@@ -348,7 +350,7 @@ def make_unfinished(folder: str) -> None:
     make_folder(unfinished, status.st_mode & 0o777, (status.st_uid, status.st_gid))
 
 
-def restore_file(request: Dict[str, Any], entry: Dict[str, Any]) -> None:
+def restore_file(request: "OwnBackup", entry: Dict[str, Any]) -> None:
     """Copies a file of the manifest to `UNFINISHED`, with the owner and permissions of its data folder."""
     name = os.path.basename(checked_path(entry["path"]))
     folder = request["data_log_dir"] if LOG.fullmatch(name) else request["data_dir"]
@@ -386,12 +388,12 @@ def without_files(content: Dict[str, Any]) -> Dict[str, Any]:
     return {**fields, "count": len(content["files"])}
 
 
-def list_backups(request: Dict[str, Any]) -> List[Dict[str, Any]]:
+def list_backups(request: "BackupSource") -> List[Dict[str, Any]]:
     """The manifests without their files, newest first. An incomplete backup has only name, size and state."""
     return [backup for place in for_each_folder(request) for backup in backups_in_folder(place)]
 
 
-def backups_in_folder(request: Dict[str, Any]) -> List[Dict[str, Any]]:
+def backups_in_folder(request: "BackupSource") -> List[Dict[str, Any]]:
     backups = []
     for name in backup_names(request["dir"]):
         folder = os.path.join(request["dir"], name)
@@ -418,7 +420,7 @@ def size_of(folder: str) -> int:
     return total
 
 
-def complete_manifest(request: Dict[str, Any]) -> Dict[str, Any]:
+def complete_manifest(request: "Stored") -> Dict[str, Any]:
     """The manifest. Raises `Problem` if the backup is incomplete."""
     if is_there(request["dir"]):
         check_private(request["dir"])
@@ -428,7 +430,7 @@ def complete_manifest(request: Dict[str, Any]) -> Dict[str, Any]:
     return content
 
 
-def describe_damage(request: Dict[str, Any]) -> List[str]:
+def describe_damage(request: "Stored") -> List[str]:
     """A sentence for each file that differs from the manifest."""
     problems = []
     for entry in complete_manifest(request)["files"]:
@@ -449,7 +451,7 @@ def describe_damage(request: Dict[str, Any]) -> List[str]:
     return problems
 
 
-def read_piece(request: Dict[str, Any]) -> str:
+def read_piece(request: "ReadPiece") -> str:
     """Up to `most` bytes of a file of the backup, from `offset`, in base64."""
     path = MANIFEST if request["path"] == MANIFEST else checked_path(request["path"])
     with opened(os.path.join(folder_of_backup(request), path)) as file:
@@ -457,7 +459,7 @@ def read_piece(request: Dict[str, Any]) -> str:
         return base64.b64encode(file.read(request["most"])).decode()
 
 
-def identify_history(request: Dict[str, Any]) -> Dict[str, Any]:
+def identify_history(request: "DataPlace") -> Dict[str, Any]:
     """Like `read_history`, but raises `Problem`."""
     try:
         return read_history(request)
@@ -467,7 +469,7 @@ def identify_history(request: Dict[str, Any]) -> Dict[str, Any]:
         raise Problem("unhealthy", text, remedy, [Command("check")]) from None
 
 
-def ttl_properties(request: Dict[str, Any]) -> Dict[str, Any]:
+def ttl_properties(request: "DataPlace") -> Dict[str, Any]:
     snapshots = os.path.join(request["data_dir"], "version-2")
     logs = os.path.join(request["data_log_dir"] or request["data_dir"], "version-2")
     needs = data_needs(snapshots, logs, with_acls=False)
@@ -499,7 +501,7 @@ ACTS = {
 }  # type: Dict[str, Any]
 
 
-def backup_problem(error: OSError, request: Dict[str, Any]) -> Problem:
+def backup_problem(error: OSError, request: "BackupPlace") -> Problem:
     if isinstance(error, Refused):
         return refusal(error)
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
@@ -514,7 +516,7 @@ def backup_problem(error: OSError, request: Dict[str, Any]) -> Problem:
     return Problem("unhealthy", f"cannot back up: {place}: {error.strerror or error}", remedy)
 
 
-def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+def answer(request: "Server") -> Dict[str, Any]:
     def act() -> Any:
         try:
             return ACTS[request["act"]](in_right_folder(request))

@@ -4,13 +4,16 @@ import base64
 import json
 import os
 import stat
-from typing import Any, Dict, List
+from typing import TYPE_CHECKING, Any, Callable, Dict, List
 
 from ..files.safe_files import entries, follow_no_links_in, is_there, status_of
 from ..files.vote_barrier import without_barrier
 from ..problem import Problem, access_problem, result_of
 from ..server.data_folders import holds_data
 from .files import LOG, SNAPSHOT, opened, saved_size, size_in_bytes
+
+if TYPE_CHECKING:
+    from ..requests.backups import FindMovedData, ListDiskFiles, ReadDiskPiece
 
 VERSION = "version-2"
 REMEDY = "name the folder on the host that has version-2; if the logs are elsewhere, HOST:DATADIR:LOGDIR"
@@ -28,7 +31,7 @@ def version_folder_of(folder: str) -> str:
     raise Problem("no-data", f"no ZooKeeper snapshot or transaction log in {folder}", REMEDY)
 
 
-def list_files(request: Dict[str, Any]) -> List[Dict[str, Any]]:
+def list_files(request: "ListDiskFiles") -> List[Dict[str, Any]]:
     """`path` and `size` of each snapshot and log, and of `myid`. The size of a log is that of its copy (`saved_size`)."""
     data = version_folder_of(request["data"])
     logs = version_folder_of(request["log"]) if request["log"] else data
@@ -47,7 +50,7 @@ def list_files(request: Dict[str, Any]) -> List[Dict[str, Any]]:
     return files
 
 
-def read_piece(request: Dict[str, Any]) -> str:
+def read_piece(request: "ReadDiskPiece") -> str:
     """Up to `most` bytes of such a file from `offset`, in base64."""
     folder, name = os.path.split(request["path"])
     is_data_file = os.path.basename(folder) == VERSION and (SNAPSHOT.fullmatch(name) or LOG.fullmatch(name))
@@ -58,7 +61,7 @@ def read_piece(request: Dict[str, Any]) -> str:
         return base64.b64encode(file.read(request["most"])).decode()
 
 
-def find_moved_data(request: Dict[str, Any]) -> List[str]:
+def find_moved_data(request: "FindMovedData") -> List[str]:
     found = []
     for pattern in request["patterns"]:
         beginning, _, below = pattern.rpartition("*")
@@ -67,12 +70,16 @@ def find_moved_data(request: Dict[str, Any]) -> List[str]:
     return sorted(filter(holds_data, found))
 
 
-ACTS = {"disk_files": list_files, "disk_read": read_piece, "moved_data": find_moved_data}
+ACTS: Dict[str, Callable[[Any], Any]] = {
+    "disk_files": list_files,
+    "disk_read": read_piece,
+    "moved_data": find_moved_data,
+}
 
 
-def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+def answer(request: "ListDiskFiles | ReadDiskPiece | FindMovedData") -> Dict[str, Any]:
     follow_no_links_in(request.get("mounted_folders", []))
-    folder = request["data"] if "data" in request else request["data_dir"]
+    folder = str(request.get("data") or request["data_dir"])
     return result_of(lambda: ACTS[request["act"]](request), lambda error: access_problem(error, folder))
 
 

@@ -1,13 +1,10 @@
-"""The files of a server that a backup needs, and what its snapshots and transaction logs contain.
-
-`request`: the arguments of `actions.py`.
-"""
+"""The files of a server that a backup needs, and what its snapshots and transaction logs contain."""
 
 import errno
 import os
 import re
 import stat
-from typing import Any, BinaryIO, Dict, Iterator, List, NamedTuple, Optional, Tuple
+from typing import TYPE_CHECKING, Any, BinaryIO, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
 from ..files.data_format import (
     DAMAGE,
@@ -24,6 +21,9 @@ from ..files.snapshots import NO_OWNER, UNREADABLE, SnapshotReader
 from ..files.vote_barrier import without_barrier
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Command, Problem, refusal
+
+if TYPE_CHECKING:
+    from ..requests.parts import BackupSource, DataPlace
 
 # No key stores and no jaas.conf: keys and passwords stay where they are.
 CONFIG = re.compile(r"zoo\.cfg(\..*)?|jvm_flags|logback\.xml|log4j\.properties|java\.env|zookeeper-env\.sh")
@@ -53,7 +53,7 @@ def opened(path: str) -> BinaryIO:
         raise refusal(error) from None
 
 
-def config_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:
+def config_files(request: "BackupSource") -> List[Tuple[str, str]]:
     """(source, path in the backup). zoo.cfg comes before the dynamic files, because those that it names stay while others change."""
     # if a container's zoo.cfg is not mounted, config_dir belongs to something else
     saved = files_by_name(request) if request.get("has_config", True) else {}
@@ -64,7 +64,7 @@ def config_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:
     return files
 
 
-def files_by_name(request: Dict[str, Any]) -> Dict[str, str]:
+def files_by_name(request: "BackupSource") -> Dict[str, str]:
     """Name in the backup → source, for the files of the configuration."""
     zoo_cfg = zoo_cfg_in_use(request)
     saved = {}  # type: Dict[str, str]
@@ -151,14 +151,14 @@ def dynamic_file(zoo_cfg: str, in_container: bool) -> str:
     return os.path.join(os.path.dirname(zoo_cfg), os.path.basename(path) if in_container else path)
 
 
-def epoch_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:
+def epoch_files(request: "DataPlace") -> List[Tuple[str, str]]:
     """(source, path in the backup), the accepted epoch last. A server does not start if its epoch is older than its data."""
     folder = os.path.join(request["data_dir"], "version-2")
     names = [name for name in ("currentEpoch", "acceptedEpoch") if is_there(os.path.join(folder, name))]
     return [(os.path.join(folder, name), "data/version-2/" + name) for name in names]
 
 
-def data_files(request: Dict[str, Any]) -> DataFiles:
+def data_files(request: "DataPlace") -> DataFiles:
     """The newest complete snapshot, and every log with transactions since then, oldest first.
 
     Whether a compressed snapshot is complete is unknown. So the one before it is saved too, for ZooKeeper to fall back to.
@@ -211,7 +211,7 @@ def size_in_bytes(path: str) -> int:
     return status_of(path).st_size
 
 
-def older_files(request: Dict[str, Any], snapshots: List[str], logs: List[str]) -> DataFiles:
+def older_files(request: "DataPlace", snapshots: List[str], logs: List[str]) -> DataFiles:
     """Older snapshots and logs, if a leader sent the newest snapshot. Otherwise none.
 
     The server may have taken over another history. Then only these files have the writes that it acknowledged before.
@@ -290,7 +290,7 @@ def identifies_history(path: bytes) -> bool:
     return path in LASTING or (path.count(b"/") == 1 and path not in (b"/", b"/zookeeper"))
 
 
-def read_history(request: Dict[str, Any]) -> Dict[str, Any]:
+def read_history(request: "DataPlace") -> Dict[str, Any]:
     """The znode that identifies the history on a disk, with its czxid and ctime as a session would read them, and the last zxid.
 
     `retired`: the ledger's entries about removed servers.

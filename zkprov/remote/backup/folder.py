@@ -1,7 +1,4 @@
-"""The folder with a host's backups: its lock, its permissions, the state of each backup, and the removal of old ones.
-
-`request`: the arguments of `actions.py`.
-"""
+"""The folder with a host's backups: its lock, its permissions, the state of each backup, and the removal of old ones."""
 
 import base64
 import contextlib
@@ -11,7 +8,7 @@ import re
 import shlex
 import stat
 import time
-from typing import Any, Dict, Iterator, List, Optional, Tuple
+from typing import TYPE_CHECKING, Any, Dict, Iterator, List, Optional, Tuple
 
 from ..files.file_changes import (
     discard,
@@ -27,6 +24,10 @@ from ..files.safe_files import Refused, entries, is_same_place, is_there, open_f
 from ..files.volatile import lasting_folder
 from ..problem import Command, Problem
 from ..waiting import wait_until
+
+if TYPE_CHECKING:
+    from ..requests.backups import AnyPlace, OwnBackup, Receive, Stored
+    from ..requests.parts import BackupPlace, BackupSource
 
 LARGEST_MANIFEST = 50_000_000
 MANIFEST = "manifest.json"
@@ -63,29 +64,32 @@ def check_private(folder: str) -> None:
         raise Problem("unhealthy", f"other users can write to {folder}", remedy)
 
 
-def in_right_folder(request: Dict[str, Any]) -> Dict[str, Any]:
+def in_right_folder(request: "AnyPlace") -> "AnyPlace":
     """The request with the `dir` that has the backup `name`, or else gets new backups. `dirs` may all have backups.
 
     Once `lasting_dir` exists it stays in use, so that its backups are still pruned after the data has moved.
     """
-    lasting = request.get("lasting_dir", "")
+    lasting = str(request.get("lasting_dir", ""))
     if not lasting:
         return request
     if not os.path.isdir(lasting) and lasting_folder(request["dir"], lasting) != lasting:
         return request
-    name = request.get("name", "")
+    name = str(request.get("name", ""))
     is_earlier = name and os.path.isdir(os.path.join(request["dir"], name))
-    return {**request, "dir": request["dir"] if is_earlier else lasting, "dirs": [lasting, request["dir"]]}
+    placed = request.copy()
+    placed["dir"] = request["dir"] if is_earlier else lasting
+    placed["dirs"] = [lasting, request["dir"]]
+    return placed
 
 
-def for_each_folder(request: Dict[str, Any]) -> List[Dict[str, Any]]:
+def for_each_folder(request: "BackupSource") -> "List[BackupSource]":
     return [{**request, "dir": folder} for folder in request.get("dirs", [request["dir"]])]
 
 
-def folder_of_backup(request: Dict[str, Any]) -> str:
+def folder_of_backup(request: "Stored") -> str:
     """The folder of the backup `name`, or `folder`: that of a copy which was fetched or received."""
     if request.get("folder"):
-        return str(request["folder"])
+        return request["folder"]
     if not NAME.fullmatch(request["name"]):
         raise Problem("unhealthy", f"invalid name for a backup: {request['name']!r}", commands=[LIST_BACKUPS])
     return "{dir}/{name}".format(**request)
@@ -112,7 +116,7 @@ def manifest(folder: str, name: str = MANIFEST) -> Optional[Dict[str, Any]]:
         return None
 
 
-def sealed_manifest(request: Dict[str, Any], target: str) -> Optional[Dict[str, Any]]:
+def sealed_manifest(request: "BackupSource", target: str) -> Optional[Dict[str, Any]]:
     """The manifest in `target`; None if the backup is incomplete.
 
     Raises `Problem` if it belongs to another server. The parts of one backup have the same name, and hosts may share a folder.
@@ -125,7 +129,7 @@ def sealed_manifest(request: Dict[str, Any], target: str) -> Optional[Dict[str, 
     return complete
 
 
-def is_of_another_server(request: Dict[str, Any], content: Dict[str, Any]) -> bool:
+def is_of_another_server(request: "BackupSource", content: Dict[str, Any]) -> bool:
     """Whether the manifest `content` belongs to another server, whose backups are in the same folder."""
     here = request.get("host")
     there = content.get("host")
@@ -142,18 +146,18 @@ def make_target(target: str) -> None:
         raise Problem("busy", text, "use another name", [Command("backup list", "shows the state")]) from None
 
 
-def give_up(request: Dict[str, Any]) -> None:
+def give_up(request: "Stored") -> None:
     """Forbids further copies for this backup. The program of an ended play may still run here, or be about to start."""
     write_file(os.path.join(request["dir"], GIVEN_UP), request["name"].encode())
 
 
-def check_not_given_up(request: Dict[str, Any]) -> None:
+def check_not_given_up(request: "Stored") -> None:
     with contextlib.suppress(FileNotFoundError), open_file(os.path.join(request["dir"], GIVEN_UP)) as file:
         if file.read(1000) == request["name"].encode():
             raise Problem("busy", f"the backup {request['name']} was aborted", "use another name")
 
 
-def numbered_backups(request: Dict[str, Any]) -> List[Tuple[int, str]]:
+def numbered_backups(request: "BackupSource") -> List[Tuple[int, str]]:
     """(number, name) of this server's complete backups, newest first.
 
     The times in their names do not give the order, because clocks can be set back.
@@ -166,13 +170,13 @@ def numbered_backups(request: Dict[str, Any]) -> List[Tuple[int, str]]:
     return sorted(backups, reverse=True)
 
 
-def remove_backup(request: Dict[str, Any], name: str) -> None:
+def remove_backup(request: "BackupPlace", name: str) -> None:
     # the manifest first, so that a partly removed backup does not count as one
     remove_file(os.path.join(request["dir"], name, MANIFEST))
     remove_tree(os.path.join(request["dir"], name))
 
 
-def remove_unfinished(request: Dict[str, Any]) -> None:
+def remove_unfinished(request: "OwnBackup") -> None:
     """Removes what interrupted backups left. The caller has the lock, so none is being written now.
 
     Complete copies may still get their manifest within `SEALED_WITHIN_S`, except those of the same run, which starts again.
@@ -191,7 +195,7 @@ def remove_unfinished(request: Dict[str, Any]) -> None:
         discard(folder)
 
 
-def receive(request: Dict[str, Any]) -> None:
+def receive(request: "Receive") -> None:
     """Appends `piece`, in base64, to the file `path` of the copy in `RECEIVED`."""
     path = MANIFEST if request["path"] == MANIFEST else checked_path(request["path"])
     with locked(request["dir"]):
@@ -201,7 +205,7 @@ def receive(request: Dict[str, Any]) -> None:
             file.write(base64.b64decode(request["piece"]))
 
 
-def drop_received(request: Dict[str, Any]) -> None:
+def drop_received(request: "BackupPlace") -> None:
     if is_there(os.path.join(request["dir"], RECEIVED)):
         with locked(request["dir"]):
             remove_tree(os.path.join(request["dir"], RECEIVED))

@@ -19,7 +19,7 @@ import socket
 import subprocess
 import time
 import urllib.request
-from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
+from typing import TYPE_CHECKING, Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
 from ..container.temporary_container import TemporaryContainer
 from ..files.data_properties import OF_LOADING, of_backup
@@ -40,6 +40,9 @@ from .actions import check_space, complete_manifest, data_entries, describe_dama
 from .files import copy_without_repeated
 from .folder import folder_of_backup, in_right_folder, locked
 from .replay import read_progress
+
+if TYPE_CHECKING:
+    from ..requests.backups import Load, LoadWithSettings
 
 STANDALONE_CLASS = "org.apache.zookeeper.server.ZooKeeperServerMain"
 HOST = "127.0.0.1"
@@ -68,7 +71,7 @@ class JavaLaunch(NamedTuple):
     folder: Optional[str]
 
 
-def load(request: Dict[str, Any]) -> Dict[str, Any]:
+def load(request: "Load") -> Dict[str, Any]:
     """`zxid`, `nodes`, `release`, `mismatches`, `digests` of the loaded backup; `damaged` or `said` if it cannot be loaded.
 
     If digests mismatch and its logs contain transactions twice (`twice`: how many), `once` is the result without the repeated ones.
@@ -82,20 +85,21 @@ def load(request: Dict[str, Any]) -> Dict[str, Any]:
     if progress["damaged"]:
         return {"damaged": [progress["damaged"].replace(saved, "data", 1)]}
     data = data_entries(complete_manifest(request))
-    request = with_saved_settings(request)
+    loading = with_saved_settings(request)
     with scratch_folder(request["dir"]) as folder:
-        check_space({**request, "dir": os.path.dirname(folder)}, sum(entry["size"] for entry in data) + 1_000_000)
+        beside: "Load" = {**request, "dir": os.path.dirname(folder)}
+        check_space(beside, sum(entry["size"] for entry in data) + 1_000_000)
         copy_data(request, folder, data)
-        result = start_and_ask(request, folder)
+        result = start_and_ask(loading, folder)
         if result.get("mismatches"):
             remove_tree(os.path.join(folder, "data"))
             repeated = copy_data(request, folder, data, once=True)
             if repeated:
-                result = {**result, "twice": repeated, "once": start_and_ask(request, folder)}
+                result = {**result, "twice": repeated, "once": start_and_ask(loading, folder)}
         return result
 
 
-def with_saved_settings(request: Dict[str, Any]) -> Dict[str, Any]:
+def with_saved_settings(request: "Load") -> "LoadWithSettings":
     """The request with the `settings` and `flags` with which the data of the backup was written."""
 
     def text_of(path: str) -> str:
@@ -111,7 +115,7 @@ def with_saved_settings(request: Dict[str, Any]) -> Dict[str, Any]:
     return {**request, "settings": settings, "flags": [*flags, *request["flags"]]}
 
 
-def copy_data(request: Dict[str, Any], folder: str, data: List[Dict[str, Any]], once: bool = False) -> int:
+def copy_data(request: "Load", folder: str, data: List[Dict[str, Any]], once: bool = False) -> int:
     """Copies the data of the backup to `folder`. `once`: without repeated transactions. Returns how many were left out."""
     # each file gets its owner at once, because that user can replace it from then on
     owner = account_of_server(request)
@@ -134,7 +138,7 @@ def copy_data(request: Dict[str, Any], folder: str, data: List[Dict[str, Any]], 
     return repeated
 
 
-def start_and_ask(request: Dict[str, Any], folder: str) -> Dict[str, Any]:
+def start_and_ask(request: "LoadWithSettings", folder: str) -> Dict[str, Any]:
     """What the host's release reads from the data in the scratch folder; `said` if it does not start."""
     for number in range(PORT_TRIES):
         try:
@@ -168,7 +172,7 @@ def scratch_folder(backups: str) -> Iterator[str]:
         discard(folder)
 
 
-def account_of_server(request: Dict[str, Any]) -> Optional[Tuple[int, int]]:
+def account_of_server(request: "Load") -> Optional[Tuple[int, int]]:
     """uid and gid to run as: those of ZooKeeper's user, otherwise of the data's owner. None for our own, if we are not root."""
     if os.geteuid() != 0:
         return None
@@ -184,11 +188,11 @@ def account_of_server(request: Dict[str, Any]) -> Optional[Tuple[int, int]]:
     return (data.st_uid, data.st_gid) if data.st_uid else None
 
 
-def ask_new_server(request: Dict[str, Any], folder: str) -> Dict[str, Any]:
+def ask_new_server(request: "LoadWithSettings", folder: str) -> Dict[str, Any]:
     """Starts the temporary server, reads its figures, and ends it. Raises `NotServing` if it does not serve."""
     client_port = free_port()
     admin_port = free_port()
-    write_configuration(folder, client_port, admin_port, request.get("settings", {}))
+    write_configuration(folder, client_port, admin_port, request["settings"])
     with temporary_server(request, folder) as server:
         began = time.monotonic()
         srvr = wait_until_serving(server, client_port, folder, request["timeout_s"])
@@ -197,7 +201,7 @@ def ask_new_server(request: Dict[str, Any], folder: str) -> Dict[str, Any]:
 
 
 @contextlib.contextmanager
-def temporary_server(request: Dict[str, Any], folder: str) -> "Iterator[subprocess.Popen[bytes]]":
+def temporary_server(request: "Load", folder: str) -> "Iterator[subprocess.Popen[bytes]]":
     """The process of a server on the scratch folder. It ends with `with`."""
     owner = account_of_server(request)
     with contextlib.ExitStack() as ending:
@@ -290,7 +294,7 @@ def become_and_end_with_us(user: Optional[Tuple[int, int]], ending: int = signal
     return become
 
 
-def command(request: Dict[str, Any]) -> JavaLaunch:
+def command(request: "Load") -> JavaLaunch:
     """Java, its flags, and the working folder: those of the running server, otherwise of the inventory."""
     flags = list(request["flags"])
     with contextlib.suppress(OSError), open_file(os.path.join(request["config_dir"], "jvm_flags")) as file:
@@ -306,7 +310,7 @@ def command(request: Dict[str, Any]) -> JavaLaunch:
     return JavaLaunch(inventory_java(request), [*kept_flags(flags), "-cp", inventory_class_path(request)], folder=None)
 
 
-def launch_like(server: ServerCommand, more_flags: List[str], request: Dict[str, Any]) -> JavaLaunch:
+def launch_like(server: ServerCommand, more_flags: List[str], request: "Load") -> JavaLaunch:
     """Raises OSError if the server has ended."""
     words = [os.fsdecode(word) for word in server.words[1:]]
     program = executable_of(server.pid)
@@ -321,26 +325,26 @@ def kept_flags(flags: List[str]) -> List[str]:
     return [flag for flag in dict.fromkeys(flags) if KEPT_FLAGS.fullmatch(flag)]
 
 
-def inventory_java(request: Dict[str, Any]) -> str:
-    return find_java(request["java"]) or str(request["java"])
+def inventory_java(request: "Load") -> str:
+    return find_java(request["java"]) or request["java"]
 
 
-def inventory_class_path(request: Dict[str, Any]) -> str:
-    return str(request["classpath"] or request["install_dir"] + "/current/lib/*")
+def inventory_class_path(request: "Load") -> str:
+    return request["classpath"] or request["install_dir"] + "/current/lib/*"
 
 
-def running_class_path(pid: int, words: List[str], request: Dict[str, Any]) -> str:
+def running_class_path(pid: int, words: List[str], request: "Load") -> str:
     """The class path with the release that the server runs. `words`: its command line before the main class."""
     if unit_of(pid) == request["unit"] + ".service" and starts_current(request["install_dir"], request["unit"]):
         # the command line of an adopted server names its old folder, which has the new jars only inside the unit
-        return str(request["install_dir"] + "/current/lib/*")
+        return request["install_dir"] + "/current/lib/*"
     for at, option in enumerate(words[:-1]):
         if option in ("-cp", "-classpath", "--class-path"):
             return words[at + 1]
     return variables_in(os.fsdecode(environment_of(pid))).get("CLASSPATH", inventory_class_path(request))
 
 
-def started_by_us(pid: int, request: Dict[str, Any]) -> bool:
+def started_by_us(pid: int, request: "Load") -> bool:
     """Whether the server's unit, root or the user that runs this started the process."""
     owner = owner_of(pid).st_uid
     if owner in (0, os.geteuid()):
@@ -411,7 +415,7 @@ def last_error_line(folder: str) -> str:
     return best[-1].replace(folder + "/data", "the backup")[:300]
 
 
-def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+def answer(request: "Load") -> Dict[str, Any]:
     def disk_problem(error: OSError) -> Problem:
         return Problem("unhealthy", f"{error.filename or request['dir']}: {error.strerror or error}")
 

@@ -1,12 +1,15 @@
 """How far the data of a disk or a backup reaches, and whether ZooKeeper would load all of it."""
 
 import os
-from typing import Any, Dict, List, Optional
+from typing import TYPE_CHECKING, Any, Dict, List, Optional
 
 from ..files.data_format import DAMAGE, LOG_HEADER_BYTES, TIME_MS, TORN, LogReader, is_gap
 from ..files.snapshots import has_right_seal
 from ..problem import Problem
 from .files import LOG, SNAPSHOT, ZEROS, DataFiles, data_files, epoch_files, filled, opened, size_in_bytes, zxid_of
+
+if TYPE_CHECKING:
+    from ..requests.parts import DataPlace
 
 
 class Replay:
@@ -94,7 +97,7 @@ class Replay:
             self.cuts.append((path, at if at > LOG_HEADER_BYTES else 0))
 
 
-def read_progress(request: Dict[str, Any]) -> Dict[str, Any]:
+def read_progress(request: "DataPlace") -> Dict[str, Any]:
     """How recent the data on a server's disk is, whether it runs or not: the fields of `DataExtent`."""
     progress = {"accepted": None, "current": None, "zxid": 0, "snapshot": 0, "last_ms": 0}  # type: Dict[str, Any]
     for path, saved in epoch_files(request):

@@ -1,4 +1,4 @@
-"""Starts, stops and sets up a server in a container. `zkprov.hosts.acts` has the arguments.
+"""Starts, stops and sets up a server in a container.
 
 An act continues if zkprov is killed. So acts that change something wait for each other, and then check the fence.
 """
@@ -33,67 +33,97 @@ from .server import server_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Callable, Dict, Iterator, List, Tuple, Union
+    from typing import Any, Callable, Dict, Final, Iterator, List, Tuple, Union
+
+    from ..requests.acts import ConfigureMounts, ContainerChanges, ContainerRequest, Restart, StopObserver
+    from ..requests.parts import Container, Holder, Server
+
+
+CHANGES: "Final" = (
+    "prepare",
+    "pull",
+    "switch",
+    "configure",
+    "start",
+    "stop",
+    "restart",
+    "stop_observer",
+    "disable",
+    "enable_after_repair",
+)
+"""Acts for which the run must have the fence."""
 
 
 class ContainerActs(object):
-    def __init__(self, arguments: "Dict[str, Any]") -> None:
-        self._arguments = arguments
-        self._control = arguments["control"]
-        self._container = arguments["container"]
-        self._image = arguments.get("image", "")
+    def __init__(self, server: "Server") -> None:
+        self._server = server
+        self._control = server["control"]
+        self._container = server["container"]
+        self._image = server.get("image", "")
         self._starter = starter_of(self._control, self._container)
         self._recreation_record = os.path.join(self._control, "recreate")
 
-    def run(self, act: str) -> "Any":
+    def run(self, request: "ContainerRequest") -> "Any":
         unfenced: "Dict[str, Callable[[], Any]]" = {
             "is_active": self._starter.is_active,
             "enable": self._enable,
             "at_rest": self._starter.is_at_rest,
             "check_replaceable": self._starter.check_replaceable,
-            "note_move": lambda: note_move(self._control, self._arguments["config_dir"], self._arguments["label"]),
             "server_pids": self._server_pids,
             "mounts": lambda: mounts_of(inspect_container(self._container) or {}),
             "release": lambda: self._images().release_in(self._image),
             "releases": lambda: self._images().available(self._image),
             "current": lambda: self._images().current(self._image),
         }
-        changes: "Dict[str, Callable[[], Any]]" = {
-            "prepare": lambda: self._images().prepare(self._image, self._arguments["release"]),
-            "pull": lambda: pull_if_missing(self._container["runtime"], self._image),
-            "switch": self._switch,
-            "configure": self._configure,
-            "start": self._start,
-            "stop": self._stop,
-            "restart": self._restart,
-            "stop_observer": self._stop_observer,
-            "disable": self._disable,
-            "enable_after_repair": self._enable_after_repair,
-        }
-        if act in unfenced:
-            return unfenced[act]()
-        if act not in changes:
-            raise Problem("unhealthy", f"unknown action {act!r}")
-        with alone(self._control):
-            self._check_fence()
-            return changes[act]()
+        if request["act"] in CHANGES:
+            with alone(self._control):
+                self._check_fence(request)
+                return self._change(request)
+        if request["act"] == "note_move":
+            return note_move(self._control, request["config_dir"], request["label"])
+        if request["act"] not in unfenced:
+            raise Problem("unhealthy", f"unknown action {request['act']!r}")
+        return unfenced[request["act"]]()
+
+    def _change(self, request: "ContainerChanges") -> "Any":  # noqa: C901, PLR0911 - mypy finds each type by its tag
+        if request["act"] == "prepare":
+            return self._images().prepare(self._image, request["release"])
+        if request["act"] == "pull":
+            return pull_if_missing(self._container["runtime"], self._image)
+        if request["act"] == "switch":
+            return self._switch(request["run"], request["release"])
+        if request["act"] == "configure":
+            return self._configure(request)
+        if request["act"] == "start":
+            return self._start(request["run"], request["recreates"])
+        if request["act"] == "stop":
+            return self._stop(request["patience"])
+        if request["act"] == "restart":
+            return self._restart(request)
+        if request["act"] == "stop_observer":
+            return self._stop_observer(request)
+        if request["act"] == "disable":
+            return self._disable(request["for_repair"])
+        if request["act"] == "enable_after_repair":
+            return self._enable_after_repair()
+        raise AssertionError(request["act"])
 
     def _images(self) -> ImageChoice:
-        return ImageChoice(self._control, self._container, self._arguments["source"])
+        return ImageChoice(self._control, self._container, self._server["source"])
 
     def _server_pids(self) -> "List[int]":
         server = server_in(inspect_container(self._container))
         return [server.pid] if server else []
 
-    def _check_fence(self) -> None:
-        check_fence(self._control, self._arguments["run"], self._arguments["attempt"])
+    def _check_fence(self, holder: "Holder") -> None:
+        check_fence(self._control, holder["run"], holder["attempt"])
 
     def _check_stopped(self) -> None:
         if not self._starter.is_at_rest():
             raise Problem("unhealthy", "a server is running here", "stop it first")
 
-    def _check_enabled(self) -> None:
-        if self._arguments["run"]:
+    def _check_enabled(self, run: str) -> None:
+        if run:
             self._enable_after_repair()
         check_enabled(self._control)
 
@@ -105,46 +135,45 @@ class ContainerActs(object):
         if is_disabled_by_repair(self._control):
             self._enable()
 
-    def _allow_recreation(self) -> None:
+    def _allow_recreation(self, run: str) -> None:
         """Lets the next start of this run replace an outdated container."""
-        write(self._recreation_record, self._arguments["run"].encode())
+        write(self._recreation_record, run.encode())
 
-    def _switch(self) -> None:
+    def _switch(self, run: str, release: str) -> None:
         self._check_stopped()
-        self._allow_recreation()
+        self._allow_recreation(run)
         images = self._images()
-        if images.switch(self._image, self._arguments["release"]):
+        if images.switch(self._image, release):
             self._starter.check_rollback(self._image, images.rollback_image())
 
-    def _configure(self) -> None:
+    def _configure(self, request: "ConfigureMounts") -> None:
         self._check_stopped()
-        check_ports_free(self._arguments)
-        write_new_files(self._arguments)
-        self._allow_recreation()
+        check_ports_free(request)
+        write_new_files(request)
+        self._allow_recreation(request["run"])
 
-    def _start(self) -> None:
-        self._check_enabled()
-        run = self._arguments["run"]
-        recreates = self._arguments["recreates"] or (bool(run) and text_in(self._recreation_record) == run)
+    def _start(self, run: str, recreates: bool) -> None:
+        self._check_enabled(run)
+        recreates = recreates or (bool(run) and text_in(self._recreation_record) == run)
         self._starter.start(self._image, self._images().rollback_image(), recreates)
         with contextlib.suppress(FileNotFoundError):
             remove_file(self._recreation_record)
 
-    def _stop(self) -> None:
+    def _stop(self, patience: float) -> None:
         self._starter.prepare_stop()
-        self._starter.stop(self._arguments["patience"])
+        self._starter.stop(patience)
 
-    def _restart(self) -> None:
-        self._check_enabled()
-        self._stop()
+    def _restart(self, request: "Restart") -> None:
+        self._check_enabled(request["run"])
+        self._stop(request["patience"])
         # the stop may have taken long
-        self._check_fence()
-        self._start()
+        self._check_fence(request)
+        self._start(request["run"], request["recreates"])
 
-    def _stop_observer(self) -> bool:
+    def _stop_observer(self, request: "StopObserver") -> bool:
         """Returns False, and stops nothing, if the server has not become an observer or if the host cannot see that."""
         present = inspect_container(self._container)
-        zoo_cfg = self._arguments["zoo_cfg"]
+        zoo_cfg = request["zoo_cfg"]
         if present is None or not is_running(present) or not os.path.isfile(zoo_cfg):
             return False
         mounts = mounts_of(present)
@@ -157,19 +186,19 @@ class ContainerActs(object):
 
         # the empty line tells zkprov that it can send the reconfig
         print(flush=True)
-        if not await_observer_in(file_in_use, running, **self._arguments["observer"]):
+        if not await_observer_in(file_in_use, running, **request["observer"]):
             return False
-        self._check_fence()
-        self._stop()
+        self._check_fence(request)
+        self._stop(request["patience"])
         return True
 
-    def _disable(self) -> None:
+    def _disable(self, for_repair: bool) -> None:
         self._starter.check_stays_stopped()
-        disable(self._control, self._container["unit"], self._arguments["for_repair"])
+        disable(self._control, self._container["unit"], for_repair)
         self._starter.disable()
 
 
-def write_new_files(arguments: "Dict[str, Any]") -> None:
+def write_new_files(arguments: "ConfigureMounts") -> None:
     """`arguments["files"]`: path on the host → content in Base64. The caller has checked that no server runs."""
     control = arguments["control"]
     data_folders = arguments["data_folders"]
@@ -196,7 +225,7 @@ def give_folder(folder: str, owner: "Tuple[int, int]") -> None:
     own_folder(folder, status_of(folder).st_mode & 0o770 | 0o700, owner)
 
 
-def starter_of(control: str, container: "Dict[str, Any]") -> "Union[ByCompose, ByUnit]":
+def starter_of(control: str, container: "Container") -> "Union[ByCompose, ByUnit]":
     return ByUnit(container) if container["unit"] else ByCompose(control, container)
 
 
@@ -209,9 +238,9 @@ def alone(control: str) -> "Iterator[None]":
         yield
 
 
-def answer(arguments: "Dict[str, Any]") -> "Dict[str, Any]":
+def answer(arguments: "ContainerRequest") -> "Dict[str, Any]":
     follow_no_links_in(arguments["mounted_folders"])
-    return answer_of(lambda: ContainerActs(arguments).run(arguments["act"]))
+    return answer_of(lambda: ContainerActs(arguments).run(arguments))
 
 
 if "ARGUMENTS" in globals():

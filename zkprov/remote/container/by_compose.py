@@ -27,6 +27,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
+    from ..requests.parts import Container
+
 UP_S = 180.0
 LOG_S = 5.0
 FAILED_LOG = "failed-container.log"
@@ -39,7 +41,7 @@ class ByCompose(object):
     So the container has a weaker policy from a stop until the next start. The file `restart-policy` in the control folder has its own.
     """
 
-    def __init__(self, control: str, container: "Dict[str, Any]") -> None:
+    def __init__(self, control: str, container: "Container") -> None:
         self._container = container
         self._runtime = container["runtime"]
         self._policy_record = os.path.join(control, "restart-policy")

@@ -17,7 +17,9 @@ from .stopping import remove_remnant, stop_container
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List
+    from typing import List
+
+    from ..requests.parts import Container
 
 EXIT_CODES = ("137", "143")
 """How a runtime reports that its container has ended by SIGKILL or SIGTERM."""
@@ -26,7 +28,7 @@ FORMER_IMAGE = "# Written by zkprov for one start with the former image.\n[Servi
 
 
 class ByUnit(object):
-    def __init__(self, container: "Dict[str, Any]") -> None:
+    def __init__(self, container: "Container") -> None:
         self._container = container
         self._unit = container["unit"]
         self._service = self._unit + ".service"

@@ -10,6 +10,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
+    from ..requests.parts import Container
+
 PROJECT = "com.docker.compose.project"
 SERVICE = "com.docker.compose.service"
 FILES = "com.docker.compose.project.config_files"
@@ -41,7 +43,7 @@ def compose_program(runtime: str, labels: "Dict[str, str]") -> "List[str]":
     return [runtime, "compose"]
 
 
-def compose_command(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> "List[str]":
+def compose_command(container: "Container", inspected: "Optional[Dict[str, Any]]") -> "List[str]":
     """Compose with the options that select the project. Add `config`, or `up` and the service. Raises `Problem`.
 
     `inspected`: the present container. Its labels have the options that the inventory leaves out.
@@ -66,7 +68,7 @@ def compose_command(container: "Dict[str, Any]", inspected: "Optional[Dict[str, 
     return words
 
 
-def project_folder(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> str:
+def project_folder(container: "Container", inspected: "Optional[Dict[str, Any]]") -> str:
     """The folder in which relative paths of the Compose files begin."""
     labels = labels_of(inspected)
     first_file = container["compose_files"][0]
@@ -75,7 +77,7 @@ def project_folder(container: "Dict[str, Any]", inspected: "Optional[Dict[str, A
     return folder if is_same_project and os.path.isdir(folder) else str(os.path.dirname(first_file))
 
 
-def env_files(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> "List[str]":
+def env_files(container: "Container", inspected: "Optional[Dict[str, Any]]") -> "List[str]":
     """The files that Compose reads in place of `.env`."""
     if container["env_file"]:
         return [container["env_file"]]

@@ -15,6 +15,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Tuple
 
+    from ..requests.parts import Container
+
 OWN_FILES = "/var/lib/zkprov/"
 """A rollback adds a Compose file of zkprov from there."""
 MAIN_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
@@ -31,7 +33,7 @@ HASH = "com.docker.compose.config-hash"
 
 
 def compose_definition(
-    container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", known_stamp: str
+    container: "Container", inspected: "Optional[Dict[str, Any]]", known_stamp: str
 ) -> "Dict[str, Any]":
     """`stamp`: changes with the files. Unless it is `known_stamp`, also what Compose makes of them. Raises `Problem`.
 
@@ -77,7 +79,7 @@ def member_lists(paths: "List[str]") -> "List[Tuple[str, str]]":
     return [(path, name) for path in paths for name in MEMBER_LIST.findall(text_of(path))]
 
 
-def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
+def resolved_text(command: "List[str]", container: "Container") -> str:
     """The Compose files as one YAML text. Raises `Problem` without Compose's own words, which may quote a secret."""
     words = [*command, "config"]
     is_compose_2 = command[1] == "compose"
@@ -100,14 +102,14 @@ def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
         raise Problem("unhealthy", "Compose cannot resolve " + container["compose_files"][0], remedy) from None
 
 
-def text_of_compose_files(container: "Dict[str, Any]") -> str:
+def text_of_compose_files(container: "Container") -> str:
     """That of the Compose files, and of all that they may include."""
     sources = container["compose_files"]
     paths = files_named_by(sources, os.path.dirname(sources[0]))
     return "\n".join(text_of(path) for path in paths if path in sources or path.endswith(DEFINITION_ENDINGS))
 
 
-def check_files(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> None:
+def check_files(container: "Container", inspected: "Optional[Dict[str, Any]]") -> None:
     """Raises `Problem` if the operator uses a Compose file that the inventory does not name."""
     named = [os.path.realpath(path) for path in container["compose_files"]]
     remedy = "add it to zkprov_compose_file"
@@ -200,7 +202,7 @@ def written_at(path: str) -> float:
         return 0.0
 
 
-def has_other_hash(command: "List[str]", container: "Dict[str, Any]", labels: "Dict[str, str]") -> bool:
+def has_other_hash(command: "List[str]", container: "Container", labels: "Dict[str, str]") -> bool:
     """Whether Compose's hash of the service is not that of the container. True if Compose cannot tell it."""
     if is_podman_compose(command):
         return True

@@ -15,13 +15,15 @@ from .runtime import inspect_container
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List
+    from typing import Dict, List
+
+    from ..requests.parts import Container
 
 
 class ImageChoice(object):
     """`source`: what defines the container, for messages. All methods raise `Problem`."""
 
-    def __init__(self, control: str, container: "Dict[str, Any]", source: str) -> None:
+    def __init__(self, control: str, container: "Container", source: str) -> None:
         self._control = control
         self._container = container
         self._runtime = container["runtime"]

@@ -1,12 +1,15 @@
 """The Java process of a server in a container."""
 
-from typing import Any, Dict, List, NamedTuple, Optional
+from typing import TYPE_CHECKING, List, NamedTuple, Optional
 
 from ..problem import Problem
 from ..process.java import memory_kb
 from ..process.java_options import started_options
 from .runtime import inspect_container
 from .server import server_in
+
+if TYPE_CHECKING:
+    from ..requests.parts import Container
 
 
 class ContainedJava(NamedTuple):
@@ -16,7 +19,7 @@ class ContainedJava(NamedTuple):
     memory_kb: int
 
 
-def java_in(container: Dict[str, Any]) -> ContainedJava:
+def java_in(container: "Container") -> ContainedJava:
     try:
         inspected = inspect_container(container) or {}
     except Problem:

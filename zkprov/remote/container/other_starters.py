@@ -12,12 +12,14 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Sequence
 
+    from ..requests.parts import Container
+
 DETACHED = {"-d", "--detach", "--wait", "--no-start"}
 LET_IT_DETACH = "let that unit run `up -d` once: see `zkprov help platforms/containers a-unit-that-runs-compose`"
 DROP_DEPENDENCY = "remove that depends_on, and create those containers again"
 
 
-def unit_attached_to(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> str:
+def unit_attached_to(container: "Container", inspected: "Optional[Dict[str, Any]]") -> str:
     """The service that runs `up` for this project in the foreground; empty if there is none.
 
     That program ends with the container, and systemd may then start both again.
@@ -46,7 +48,7 @@ def describe_attached(unit: str) -> str:
     return f"{unit} runs Compose in the foreground, and may start a stopped server"
 
 
-def containers_requiring(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> "List[str]":
+def containers_requiring(container: "Container", inspected: "Optional[Dict[str, Any]]") -> "List[str]":
     """The containers of the project that depend on this one. podman starts it with them, and refuses to remove it."""
     if container["runtime"] != "podman" or inspected is None:
         return []

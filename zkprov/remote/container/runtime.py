@@ -14,6 +14,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
+    from ..requests.parts import Container
+
 QUERY_S = 20.0
 ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 LISTINGS = {
@@ -107,7 +109,7 @@ def is_remnant(listed: "Dict[str, Any]") -> bool:
     return bool(listed.get("AutoRemove")) and listed.get("State") in ENDED
 
 
-def inspect_container(container: "Dict[str, Any]") -> "Optional[Dict[str, Any]]":
+def inspect_container(container: "Container") -> "Optional[Dict[str, Any]]":
     """The present container of a server, whether it runs or not; None if there is none. Raises `Problem`."""
     inspected = inspect(container["runtime"], "container", container["name"])
     return inspected and with_lasting_sources(container["runtime"], inspected)

@@ -10,13 +10,15 @@ from .server import server_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional, Tuple
+    from typing import List, Optional, Tuple
+
+    from ..requests.parts import Container
 
 
 class TemporaryContainer(object):
     """`image`: that of the definition; it is used only if the server has no container. Raises `Problem`."""
 
-    def __init__(self, container: "Dict[str, Any]", image: str) -> None:
+    def __init__(self, container: "Container", image: str) -> None:
         self._runtime = container["runtime"]
         self._name = "zkprov-verify-" + os.urandom(6).hex()
         self._present = inspect_container(container)

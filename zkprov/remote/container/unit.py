@@ -13,11 +13,13 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, Iterator, List, Tuple
 
+    from ..requests.parts import Container
+
 SHELLS = ("sh", "bash", "dash")
 VERBS = ("run", "create", "start")
 
 
-def unit_definition(container: "Dict[str, Any]") -> "Dict[str, Any]":
+def unit_definition(container: "Container") -> "Dict[str, Any]":
     """`words`: the arguments of `run` or `create`; None if the unit only starts an existing container.
 
     `variables`: those of the unit, which `-e NAME` passes on. `folder`: its working folder.

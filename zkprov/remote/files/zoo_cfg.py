@@ -6,21 +6,23 @@ from .safe_files import open_file
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Tuple
+    from typing import Dict, List, Tuple
+
+    from ..requests.parts import ConfigPlace
 
 
 BLANKS = " \t\f"
 ESCAPES = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
 
-def zoo_cfg_in_use(arguments: "Dict[str, Any]") -> str:
+def zoo_cfg_in_use(arguments: "ConfigPlace") -> str:
     """The file `zoo_cfg` of the inventory if it exists, otherwise zoo.cfg in `config_dir`.
 
     They differ with `zkprov_config_file`. If zkprov replaces that server, the file is moved aside, and zkprov's unit reads the other one.
     """
     named = arguments.get("zoo_cfg", "")
     folder = arguments.get("config_dir", "")
-    return str(folder + "/zoo.cfg" if folder and not os.path.exists(named) else named)
+    return folder + "/zoo.cfg" if folder and not os.path.exists(named) else named
 
 
 def settings_in(path: str) -> "Dict[str, str]":

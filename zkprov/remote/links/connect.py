@@ -1,8 +1,4 @@
-"""Connects from a server's host to the ports of other servers, and prints the outcome of each attempt.
-
-Arguments: `attempts` (each with `host`, `port`, and the `reply` of zkprov's listener there or a `protocol` to try), `test`,
-`timeout_s`, `pid`, `planned_flags`, `store_settings` (see `StoreSettings`), `config_dir`.
-"""
+"""Connects from a server's host to the ports of other servers, and prints the outcome of each attempt."""
 
 import json
 import socket
@@ -17,6 +13,8 @@ from .quorum_tls import contexts_of, try_plain_text, try_tls
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Callable
+
+    from ..requests.reads import Attempt, Connect
 
 
 def connect(
@@ -60,7 +58,7 @@ def greet(connection: socket.socket, test: str, reply: str) -> str:
     return "open" if is_listener else "something else answers"
 
 
-def try_links(request: "dict[str, Any]", as_server: bool = False) -> "dict[str, Any]":
+def try_links(request: "Connect", as_server: bool = False) -> "dict[str, Any]":
     """`outcomes`: in the order of the attempts, which are made at the same time. Or `problem`: why none was made.
 
     `as_server`: whether this process takes the network and the user of the server
@@ -77,7 +75,7 @@ def try_links(request: "dict[str, Any]", as_server: bool = False) -> "dict[str, 
             return {"problem": str(problem), "has_own_network": True}
         become_user_of(request["pid"])
 
-    def attempt(wanted: "dict[str, Any]") -> str:
+    def attempt(wanted: "Attempt") -> str:
         def connect_and(talk: "Callable[[socket.socket], str] | None") -> str:
             return connect(wanted["host"], wanted["port"], request["timeout_s"], talk, hosts_file)
 

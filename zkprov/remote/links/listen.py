@@ -2,9 +2,6 @@
 
 It ends when all `expected` greetings have come, or after `seconds`, also if zkprov has died. It gives the ports up at once if
 anything else arrives, which may be a follower of the server that has just been elected. It sends nothing to such a caller.
-
-Arguments: `places` ([host, port] pairs), `test` (what this test's greetings say), `reply`, `expected`, `seconds`, `pid`,
-`planned_flags`.
 """
 
 import contextlib
@@ -31,13 +28,15 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Callable
 
+    from ..requests.reads import Listen
+
 
 TICK_S = 0.005
 EVERYWHERE = ""
 
 
 class Listener:
-    def __init__(self, request: "dict[str, Any]") -> None:
+    def __init__(self, request: "Listen") -> None:
         self.request = request
         self.greeted = []  # type: list[None]
         self.is_wanted_by_server = False
@@ -84,7 +83,7 @@ def open_port(host: str, port: int, hosts_file: str, opened: contextlib.ExitStac
     return listening
 
 
-def listen(request: "dict[str, Any]", say_ready: "Callable[[], None]", as_server: bool = False) -> "dict[str, Any]":
+def listen(request: "Listen", say_ready: "Callable[[], None]", as_server: bool = False) -> "dict[str, Any]":
     """`state`: a value of `zkprov.model.host.links.ListenerState`. `detail`: the address, or the error.
 
     `as_server`: whether this process takes the network and the user of the server

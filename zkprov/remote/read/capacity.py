@@ -3,7 +3,7 @@
 import json
 import os
 import re
-from typing import Any, Dict, List, Optional
+from typing import TYPE_CHECKING, Any, Dict, List, Optional
 
 from ..files.disk_space import disk_space_at, folder_to_measure
 from ..files.records import text_in
@@ -11,6 +11,10 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import heap_of, memory_kb
 from ..process.java_command import OURS, command_of_server, expanded
 from ..process.systemd import unit_state
+
+if TYPE_CHECKING:
+    from ..requests.parts import Container
+    from ..requests.reads import ServerLookup
 
 HEAP_FLAG = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
 START_UNCERTAIN_S = 1.0
@@ -33,12 +37,12 @@ def flags_in_unit(text: str) -> Optional[List[str]]:
     return heap_flags(start.group(1).split()) if start and OURS in text else None
 
 
-def capacity_of_container(request: Dict[str, Any]) -> Dict[str, Any]:
+def capacity_of_container(container: "Container", data_dir: str) -> Dict[str, Any]:
     """The operator's definition decides the flags."""
     from ..container.java import java_in
 
-    java = java_in(request["container"])
-    room = disk_space_at(folder_to_measure(request["folders"][0]))
+    java = java_in(container)
+    room = disk_space_at(folder_to_measure(data_dir))
     return {
         "running": None if java.flags is None else heap_flags(java.flags),
         "has_operator_unit": True,
@@ -47,9 +51,10 @@ def capacity_of_container(request: Dict[str, Any]) -> Dict[str, Any]:
     }
 
 
-def capacity(request: Dict[str, Any]) -> Dict[str, Any]:
-    if request.get("container"):
-        return capacity_of_container(request)
+def capacity(request: "ServerLookup") -> Dict[str, Any]:
+    container = request.get("container")
+    if container:
+        return capacity_of_container(container, request["folders"][0])
     server = command_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
     flags_file = request["config_dir"] + "/jvm_flags"
     unit_file = unit_state(request["unit"]).get("FragmentPath", "") if request["unit"] else ""

@@ -1,7 +1,7 @@
 """Prints the facts that a survey needs about a server in a container. It changes nothing.
 
 The answer is that of `host_facts.py`, with the paths of the host wherever a mount leads there, and with `container`.
-`zkprov.observe.host.container.reader` has the arguments, and interprets the answer.
+`zkprov.observe.host.container.reader` interprets the answer.
 """
 
 import base64
@@ -39,6 +39,8 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
     from ..container.paths import Mounts
+    from ..requests.parts import Container
+    from ..requests.reads import ContainerFacts
 
 MOUNTED_BYTES = 400000
 CONTAINER_FIELDS = ("Id", "Image", "Config", "Mounts", "HostConfig", "NetworkSettings")
@@ -48,10 +50,12 @@ class ContainerFiles(FileSurvey):
     """The server's files, by their paths on the host. A file in no mount has its path in the container."""
 
     __slots__ = ("view",)
+    wanted: "ContainerFacts"
 
-    def __init__(self, wanted: "Dict[str, Any]", zoo_cfg: str, view: ContainerView) -> None:
+    def __init__(self, wanted: "ContainerFacts", zoo_cfg: str, view: ContainerView) -> None:
         folder, name = os.path.split(zoo_cfg)
-        super().__init__(dict(wanted, config=folder, config_files=[name, name + ".dynamic.next"]), zoo_cfg)
+        at_zoo_cfg: "ContainerFacts" = {**wanted, "config": folder, "config_files": [name, name + ".dynamic.next"]}
+        super().__init__(at_zoo_cfg, zoo_cfg)
         self.view = view
 
     def read_configuration(self) -> None:
@@ -166,7 +170,7 @@ class ImageQuery(threading.Thread):
         return self.answer["ok"]
 
 
-def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
+def main(wanted: "ContainerFacts") -> "Dict[str, Any]":
     """Raises `Problem` if the runtime does not answer."""
     container = wanted["container"]
     runtime = container["runtime"]
@@ -219,7 +223,7 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
     return answer
 
 
-def other_starters(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> "Dict[str, Any]":
+def other_starters(container: "Container", inspected: "Optional[Dict[str, Any]]") -> "Dict[str, Any]":
     """They are known even if the definition is not."""
     if container["unit"]:
         return {}
@@ -232,7 +236,7 @@ def other_starters(container: "Dict[str, Any]", inspected: "Optional[Dict[str, A
 
 
 def read_definition(
-    container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", known_stamp: str
+    container: "Container", inspected: "Optional[Dict[str, Any]]", known_stamp: str
 ) -> "Dict[str, Any]":
     # Each survey compiles what it imports, and a host needs only one of these.
     try:
@@ -259,7 +263,7 @@ def variables_text(path: str) -> "Optional[str]":
 
 
 def supervision_of(
-    container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", unit: "Dict[str, str]"
+    container: "Container", inspected: "Optional[Dict[str, Any]]", unit: "Dict[str, str]"
 ) -> "Dict[str, Any]":
     """The fields of `Supervision`. `unit`: from `read_unit`."""
     if not is_running(inspected):
@@ -283,7 +287,7 @@ def source_of_volume(runtime: str, name: str, inspected: "Optional[Dict[str, Any
 
 
 def read_server(
-    wanted: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", view: ContainerView
+    wanted: "ContainerFacts", inspected: "Optional[Dict[str, Any]]", view: ContainerView
 ) -> "Dict[str, Any]":
     commands = list_server_commands()
     own = next((command for command in commands if is_in(command, inspected)), None)

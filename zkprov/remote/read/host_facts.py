@@ -1,6 +1,6 @@
 """Prints the facts that a survey needs from a host: files, processes, disks and connections. It changes nothing.
 
-`zkprov.observe.host.host_facts` has the arguments and interprets the answer.
+`zkprov.observe.host.host_facts` interprets the answer.
 """
 
 # Without json, subprocess, pathlib and typing: each survey of a host starts this, and their import takes longer than all else here.
@@ -39,13 +39,15 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
+    from ..requests.reads import Facts
+
 
 BUDGET = 2_900_000
 """Bytes of all files together. In base64 and JSON, they stay below the limit for an answer."""
 MOST_FENCE_BYTES = 100
 
 
-def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
+def main(wanted: "Facts") -> "dict[str, Any]":
     zoo_cfg = joined(wanted["config"], wanted["config_files"][0])
 
     # programs that take time are started first
@@ -79,7 +81,7 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     }
 
 
-def start_is_active(wanted: "dict[str, Any]", zoo_cfg: str) -> "Child | OSError":
+def start_is_active(wanted: "Facts", zoo_cfg: str) -> "Child | OSError":
     """Starts the operator's command for `wait_for`."""
     server = ServerFiles(zoo_cfg, wanted["user"], wanted["data"])
     try:
@@ -118,7 +120,7 @@ class FileSurvey:
 
     __slots__ = ("budget", "paths", "settings", "wanted", "zoo_cfg")
 
-    def __init__(self, wanted: "dict[str, Any]", zoo_cfg: str) -> None:
+    def __init__(self, wanted: "Facts", zoo_cfg: str) -> None:
         self.wanted = wanted
         self.zoo_cfg = zoo_cfg
         self.budget = AnswerBudget(wanted["max_bytes"], left=BUDGET)

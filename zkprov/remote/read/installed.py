@@ -1,7 +1,4 @@
-"""Prints what is installed on a host: a server's files, its unit, releases and Java. It changes nothing.
-
-`zkprov.observe.host.installed` has the arguments.
-"""
+"""Prints what is installed on a host: a server's files, its unit, releases and Java. It changes nothing."""
 
 import base64
 import errno
@@ -20,6 +17,8 @@ from .running import running_differences
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
+
+    from ..requests.reads import Installed
 
 
 UNIT_PROPERTIES = ("LoadState", "FragmentPath", "DropInPaths", "NeedDaemonReload")
@@ -72,7 +71,7 @@ def releases_in(install_dir: str) -> "list[str]":
         return []
 
 
-def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
+def main(wanted: "Installed") -> "dict[str, Any]":
     max_bytes = wanted["max_bytes"]
     files = {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
     return {

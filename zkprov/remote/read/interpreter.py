@@ -1,6 +1,6 @@
 """Finds a Python on this host that is new enough for Ansible's modules.
 
-`minimum`, `newest`: [major, minor]. Prints `python`, null if there is none, and `own`, the version of the Python that runs this.
+Prints `python`, null if there is none, and `own`, the version of the Python that runs this.
 """
 
 import json
@@ -9,18 +9,22 @@ import shutil
 import subprocess
 import sys
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..requests.reads import Interpreter
+
 PLACES = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/local/bin", "/usr/bin"])
 
 
-def suitable(minimum: "list[int]", newest: "list[int]") -> "str | None":
-    major, minor = minimum
+def suitable(request: "Interpreter") -> "str | None":
+    major, minor = request["minimum"]
     if sys.version_info >= (major, minor):
         return "python3" if shutil.which("python3", path=PLACES) else sys.executable
-    for number in range(newest[1], minor - 1, -1):
+    for number in range(request["newest"][1], minor - 1, -1):
         path = shutil.which("python%d.%d" % (major, number), path=PLACES)
         if path and subprocess.call([path, "-I", "-S", "-c", ""], stdin=subprocess.DEVNULL) == 0:
             return path
     return None
 
 
-print(json.dumps({"python": suitable(**globals()["ARGUMENTS"]), "own": "%d.%d" % sys.version_info[:2]}))
+print(json.dumps({"python": suitable(globals()["ARGUMENTS"]), "own": "%d.%d" % sys.version_info[:2]}))

@@ -4,7 +4,7 @@ import hashlib
 import json
 import os
 import re
-from typing import Any, Dict, List, Optional
+from typing import TYPE_CHECKING, Any, Dict, List, Optional
 
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..logins.names import is_login_flag, properties_in
@@ -16,6 +16,9 @@ from ..process.server_processes import servers_on
 from ..secrets.disclosure import names_password, public_flag
 from ..secrets.harmless_names import PROPERTY_FLAGS
 from ..software.operator_unit import keeps_operator_unit
+
+if TYPE_CHECKING:
+    from ..requests.reads import ServerLookup
 
 # No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
 SUITABLE = re.compile(
@@ -64,11 +67,12 @@ def _has_password(flag: str) -> bool:
     return names_password(name) or names_password(value)
 
 
-def answer(request: Dict[str, Any]) -> Dict[str, Any]:
-    if request.get("container"):
+def answer(request: "ServerLookup") -> Dict[str, Any]:
+    container = request.get("container")
+    if container:
         from ..container.java import java_in
 
-        java = java_in(request["container"])
+        java = java_in(container)
         return {**describe_flags(java.flags), "memory_kb": java.memory_kb, "has_operator_unit": True}
     flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
     return {**describe_flags(flags), "memory_kb": memory_kb(), "has_operator_unit": keeps_operator_unit(request)}

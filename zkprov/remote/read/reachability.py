@@ -1,7 +1,4 @@
-"""Prints how this host resolves names, and whether it can connect to other hosts. A refused connection has reached its host.
-
-Arguments: `names`, `connect` ([host, port] pairs), `timeout_s`.
-"""
+"""Prints how this host resolves names, and whether it can connect to other hosts. A refused connection has reached its host."""
 
 import json
 import socket
@@ -13,6 +10,8 @@ from ..links.connect import connect
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
+
+    from ..requests.reads import Reachability
 
 
 def resolve_name(name: str) -> "dict[str, Any]":
@@ -34,7 +33,7 @@ def try_connections(pairs: "list[tuple[str, int]]", timeout_s: float) -> "dict[s
         return dict(pool.map(attempt, map(tuple, pairs)))
 
 
-def main(request: "dict[str, Any]") -> "dict[str, Any]":
+def main(request: "Reachability") -> "dict[str, Any]":
     return {
         "names": {name: resolve_name(name) for name in request["names"]},
         "ports": try_connections(request["connect"], request["timeout_s"]),

@@ -1,6 +1,6 @@
 """Prints how the running server differs from the variables that decide its start. Of its flags, only the heap leaves the host.
 
-`zkprov.observe.host.installed` has the arguments, and `RunningDifferences` describes the answer.
+`RunningDifferences` describes the answer.
 """
 
 import glob
@@ -20,6 +20,8 @@ from ..process.server_processes import ServerCommand, servers_on
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Sequence, Tuple
+
+    from ..requests.reads import Running
 
 SIZE = re.compile(r"(\d+|0x[0-9a-f]+)([kmgt]?)")
 HAS_VALUE = re.compile(r"(-Xm[xsn]|-Xss|-D[^=]*|-XX:\w+)=?(.*)")
@@ -94,7 +96,7 @@ def open_files(server: ServerCommand) -> "List[str]":
 COMPARISONS = {"java": other_java, "user": other_user, "log_dir": other_log_dir, "classpath": other_classpath}
 
 
-def running_differences(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
+def running_differences(wanted: "Running") -> "Dict[str, Any]":
     """Empty if no server is seen."""
     if wanted["container"]:
         from ..container.java import java_in

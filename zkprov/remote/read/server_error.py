@@ -6,12 +6,16 @@ import re
 import subprocess
 import time
 from enum import IntEnum
-from typing import Any, Dict, Iterator, List, Optional, Tuple
+from typing import TYPE_CHECKING, Any, Dict, Iterator, List, Optional, Tuple
 
 from ..files.disk_space import age_of_last_line
 from ..files.safe_files import follow_no_links_in, list_folder, open_file, status_of
 from ..secrets.disclosure import public_text
 from .failure_kinds import EXHAUSTED, failure_kind, logs_without_header
+
+if TYPE_CHECKING:
+    from ..requests.parts import Container
+    from ..requests.reads import Failure
 
 MOST_FILES = 4
 TAIL = 256 * 1024
@@ -187,7 +191,7 @@ def journalctl(*options: str) -> bytes:
     return done.stdout
 
 
-def read_container_output(container: Dict[str, Any], within_s: float) -> str:
+def read_container_output(container: "Container", within_s: float) -> str:
     words = [container["runtime"], "logs", "--since=%ds" % (within_s + 1), "--tail=2000", container["name"]]
     try:
         done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=JOURNAL_S, check=False)
@@ -335,18 +339,19 @@ def rank_entry(level: str, message: str, exceptions: List[str]) -> Tuple[Rank, s
     return rank, ": ".join(filter(None, (message, cause)))
 
 
-def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+def answer(request: "Failure") -> Dict[str, Any]:
     output = ""
-    if request.get("container"):
+    container = request.get("container")
+    if container:
         follow_no_links_in([request["folder"], os.path.dirname(request["transactions"])])
-        output = read_container_output(request["container"], request["within_s"])
+        output = read_container_output(container, request["within_s"])
     return first_cause(
         request["folder"],
         request["unit"],
         request["within_s"],
         request["transactions"],
         output,
-        starts=request.get("starts", 0),
+        starts=request["starts"],
     )
 
 

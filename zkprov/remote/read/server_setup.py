@@ -64,6 +64,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
+    from ..requests.reads import Setup
     from .stopped_servers import Installation
 
 
@@ -81,7 +82,7 @@ WRITTEN_BY = re.compile(
 """A comment in zoo.cfg that another program manages the file."""
 
 
-def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
+def main(wanted: "Setup") -> "dict[str, Any]":
     """The servers that were asked for, and where the other ones listen. The files of those are not read.
 
     `zoo_cfgs`: paths of a server's file, perhaps by another name. `ports`: on which a server listens. `alone`: whether the only server of

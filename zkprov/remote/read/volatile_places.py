@@ -1,4 +1,4 @@
-"""Lists the volatile folders of a server. `zkprov.model.host.volatile` has the arguments, and describes the answer."""
+"""Lists the volatile folders of a server. `zkprov.model.host.volatile` describes the answer."""
 
 import contextlib
 import glob
@@ -18,11 +18,14 @@ from ..software.unit_files import unit_settings
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional, Sequence
+    from typing import Dict, List, Optional, Sequence
+
+    from ..requests.acts import ListVolatilePlaces
+    from ..requests.reads import PlacesToCheck
 
 
 def volatile_places(
-    places: "Optional[Dict[str, Any]]", unit: "Optional[Dict[str, List[str]]]" = None, jars: "Sequence[str]" = ()
+    places: "Optional[PlacesToCheck]", unit: "Optional[Dict[str, List[str]]]" = None, jars: "Sequence[str]" = ()
 ) -> "List[Dict[str, str]]":
     """`unit`: the settings of the server's unit. `jars`: those of ZooKeeper that it starts."""
     if not places:
@@ -50,7 +53,7 @@ def volatile_places(
     return found
 
 
-def read_with_unit(places: "Dict[str, Any]") -> "List[Dict[str, str]]":
+def read_with_unit(places: "PlacesToCheck") -> "List[Dict[str, str]]":
     """`volatile_places`, for a caller that has not read how the server starts."""
     if not places["reads_zoo_cfg"]:
         return volatile_places(places)
@@ -62,7 +65,7 @@ def read_with_unit(places: "Dict[str, Any]") -> "List[Dict[str, str]]":
     return volatile_places(places, unit_settings(places["unit"]) if places["unit"] else {}, jars)
 
 
-def data_folders(places: "Dict[str, Any]", zoo_cfg: str) -> "Dict[str, str]":
+def data_folders(places: "PlacesToCheck", zoo_cfg: str) -> "Dict[str, str]":
     """Those of zoo.cfg, otherwise those of the inventory. The zoo.cfg of a container does not have the host's paths."""
     data_dir, data_log_dir = places["data_folders"]
     with contextlib.suppress(OSError, ValueError):
@@ -82,7 +85,7 @@ def installation(install_dir: str, jars: "Sequence[str]") -> "List[str]":
     return [install_dir, *sorted(elsewhere)]
 
 
-def can_move_again(places: "Dict[str, Any]", folder: str) -> bool:
+def can_move_again(places: "PlacesToCheck", folder: str) -> bool:
     """Whether an adoption has moved zoo.cfg to this folder, and another one would move it on."""
     unit = places["unit"]
     if not unit or not os.path.exists(drop_in_path(unit)) or not folder.endswith(".config"):
@@ -91,5 +94,5 @@ def can_move_again(places: "Dict[str, Any]", folder: str) -> bool:
 
 
 if "ARGUMENTS" in globals():
-    arguments = globals()["ARGUMENTS"]
+    arguments: "ListVolatilePlaces" = globals()["ARGUMENTS"]
     print(json.dumps(result_of(lambda: read_with_unit(arguments["places"]), disk_problem)))

@@ -7,7 +7,7 @@ import contextlib
 import json
 import os
 import subprocess
-from typing import Any, Dict, List, Optional, Sequence, Tuple
+from typing import TYPE_CHECKING, Any, Dict, List, Optional, Sequence, Tuple
 
 from ..files.records import text_in, write
 from ..files.zoo_cfg import zoo_cfg_in_use
@@ -16,6 +16,9 @@ from ..process.fence import check_fence, control_locked
 from ..process.proc import ProcessStatus
 from ..process.programs import run_program
 from ..process.server_processes import list_server_commands
+
+if TYPE_CHECKING:
+    from ..requests.acts import BootRequest
 
 DELAY_S = 1
 """Time for the answer to reach zkprov before the reboot."""
@@ -115,7 +118,7 @@ def reboot_soon() -> None:
     )
 
 
-def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: "BootRequest") -> Dict[str, Any]:
     control = arguments["control"]
 
     def act() -> Any:

@@ -26,6 +26,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List
 
+    from ..requests.parts import Server
+
 
 LEAST_SYSTEMD = 239
 """Older ones may take the source of a bind mount from below another mount of the unit."""
@@ -36,7 +38,7 @@ ZOOCFG_OF_SYSTEMD = re.compile(r"(?<!\S)\$ZOOCFG(?!\S)|(?<!\$)\$\{ZOOCFG\}")
 APACHE_START = re.compile(r".*/zkServer\.sh +(--config +\S+ +)?start(-foreground)?")
 
 
-def describe_start(request: "Dict[str, Any]", places: "Dict[str, Any]", own_folder: str) -> "Dict[str, Any]":
+def describe_start(request: "Server", places: "Dict[str, Any]", own_folder: str) -> "Dict[str, Any]":
     """The argument of `start_files`. Raises `Problem` if zkprov cannot change the unit's release.
 
     `places`: of the former release; `own_folder`: where zoo.cfg moves, empty if it stays
@@ -123,7 +125,7 @@ def check_install_dir(install_dir: str) -> None:
         path = os.path.dirname(path)
 
 
-def pass_moved_zoo_cfg(request: "Dict[str, Any]", places: "Dict[str, Any]", moved: str) -> "Dict[str, Any]":
+def pass_moved_zoo_cfg(request: "Server", places: "Dict[str, Any]", moved: str) -> "Dict[str, Any]":
     """`shell_files` or `command`, by which the server gets the moved zoo.cfg as its argument.
 
     A link is not enough: ZooKeeper writes its dynamic configuration next to the path that it was given.

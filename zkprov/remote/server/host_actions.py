@@ -1,7 +1,4 @@
-"""Changes a host without Ansible. Ansible's modules use some of the same functions.
-
-`zkprov.hosts.acts` has the arguments, and `result_of` the form of the answer.
-"""
+"""Changes a host without Ansible."""
 
 import json
 import os
@@ -39,7 +36,9 @@ from .server_files import (
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Callable, Dict
+    from typing import Any, Dict, Final
+
+    from ..requests.acts import HostRequest
 
 
 def disable(control: str, unit: str, for_repair: bool = False) -> bool:
@@ -76,28 +75,26 @@ def add_start_condition(unit: str, marker: str) -> None:
     systemctl("daemon-reload")
 
 
-FENCED = frozenset(
-    [
-        "add_vote_barrier",
-        "check_files",
-        "drop_former",
-        "drop_outdated_epoch",
-        "edit_zoo_cfg",
-        "empty_data",
-        "lay_files",
-        "put_back",
-        "lay_list",
-        "write_dynamic_file",
-        "enable_after_repair",
-    ]
+FENCED: "Final" = (
+    "add_vote_barrier",
+    "check_files",
+    "drop_former",
+    "drop_outdated_epoch",
+    "edit_zoo_cfg",
+    "empty_data",
+    "lay_files",
+    "put_back",
+    "lay_list",
+    "write_dynamic_file",
+    "enable_after_repair",
 )
 """Acts for which the run must have the fence."""
 
 
-def needs_stopped_server(arguments: "Dict[str, Any]") -> bool:
-    if arguments["act"] in ("lay_files", "put_back", "lay_list"):
-        return not arguments.get("running")
-    return arguments["act"] in ("set_aside", "empty_data", "drop_outdated_epoch")
+def needs_stopped_server(arguments: "HostRequest") -> bool:
+    if arguments["act"] == "put_back":
+        return not arguments["running"]
+    return arguments["act"] in ("lay_files", "lay_list", "set_aside", "empty_data", "drop_outdated_epoch")
 
 
 def with_zoo_cfg_at(zoo_cfg: str, usual: str, files: "Any") -> "Any":
@@ -112,85 +109,106 @@ def with_zoo_cfg_at(zoo_cfg: str, usual: str, files: "Any") -> "Any":
     return texts
 
 
-def run_act(arguments: "Dict[str, Any]") -> "Any":
+def run_act(arguments: "HostRequest") -> "Any":
     """Checks the fence and the server, finds zoo.cfg, and does what `arguments["act"]` names."""
-    control = arguments.get("control", "")
+    control = arguments["control"]
     follow_no_links_in(arguments.get("mounted_folders", []))
-    expect_server(arguments.get("user", ""), arguments.get("data_folders", []))
+    expect_server(arguments["user"], arguments["data_folders"])
     if arguments["act"] in FENCED:
         check_fence(control, arguments["run"], arguments["attempt"])
     zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(arguments))
-    files = with_zoo_cfg_at(zoo_cfg, arguments.get("zoo_cfg", ""), arguments.get("files", {}))
-    if needs_stopped_server(arguments) and not at_rest(zoo_cfg, arguments.get("unit", "")):
+    if needs_stopped_server(arguments) and not at_rest(zoo_cfg, arguments["unit"]):
         raise Problem("unhealthy", "a server is running here", "stop it first")
-    return result_of_act(dict(arguments, zoo_cfg=zoo_cfg, files=files))
+    if arguments["act"] in ("check_files", "lay_files"):
+        arguments["files"] = with_zoo_cfg_at(zoo_cfg, arguments["zoo_cfg"], arguments["files"])
+    arguments["zoo_cfg"] = zoo_cfg
+    return result_of_act(arguments)
 
 
-def result_of_act(arguments: "Dict[str, Any]") -> "Any":
+def result_of_act(request: "HostRequest") -> "Any":  # noqa: C901, PLR0911, PLR0912 - mypy finds each type by its tag
     """The act without the checks before it. For a host that is its own machine, zkprov has other checks."""
-    act = arguments["act"]
-    control = arguments.get("control", "")
-    folders = arguments.get("folders", [])
-    run = arguments.get("run", "")
-    unit = arguments.get("unit", "")
-    zoo_cfg = arguments["zoo_cfg"]
-    kept = os.path.join(control, "before-" + run)
+    control = request["control"]
+    unit = request["unit"]
+    zoo_cfg = request["zoo_cfg"]
 
-    def is_active_by_command() -> bool:
-        server = ServerFiles(zoo_cfg, arguments["user"], arguments["data_folders"])
-        return OperatorCommands(server).is_active(arguments["command"])
+    def kept_by(run: str) -> str:
+        return os.path.join(control, "before-" + run)
 
-    acts: Dict[str, Callable[[], Any]] = {
-        # the fence
-        "fence": lambda: fence(control, run, arguments["attempt"]),
-        "unfence": lambda: unfence(control, run, arguments["attempt"]),
-        "fenced_by": lambda: holder(control)[0] or None,
-        "borrow_fence": lambda: None if is_disabled(control) else borrow(control, run),
-        # the service
-        "is_active": lambda: is_active(zoo_cfg, unit),
-        "at_rest": lambda: at_rest(zoo_cfg, unit),
-        "succeeds": is_active_by_command,
-        "disabled": lambda: is_disabled(control) or os.path.exists(retired_drop_in_path(unit)),
-        "enable": lambda: enable(control, unit),
-        "enable_after_repair": lambda: enable_after_repair(control, unit),
-        "disable": lambda: disable(control, unit, arguments.get("for_repair", False)),
-        # the data
-        "exists": lambda: os.path.isfile(zoo_cfg) or any(content_of_folder(folder) for folder in folders),
-        "has_data": lambda: any(holds_data(folder) for folder in arguments["data_folders"]),
-        "logged_transaction": lambda: logged_transaction(arguments["folder"], arguments["zxid"]),
-        "mark_disk": lambda: mark_disk(arguments["data_folders"]),
-        "drop_outdated_epoch": lambda: drop_outdated_epoch(*arguments["data_folders"]),
-        "set_aside": lambda: set_aside(folders, arguments["label"]),
-        "empty_data": lambda: empty_data(
-            arguments["data_folders"],
-            arguments["label"],
-            arguments["server"],
-            arguments["bars_vote"],
-            arguments["user"],
-        ),
-        "add_vote_barrier": lambda: add_vote_barrier(arguments["data_folders"][0], arguments["user"]),
-        # the files
-        "check_files": lambda: check_files(arguments["files"]),
-        "check_dynamic_file": lambda: check_same_dynamic_file(zoo_cfg, arguments["text"]),
-        "check_voters": lambda: check_same_voters(zoo_cfg, arguments["server"], arguments["others"]),
-        "lay_files": lambda: replace_files(kept, arguments["files"], unit),
-        "read_zoo_cfg": lambda: read_zoo_cfg(arguments.get("moved") or zoo_cfg),
-        "edit_zoo_cfg": lambda: edit_zoo_cfg(kept, zoo_cfg, arguments["text"], arguments["was"]),
-        "newest_dynamic_file": lambda: newest_dynamic_file(zoo_cfg, arguments["list_folders"]),
-        "write_dynamic_file": lambda: write_dynamic_file(zoo_cfg, arguments["version"], arguments["text"]),
-        "lay_list": lambda: rewrite_dynamic_file(
-            arguments["path"], arguments["text"].encode(), arguments["list_folders"]
-        ),
-        "has_former": lambda: bool(kept_files(kept)),
-        "put_back": lambda: put_back(kept, unit),
-        "drop_former": lambda: drop_former(kept),
-    }
-    if act not in acts:
-        raise Problem("unhealthy", f"unknown action {act!r}")
-    return acts[act]()
+    # the fence
+    if request["act"] == "fence":
+        return fence(control, request["run"], request["attempt"])
+    if request["act"] == "unfence":
+        return unfence(control, request["run"], request["attempt"])
+    if request["act"] == "fenced_by":
+        return holder(control)[0] or None
+    if request["act"] == "borrow_fence":
+        return None if is_disabled(control) else borrow(control, request["run"])
+
+    # the service
+    if request["act"] == "is_active":
+        return is_active(zoo_cfg, unit)
+    if request["act"] == "at_rest":
+        return at_rest(zoo_cfg, unit)
+    if request["act"] == "succeeds":
+        server = ServerFiles(zoo_cfg, request["user"], request["data_folders"])
+        return OperatorCommands(server).is_active(request["command"])
+    if request["act"] == "disabled":
+        return is_disabled(control) or os.path.exists(retired_drop_in_path(unit))
+    if request["act"] == "enable":
+        return enable(control, unit)
+    if request["act"] == "enable_after_repair":
+        return enable_after_repair(control, unit)
+    if request["act"] == "disable":
+        return disable(control, unit, request["for_repair"])
+
+    # the data
+    if request["act"] == "exists":
+        return os.path.isfile(zoo_cfg) or any(content_of_folder(folder) for folder in request["folders"])
+    if request["act"] == "has_data":
+        return any(holds_data(folder) for folder in request["data_folders"])
+    if request["act"] == "logged_transaction":
+        return logged_transaction(request["folder"], request["zxid"])
+    if request["act"] == "mark_disk":
+        return mark_disk(request["data_folders"])
+    if request["act"] == "drop_outdated_epoch":
+        return drop_outdated_epoch(*request["data_folders"])
+    if request["act"] == "set_aside":
+        return set_aside(request["folders"], request["label"])
+    if request["act"] == "empty_data":
+        folders = request["data_folders"]
+        return empty_data(folders, request["label"], request["server"], request["bars_vote"], request["user"])
+    if request["act"] == "add_vote_barrier":
+        return add_vote_barrier(request["data_folders"][0], request["user"])
+
+    # the files
+    if request["act"] == "check_files":
+        return check_files(request["files"])
+    if request["act"] == "check_dynamic_file":
+        return check_same_dynamic_file(zoo_cfg, request["text"])
+    if request["act"] == "check_voters":
+        return check_same_voters(zoo_cfg, request["server"], request["others"])
+    if request["act"] == "lay_files":
+        return replace_files(kept_by(request["run"]), request["files"], unit)
+    if request["act"] == "read_zoo_cfg":
+        return read_zoo_cfg(request["moved"] or zoo_cfg)
+    if request["act"] == "edit_zoo_cfg":
+        return edit_zoo_cfg(kept_by(request["run"]), zoo_cfg, request["text"], request["was"])
+    if request["act"] == "newest_dynamic_file":
+        return newest_dynamic_file(zoo_cfg, request["list_folders"])
+    if request["act"] == "write_dynamic_file":
+        return write_dynamic_file(zoo_cfg, request["version"], request["text"])
+    if request["act"] == "lay_list":
+        return rewrite_dynamic_file(request["path"], request["text"].encode(), request["list_folders"])
+    if request["act"] == "has_former":
+        return bool(kept_files(kept_by(request["run"])))
+    if request["act"] == "put_back":
+        return put_back(kept_by(request["run"]), unit)
+    if request["act"] == "drop_former":
+        return drop_former(kept_by(request["run"]))
+    raise Problem("unhealthy", f"unknown action {request['act']!r}")
 
 
-def answer(arguments: "Dict[str, Any]") -> "Dict[str, Any]":
+def answer(arguments: "HostRequest") -> "Dict[str, Any]":
     return answer_of(lambda: run_act(arguments))
 
 

@@ -4,7 +4,7 @@ Each act makes its own checks, also that of the fence. The result has the answer
 """
 
 import json
-from typing import Any, Dict, List
+from typing import TYPE_CHECKING, Any, Callable, Dict, List
 
 from ..process.fence import fence_in_use
 from ..process.programs import answer_of
@@ -15,7 +15,10 @@ from .private_files import answer as private_files
 from .release_actions import answer as release_actions
 from .stop_server import answer as stop_server
 
-PROGRAMS = {
+if TYPE_CHECKING:
+    from ..requests.acts import InARow
+
+PROGRAMS: Dict[str, Callable[[Any], Dict[str, Any]]] = {
     "host_actions": host_actions,
     "layout": layout,
     "new_server": new_server,
@@ -25,7 +28,7 @@ PROGRAMS = {
 }
 
 
-def carry_out(arguments: Dict[str, Any]) -> List[Dict[str, Any]]:
+def carry_out(arguments: "InARow") -> List[Dict[str, Any]]:
     answers = []
     with fence_in_use(arguments["control"], arguments["run"], arguments["attempt"]):
         for program, its_arguments in arguments["acts"]:
@@ -35,7 +38,7 @@ def carry_out(arguments: Dict[str, Any]) -> List[Dict[str, Any]]:
     return answers
 
 
-def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: "InARow") -> Dict[str, Any]:
     return answer_of(lambda: carry_out(arguments))
 
 

@@ -19,7 +19,7 @@ import pwd
 import re
 import shlex
 import stat
-from typing import Any, Callable, Dict, List, Optional, Tuple
+from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Tuple
 
 from ..files.file_changes import make_folders, remove_file, replace_link
 from ..files.records import layout_record, own_zoo_cfg, plain_record, record_in, text_in, write
@@ -46,11 +46,15 @@ from .drop_in_setup import describe_start, former_places
 from .moved_zoo_cfg import keep_status_usable, move_zoo_cfg, return_zoo_cfg, undo_second_move
 from .server_files import check_plain_file, move_drop_in, read_file, remove_start_files, return_to_plain_start
 
+if TYPE_CHECKING:
+    from ..requests.acts import LeaveLayout, NoteLayout, WithRelease
+    from ..requests.parts import Fenced, Server
+
 NOTED = "layout.next"
 """The record of a change that has not begun."""
 
 
-def look_at_layout(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def look_at_layout(arguments: "Fenced") -> Dict[str, Any]:
     """The fields of `zkprov.model.host.layout.Layout`. Changes nothing."""
     record = layout_record(arguments["control"])
     pid = running_server(arguments)
@@ -107,26 +111,26 @@ def is_edited(unit: str, record: Dict[str, Any]) -> bool:
     return "drop_in" in record and text_in(drop_in_path(unit)) != record["drop_in"].strip()
 
 
-def running_server(arguments: Dict[str, Any]) -> int:
+def running_server(arguments: "Server") -> int:
     """Its pid; 0 if it is down."""
     return next((pid for pid, _ in servers(arguments["zoo_cfg"])), 0)
 
 
-def is_adopted(arguments: Dict[str, Any]) -> bool:
+def is_adopted(arguments: "Server") -> bool:
     """Whether the unit has zkprov's drop-in."""
     return is_there(drop_in_path(arguments["unit"]))
 
 
-def is_linked(arguments: Dict[str, Any]) -> bool:
+def is_linked(arguments: "Server") -> bool:
     """Whether zoo.cfg has moved, and a link leads to it."""
-    return bool(own_zoo_cfg(arguments["control"], arguments["zoo_cfg"]) != arguments["zoo_cfg"])
+    return own_zoo_cfg(arguments["control"], arguments["zoo_cfg"]) != arguments["zoo_cfg"]
 
 
-def linked_folder(arguments: Dict[str, Any]) -> str:
-    return os.path.dirname(os.readlink(str(arguments["zoo_cfg"])))
+def linked_folder(arguments: "Server") -> str:
+    return os.path.dirname(os.readlink(arguments["zoo_cfg"]))
 
 
-def folder_for_zoo_cfg(arguments: Dict[str, Any], pid: int) -> str:
+def folder_for_zoo_cfg(arguments: "Server", pid: int) -> str:
     """The folder in which zoo.cfg must be, because the server cannot write at its usual place; empty if it can."""
     before = ""
     if is_adopted(arguments):
@@ -145,24 +149,24 @@ def folder_for_zoo_cfg(arguments: Dict[str, Any], pid: int) -> str:
     return ""
 
 
-def new_record(arguments: Dict[str, Any], pid: int) -> Dict[str, Any]:
+def new_record(arguments: "Fenced", pid: int, release: str = "", is_new: bool = False) -> Dict[str, Any]:
     """The record for the unit as it is now. Raises `Problem` if zkprov cannot change its release. `pid`: 0 if the server is down."""
     adopted = is_adopted(arguments)
     record = layout_record(arguments["control"]) if adopted or is_linked(arguments) else {}
     record = record or plain_start(arguments["unit"])
-    if not arguments.get("is_new"):
+    if not is_new:
         check_own_unit(arguments, pid, adopted=bool(record))
     check_plain_file(os.path.realpath(arguments["zoo_cfg"]))
     places = former_places(arguments["unit"], 0 if adopted or record else pid, record.get("places", {}))
     folder = folder_for_zoo_cfg(arguments, pid)
     process = owner_of(pid) if pid else None
-    if arguments.get("is_new"):
+    if is_new:
         user = pwd.getpwnam(arguments["user"])
         record = {"owner": [user.pw_uid, user.pw_gid], "release": release_of_jars(places.get("files", []))}
     zoo_cfg = status_of(arguments["zoo_cfg"])
     rights = [zoo_cfg.st_uid, zoo_cfg.st_gid, stat.S_IMODE(zoo_cfg.st_mode)]
     return {
-        "release": record.get("release") or arguments.get("release", ""),
+        "release": record.get("release") or release,
         "start": describe_start(arguments, places, folder),
         "places": places,
         "folder": folder,
@@ -173,7 +177,7 @@ def new_record(arguments: Dict[str, Any], pid: int) -> Dict[str, Any]:
     }
 
 
-def check_own_unit(arguments: Dict[str, Any], pid: int, *, adopted: bool) -> None:
+def check_own_unit(arguments: "Server", pid: int, *, adopted: bool) -> None:
     """Raises `Problem` unless the unit runs this server, and nothing else."""
     name = arguments["unit"] + ".service"
     if why_shared(arguments["unit"], pid):
@@ -184,7 +188,7 @@ def check_own_unit(arguments: Dict[str, Any], pid: int, *, adopted: bool) -> Non
         raise Problem("unhealthy", f"its server was not started by {name}", "correct zkprov_unit, or start it so")
 
 
-def is_in_place(arguments: Dict[str, Any], start: Dict[str, Any], pid: int) -> bool:
+def is_in_place(arguments: "Server", start: Dict[str, Any], pid: int) -> bool:
     """Whether the host has these start files, and `current` leads to the release that runs."""
     for path, content in start_files(start).items():
         if not is_there(path) or read_file(path) != content:
@@ -192,7 +196,7 @@ def is_in_place(arguments: Dict[str, Any], start: Dict[str, Any], pid: int) -> b
     return not pid or runs_current(arguments, pid)
 
 
-def runs_current(arguments: Dict[str, Any], pid: int) -> bool:
+def runs_current(arguments: "Server", pid: int) -> bool:
     """Whether the server has opened a jar in `current`."""
     folder = arguments["install_dir"] + "/current/lib/"
     # inside the unit, a jar may have another path
@@ -209,7 +213,7 @@ def identity_of(path: str) -> Optional[Tuple[int, int]]:
     return status.st_dev, status.st_ino
 
 
-def note_layout(arguments: Dict[str, Any]) -> bool:
+def note_layout(arguments: "NoteLayout") -> bool:
     """Records how the unit must change, before its server is stopped. An earlier attempt may have stopped it already."""
     pid = running_server(arguments)
     record = layout_record(arguments["control"])
@@ -217,9 +221,9 @@ def note_layout(arguments: Dict[str, Any]) -> bool:
     adopted = is_adopted(arguments)
     if record.get("run") == arguments["run"] and adopted:
         return False
-    if not pid and not adopted and (record or noted) and not arguments.get("is_new"):
+    if not pid and not adopted and (record or noted) and not arguments["is_new"]:
         return False
-    new = new_record(arguments, pid)
+    new = new_record(arguments, pid, arguments["release"], arguments["is_new"])
     if adopted and record:
         new["previous"] = {key: value for key, value in record.items() if key != "previous"}
         if "start" not in record:
@@ -229,7 +233,7 @@ def note_layout(arguments: Dict[str, Any]) -> bool:
     return True
 
 
-def take_layout(arguments: Dict[str, Any]) -> None:
+def take_layout(arguments: "WithRelease") -> None:
     """Makes the next start run `release` from `current`."""
     noted = record_in(os.path.join(arguments["control"], NOTED))
     record = noted if noted.get("run") == arguments["run"] else layout_record(arguments["control"])
@@ -257,7 +261,7 @@ def take_layout(arguments: Dict[str, Any]) -> None:
         )
 
 
-def write_start(arguments: Dict[str, Any], record: Dict[str, Any]) -> None:
+def write_start(arguments: "Server", record: Dict[str, Any]) -> None:
     """Writes the drop-in of a record, and the files that it needs."""
     own = start_folder(arguments["unit"])
     drop_in = drop_in_path(arguments["unit"])
@@ -283,7 +287,7 @@ def environment_word(value: str) -> str:
     return '"{}"'.format(re.sub(r'(["\\$`])', r"\\\1", value))
 
 
-def confirm_layout(arguments: Dict[str, Any]) -> None:
+def confirm_layout(arguments: "Server") -> None:
     """Raises `Problem` unless the server has started as `take_layout` meant it."""
     pid = running_server(arguments)
     folder = layout_record(arguments["control"]).get("folder")
@@ -304,7 +308,7 @@ def confirm_layout(arguments: Dict[str, Any]) -> None:
         )
 
 
-def leave_layout(arguments: Dict[str, Any]) -> None:
+def leave_layout(arguments: "LeaveLayout") -> None:
     """Makes the next start run what ran before the adoption. The dynamic configuration stays as it is now (R10)."""
     record = layout_record(arguments["control"])
     if record.get("folder") and not plain_start(arguments["unit"]).get("folder"):
@@ -313,7 +317,7 @@ def leave_layout(arguments: Dict[str, Any]) -> None:
     systemctl("daemon-reload")
 
 
-def take_previous_layout(arguments: Dict[str, Any]) -> None:
+def take_previous_layout(arguments: "WithRelease") -> None:
     """Undoes `take_layout` on a host that was adopted before this run. `release`: the one that ran."""
     record = layout_record(arguments["control"])
     if record.get("run") != arguments["run"] or "previous" not in record:
@@ -328,7 +332,7 @@ def take_previous_layout(arguments: Dict[str, Any]) -> None:
     write(os.path.join(arguments["control"], "layout"), json.dumps(record["previous"]).encode())
 
 
-def make_room(arguments: Dict[str, Any]) -> bool:
+def make_room(arguments: "Server") -> bool:
     """Makes the folder for releases, which the server's user must be able to enter."""
     if is_folder(arguments["install_dir"]):
         return False
@@ -336,7 +340,7 @@ def make_room(arguments: Dict[str, Any]) -> bool:
     return True
 
 
-LAYOUT_ACTS: Dict[str, Callable[[Dict[str, Any]], Any]] = {
+LAYOUT_ACTS: Dict[str, Callable[[Any], Any]] = {
     "look": look_at_layout,
     "make_room": make_room,
     "note": note_layout,
@@ -347,7 +351,7 @@ LAYOUT_ACTS: Dict[str, Callable[[Dict[str, Any]], Any]] = {
 }
 
 
-def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: "Fenced") -> Dict[str, Any]:
     def checked_act() -> Any:
         act = arguments["act"]
         arguments["zoo_cfg"] = zoo_cfg_in_use(arguments)

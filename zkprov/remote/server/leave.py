@@ -8,7 +8,7 @@ import glob
 import json
 import os
 import re
-from typing import Any, Callable, Dict, List
+from typing import TYPE_CHECKING, Any, Callable, Dict, List
 
 from ..files.file_changes import make_folders, remove_folder, remove_tree
 from ..files.records import layout_record, own_zoo_cfg, text_in, write
@@ -39,6 +39,10 @@ from .disabled_marker import is_disabled, marker_in
 from .drop_in_files import link_script, plain_files
 from .server_files import DISK, NOTE, forget_layout, read_file, replace, return_to_plain_start
 
+if TYPE_CHECKING:
+    from ..requests.acts import Detach, Leave, ReadTraces
+    from ..requests.parts import Server
+
 OURS = b"Written by zkprov"
 CONFIG_FILES = ("logback.xml", "log4j.properties")
 OWN_COMMENT = re.compile(rb"(?m)^(?:#.*\bzkprov\b.*|<!-- Written by zkprov.*-->)\n")
@@ -52,7 +56,7 @@ def without_zkprov(text: bytes) -> bytes:
     return OWN_CONDITION.sub(b"", OWN_COMMENT.sub(b"", text))
 
 
-def signed_files(arguments: Dict[str, Any]) -> List[str]:
+def signed_files(arguments: "Server") -> List[str]:
     """The files of the server that zkprov has written, and that say so."""
     paths = [own_zoo_cfg(arguments["control"], zoo_cfg_in_use(arguments))]
     paths += [os.path.join(arguments["config_dir"], name) for name in CONFIG_FILES]
@@ -87,7 +91,7 @@ def service_of(timer: str) -> str:
     return os.path.splitext(timer)[0] + ".service"
 
 
-def disk_marks(arguments: Dict[str, Any]) -> List[str]:
+def disk_marks(arguments: "Server") -> List[str]:
     """`NOTE` comes first, because with it, a missing copy would mean that the data was wiped."""
     paths = [os.path.join(arguments["data_dir"], NOTE)]
     paths += [os.path.join(folder, "version-2", COPY) for folder in arguments["data_folders"]]
@@ -95,14 +99,14 @@ def disk_marks(arguments: Dict[str, Any]) -> List[str]:
     return [path for path in dict.fromkeys(paths) if is_there(path)]
 
 
-def moved_aside(arguments: Dict[str, Any]) -> List[str]:
+def moved_aside(arguments: "Server") -> List[str]:
     """The folders with data and configuration of former servers."""
     folders = [glob.escape(folder) for folder in (*arguments["data_folders"], *arguments["list_folders"])]
     patterns = [folder + end for folder in folders for end in (".*-*", "/" + ASIDE + "*")]
     return sorted({path for pattern in patterns for path in glob.glob(pattern) if os.path.isdir(path)})
 
 
-def look(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def look(arguments: "ReadTraces") -> Dict[str, Any]:
     """The fields of `zkprov.model.host.traces.Traces`. Changes nothing."""
     unit = arguments["unit"]
     control = arguments["control"]
@@ -123,7 +127,7 @@ def look(arguments: Dict[str, Any]) -> Dict[str, Any]:
     }
 
 
-def park_plain_drop_in(arguments: Dict[str, Any]) -> bool:
+def park_plain_drop_in(arguments: "Server") -> bool:
     """Writes a plain drop-in that starts what zkprov's starts, to a place where it does not count yet.
 
     Returns False if the unit needs none, or has it already.
@@ -172,13 +176,13 @@ def files_with_command_line(control: str, unit: str) -> Dict[str, bytes]:
     return {environment: read_file(former) if is_there(former) else b"", parked_drop_in_path(unit): text}
 
 
-def drop_parked(arguments: Dict[str, Any]) -> None:
+def drop_parked(arguments: "Server") -> None:
     """Undoes `park_plain_drop_in`."""
     if not is_there(plain_drop_in_path(arguments["unit"])):
         remove_tree(plain_folder(arguments["unit"]))
 
 
-def detach(arguments: Dict[str, Any]) -> None:
+def detach(arguments: "Detach") -> None:
     """Makes the unit and the server's files independent of zkprov. `is_member`: whether its server must be able to start."""
     unit = arguments["unit"]
     for timer in runbook_timers(arguments["ensemble"]):
@@ -220,7 +224,7 @@ def remove_with_empty_parent(path: str) -> None:
             remove_folder(above)
 
 
-def erase_records(arguments: Dict[str, Any]) -> None:
+def erase_records(arguments: "Server") -> None:
     """Removes the marks of the disk and the control folder, the fence last."""
     control = arguments["control"]
     for path in disk_marks(arguments):
@@ -230,7 +234,7 @@ def erase_records(arguments: Dict[str, Any]) -> None:
     remove_with_empty_parent(control)
 
 
-LEAVE_ACTS: Dict[str, Callable[[Dict[str, Any]], Any]] = {
+LEAVE_ACTS: Dict[str, Callable[[Any], Any]] = {
     "look": look,
     "park": park_plain_drop_in,
     "drop_parked": drop_parked,
@@ -239,7 +243,7 @@ LEAVE_ACTS: Dict[str, Callable[[Dict[str, Any]], Any]] = {
 }
 
 
-def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: "Leave") -> Dict[str, Any]:
     def checked_act() -> Any:
         follow_no_links_in(arguments.get("mounted_folders", []))
         expect_server(arguments["user"], arguments["data_folders"])

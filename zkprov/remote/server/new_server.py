@@ -33,6 +33,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
+    from ..requests.acts import NewServerRequest
+    from ..requests.parts import NewServerFiles
+
 
 # only the server's user may read these
 PRIVATE = {"jaas.conf": 0o600}
@@ -75,13 +78,13 @@ def is_our_unit(unit: str) -> bool:
     return unit_state(unit).get("LoadState") == "loaded" and not is_foreign_unit(unit)
 
 
-def new_zoo_cfg(arguments: "dict[str, Any]") -> str:
+def new_zoo_cfg(arguments: "NewServerFiles") -> str:
     """Where the new server reads zoo.cfg: in `config_dir` with zkprov's unit, otherwise where the inventory says.
 
     Raises `Problem` if the server could not write its dynamic configuration there.
     """
     usual = f"{arguments['config_dir']}/zoo.cfg"
-    named = str(arguments.get("zoo_cfg") or usual)
+    named = arguments.get("zoo_cfg") or usual
     if named == usual or is_our_unit(arguments["unit"]):
         return usual
 
@@ -130,7 +133,7 @@ def write_all(files: "dict[str, bytes]", owner: "tuple[int, int]", zoo_cfg: str)
                 remove_file(unfinished)
 
 
-def make_server_folders(arguments: "dict[str, Any]", owner: "tuple[int, int]") -> None:
+def make_server_folders(arguments: "NewServerFiles", owner: "tuple[int, int]") -> None:
     for folder in (arguments["config_dir"], arguments["data_dir"], arguments["data_log_dir"], arguments["log_dir"]):
         make_folders(folder, 0o750, owner)
     # Bigtop's start script exits without these (ZOO_DATADIR_AUTOCREATE_DISABLE)
@@ -138,7 +141,7 @@ def make_server_folders(arguments: "dict[str, Any]", owner: "tuple[int, int]") -
         make_folders(folder + "/version-2", 0o750, owner)
 
 
-def places_of(arguments: "dict[str, Any]") -> "dict[str, str]":
+def places_of(arguments: "NewServerFiles") -> "dict[str, str]":
     """Name → path of each new file, and of zoo.cfg."""
     folders = {"myid": arguments["data_dir"], "initialize": arguments["data_log_dir"]}
     places = {}
@@ -151,7 +154,7 @@ def places_of(arguments: "dict[str, Any]") -> "dict[str, str]":
     return places
 
 
-def check_unused(arguments: "dict[str, Any]") -> None:
+def check_unused(arguments: "NewServerFiles") -> None:
     """Raises `Problem` if a server runs or the host has data."""
     if not at_rest(zoo_cfg_in_use(arguments), arguments["unit"]):
         raise Problem("unhealthy", "a server is running here", "if it is not needed, stop it first")
@@ -169,7 +172,7 @@ def check_no_data(data_folders: "list[str]") -> None:
 class NewFiles:
     """The files that a new server shall have (`wanted`: path → content), compared with those on the host (`before`)."""
 
-    def __init__(self, arguments: "dict[str, Any]", zoo_cfg: str, wanted: "dict[str, bytes]") -> None:
+    def __init__(self, arguments: "NewServerFiles", zoo_cfg: str, wanted: "dict[str, bytes]") -> None:
         self.arguments = arguments
         self.zoo_cfg = zoo_cfg
         self.wanted = dict(wanted)
@@ -228,7 +231,7 @@ def sha256_of(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def write_new_files(arguments: "dict[str, Any]", check: bool) -> "dict[str, Any]":
+def write_new_files(arguments: "NewServerFiles", check: bool) -> "dict[str, Any]":
     """Returns the result of Ansible's module. `check`: only compare."""
     control = arguments["control"]
     data_folders = [arguments["data_dir"], arguments["data_log_dir"]]
@@ -265,11 +268,11 @@ def write_new_files(arguments: "dict[str, Any]", check: bool) -> "dict[str, Any]
     return result
 
 
-def bring_up(arguments: "dict[str, Any]") -> None:
+def bring_up(arguments: "NewServerRequest") -> None:
     """Writes the files and starts the server, or does one of both, as `arguments["act"]` says."""
-    if "configure" in arguments["act"]:
+    if arguments["act"] != "start":
         write_new_files(arguments, check=False)
-    if "start" in arguments["act"]:
+    if arguments["act"] != "configure":
         expect_server(arguments["user"], ())
         if arguments["run"]:
             check_fence(arguments["control"], arguments["run"], arguments["attempt"])
@@ -277,7 +280,7 @@ def bring_up(arguments: "dict[str, Any]") -> None:
         start_unit(arguments, check=False)
 
 
-def answer(arguments: "dict[str, Any]") -> "dict[str, Any]":
+def answer(arguments: "NewServerRequest") -> "dict[str, Any]":
     return answer_of(lambda: bring_up(arguments))
 
 

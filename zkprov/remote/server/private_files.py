@@ -14,7 +14,7 @@ import pwd
 import re
 import stat
 import struct
-from typing import Any, Dict, List, Optional, Tuple
+from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
 
 from ..files.file_changes import make_folders
 from ..files.records import record_in, write
@@ -22,6 +22,9 @@ from ..files.safe_files import OPEN_FILE, Place, follow_no_links_in, is_there, r
 from ..problem import Problem, disk_problem, result_of
 from ..process.fence import check_fence
 from .moved_zoo_cfg import drop_status_file
+
+if TYPE_CHECKING:
+    from ..requests.acts import PrivacyRequest
 
 NOTE = "rights"
 OTHERS = 0o007
@@ -205,7 +208,7 @@ def open_plain(path: str, folder: bool) -> Optional[int]:
     return None
 
 
-def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: "PrivacyRequest") -> Dict[str, Any]:
     kept = os.path.join(arguments["control"], "before-" + arguments["run"])
 
     def act() -> Any:

@@ -1,7 +1,7 @@
-"""Lists and switches the releases of a host without Ansible. `zkprov.hosts.acts.server` has the arguments."""
+"""Lists and switches the releases of a host without Ansible."""
 
 import json
-from typing import Any, Dict
+from typing import TYPE_CHECKING, Any, Dict
 
 from ..files.records import own_zoo_cfg
 from ..files.zoo_cfg import zoo_cfg_in_use
@@ -12,39 +12,41 @@ from ..software.operator_unit import keeps_operator_unit
 from ..software.releases import check_java_version, check_starts_current, current, is_installed, releases, switch
 from ..software.requirements import problem_with, read_requirements
 
+if TYPE_CHECKING:
+    from ..requests.acts import ReleaseRequest
+    from ..requests.parts import Requirements
 
-def check_installable(arguments: Dict[str, Any]) -> None:
+
+def check_installable(arguments: "Requirements") -> None:
     """Raises `Problem` if the playbook `install` would refuse the host."""
     foreign = not arguments["replaces_unit"] and keeps_operator_unit(arguments)
-    problem = problem_with(dict(arguments, start_command=""), dict(read_requirements(arguments), foreign_unit=foreign))
+    problem = problem_with(arguments, dict(read_requirements(arguments), foreign_unit=foreign))
     if problem:
         raise problem
 
 
-def run_act(arguments: Dict[str, Any]) -> Any:
-    """Does what `arguments["act"]` names: `releases`, `current`, `has_release`, `switch` or `installable`."""
-    act = arguments["act"]
+def run_act(arguments: "ReleaseRequest") -> Any:
     install_dir = arguments["install_dir"]
     expect_server(arguments["user"], arguments["data_folders"])
-    if act == "installable":
+    if arguments["act"] == "installable":
         return check_installable(arguments)
     zoo_cfg = own_zoo_cfg(arguments["control"], zoo_cfg_in_use(arguments))
 
-    if act in ("has_release", "switch"):
+    if arguments["act"] in ("has_release", "switch"):
         check_fence(arguments["control"], arguments["run"], arguments["attempt"])
-    if act == "switch":
+    if arguments["act"] == "switch":
         return switch(install_dir, arguments["release"], zoo_cfg, arguments["unit"])
 
     if not arguments.get("any_unit"):
         # the releases in a folder from which the server does not start say nothing about the server
         check_starts_current(install_dir, arguments["unit"])
-    if act == "has_release":
+    if arguments["act"] == "has_release":
         check_java_version(zoo_cfg, arguments["release"], arguments["least_java"])
         return is_installed(install_dir, arguments["release"])
-    return releases(install_dir) if act == "releases" else current(install_dir)
+    return releases(install_dir) if arguments["act"] == "releases" else current(install_dir)
 
 
-def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: "ReleaseRequest") -> Dict[str, Any]:
     return answer_of(lambda: run_act(arguments))
 
 

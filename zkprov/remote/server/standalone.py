@@ -6,7 +6,7 @@ import json
 import os
 import re
 import socket
-from typing import Any, Dict, List
+from typing import TYPE_CHECKING, Any, Dict, List
 
 from ..files.file_changes import move, remove_file, sync_folder, write_file
 from ..files.records import own_zoo_cfg, text_in
@@ -15,6 +15,9 @@ from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import disk_problem, result_of
 from ..process.fence import check_fence
 from .server_files import POINTER, read_zoo_cfg, replace
+
+if TYPE_CHECKING:
+    from ..requests.acts import StandaloneRequest
 
 
 def try_ports(address: str, ports: List[int], on_all: bool) -> Dict[str, Any]:
@@ -87,10 +90,10 @@ def forget_dynamic_config(zoo_cfg: str) -> None:
             remove_file(zoo_cfg + ending)
 
 
-def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
+def answer(arguments: "StandaloneRequest") -> Dict[str, Any]:
     def act() -> Any:
         if arguments["act"] == "try_ports":
-            return try_ports(arguments["address"], arguments["ports"], arguments["on_all"])
+            return try_ports(arguments["address"], arguments["tried_ports"], arguments["on_all"])
         check_fence(arguments["control"], arguments["run"], arguments["attempt"])
         if arguments["act"] == "write_myid":
             write_myid(arguments["data_dir"], arguments["server"], arguments["run"])

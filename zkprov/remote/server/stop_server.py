@@ -1,4 +1,4 @@
-"""Stops the server of a host: at once, or as soon as it has handed over leadership. Starts it again if `starts` is set.
+"""Stops the server of a host: at once, or as soon as it has handed over leadership. A restart starts it again.
 
 Clients wait for the end of the server, so this is a small program that begins quickly. It also starts the server, because the next program
 would begin 0.1 s later.
@@ -22,6 +22,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Callable, List, Tuple
 
+    from ..requests.acts import StopRequest
+
 
 SPREAD_S = 0.03
 """The leader writes the new configuration to its disk, and then sends the commit to the others, on a busy machine after 0.02 s (measured).
@@ -29,8 +31,8 @@ If it ended before that, they would elect a new leader, which takes longer.
 """
 
 
-def stop(arguments: "dict[str, Any]") -> bool:
-    """With `observer` (arguments of `await_observer`), returns False and stops nothing if the server has not become one."""
+def stop(arguments: "StopRequest") -> bool:
+    """For `stop_observer`, returns False and stops nothing if the server has not become an observer."""
     control = arguments["control"]
     starts = arguments["act"] == "restart"
 
@@ -44,11 +46,11 @@ def stop(arguments: "dict[str, Any]") -> bool:
             enable_after_repair(control, arguments["unit"])
         check_enabled(control)
     zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(arguments))
-    may_stop = "observer" not in arguments
+    may_stop = arguments["act"] != "stop_observer"
 
     def await_handover(running: "List[Tuple[int, int]]") -> bool:
         nonlocal may_stop
-        if not may_stop:
+        if arguments["act"] == "stop_observer" and not may_stop:
             # the empty line tells zkprov that it can send the reconfig
             print(flush=True)
             may_stop = await_observer(zoo_cfg, running, **arguments["observer"])
@@ -117,7 +119,7 @@ def is_observer(members: str, server: int) -> bool:
     return any(line.startswith(start) and ":observer" in line for line in lines_of(members))
 
 
-def answer(arguments: "dict[str, Any]") -> "dict[str, Any]":
+def answer(arguments: "StopRequest") -> "dict[str, Any]":
     return answer_of(lambda: stop(arguments))
 
 

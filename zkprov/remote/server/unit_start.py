@@ -14,10 +14,10 @@ from .disabled_marker import check_enabled
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any
+    from ..requests.parts import Startable
 
 
-def start_unit(arguments: "dict[str, Any]", check: bool) -> bool:
+def start_unit(arguments: "Startable", check: bool) -> bool:
     """Enables and starts the unit, and does not wait until the server serves. Returns whether anything changed, or would with `check`."""
     check_enabled(arguments["control"])
     unit = arguments["unit"] + ".service"
@@ -42,7 +42,7 @@ def start_unit(arguments: "dict[str, Any]", check: bool) -> bool:
     return changed
 
 
-def launch(arguments: "dict[str, Any]", state: "dict[str, str]") -> None:
+def launch(arguments: "Startable", state: "dict[str, str]") -> None:
     zoo_cfg = zoo_cfg_in_use(arguments)
     if not os.path.isfile(zoo_cfg):
         raise Problem("unhealthy", f"no {zoo_cfg}", "configure the host first")
@@ -69,7 +69,7 @@ def launch_unit(name: str, state: "dict[str, str]") -> None:
     start_bound_units(unit)
 
 
-def check_ports_free(arguments: "dict[str, Any]") -> None:
+def check_ports_free(arguments: "Startable") -> None:
     """Raises `Problem` if a port is taken.
 
     A server without its election port still follows and gets its vote, but ends seconds later (measured with 3.9.5).

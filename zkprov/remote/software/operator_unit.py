@@ -15,14 +15,14 @@ from .unit_files import unit_settings
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict
+    from ..requests.parts import Unit
 
 DEBIANS_VARIABLES = "/conf/environment"
 """Without this file next to zoo.cfg, Debian's package starts nothing."""
 OF_KAFKA = re.compile(r"zookeeper\.properties|zookeeper-server-start")
 
 
-def keeps_operator_unit(arguments: "Dict[str, Any]") -> bool:
+def keeps_operator_unit(arguments: "Unit") -> bool:
     """Whether the host has a unit that zkprov did not write, and that can start a new server.
 
     A unit with one of zkprov's drop-ins belongs to an adopted or removed server. The playbook `install` replaces it.
@@ -40,7 +40,7 @@ def keeps_operator_unit(arguments: "Dict[str, Any]") -> bool:
     return runs or can_start_new_server(state.get("SourcePath") or path, arguments)
 
 
-def can_start_new_server(unit_file: str, arguments: "Dict[str, Any]") -> bool:
+def can_start_new_server(unit_file: str, arguments: "Unit") -> bool:
     """`unit_file`: the unit, or the init script from which systemd has made it."""
     text = text_in(unit_file)
     is_debians = DEBIANS_VARIABLES in text

@@ -15,6 +15,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
+    from ..requests.parts import Requirements
+
 
 PACKAGE_MANAGERS = ("apt-get", "dnf", "yum")
 """Those with which install.yml installs Java."""
@@ -26,7 +28,7 @@ def free_mb(folder: str) -> int:
     return shutil.disk_usage(folder).free // 1_000_000
 
 
-def read_requirements(arguments: "dict[str, Any]") -> "dict[str, Any]":
+def read_requirements(arguments: "Requirements") -> "dict[str, Any]":
     state = unit_state(arguments["unit"])
     folders = (arguments["install_dir"], arguments["data_dir"], arguments["data_log_dir"], arguments["log_dir"])
     return {
@@ -39,7 +41,7 @@ def read_requirements(arguments: "dict[str, Any]") -> "dict[str, Any]":
     }
 
 
-def problem_with(arguments: "dict[str, Any]", seen: "dict[str, Any]") -> "Problem | None":
+def problem_with(arguments: "Requirements", seen: "dict[str, Any]") -> "Problem | None":
     """One problem that names all that is missing. `seen`: `read_requirements`, and `foreign_unit`."""
     problems = missing(arguments, seen)
     if len(problems) > 1:
@@ -47,7 +49,7 @@ def problem_with(arguments: "dict[str, Any]", seen: "dict[str, Any]") -> "Proble
     return Problem("unhealthy", *problems[0]) if problems else None
 
 
-def missing(arguments: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
+def missing(arguments: "Requirements", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
     """(problem, remedy) for each thing without which no server can be installed or started."""
     if arguments["start_command"]:
         return []
@@ -73,7 +75,7 @@ def has_drop_in_for_kafka(unit: str) -> bool:
     return any("zookeeper.properties" in command for command in commands)
 
 
-def missing_java(arguments: "dict[str, Any]", java: "dict[str, Any]") -> "list[tuple[str, str]]":
+def missing_java(arguments: "Requirements", java: "dict[str, Any]") -> "list[tuple[str, str]]":
     """With `java_comes`, the playbook installs Java if there is none."""
     install = f"install Java {arguments['least_java']} or later"
     remedy = f"{install}, or name it with zkprov_java"
@@ -93,7 +95,7 @@ def missing_java(arguments: "dict[str, Any]", java: "dict[str, Any]") -> "list[t
     return []
 
 
-def missing_release(arguments: "dict[str, Any]", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
+def missing_release(arguments: "Requirements", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
     if seen["foreign_unit"] or arguments["classpath"] or seen["release_there"]:
         return []
     if not arguments["release"]:

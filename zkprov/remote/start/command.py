@@ -42,6 +42,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Set
 
+    from ..requests.reads import NextStart
+
 
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
 MEMBER_KEYS = ("server.", "group", "weight")
@@ -56,9 +58,9 @@ class StartCommand:
     `awaits_install`: whether an installation comes first, which writes the planned unit and creates the folders.
     """
 
-    def __init__(self, wanted: "Dict[str, Any]") -> None:
+    def __init__(self, wanted: "NextStart") -> None:
         self.wanted = wanted
-        self.planned = wanted["files"]  # type: Dict[str, str]
+        self.planned = wanted["files"]
         self.awaits_install = wanted["is_new"] and "unit" in self.planned
         self.zoo_cfg = zoo_cfg_in_use(wanted)
         users = server_users(self.zoo_cfg, wanted["user"], wanted["data_folders"])
@@ -74,7 +76,7 @@ class StartCommand:
         self.opened = open_by(self.pid) if self.pid else None
         self.settings = {}  # type: Dict[str, List[str]]
         self.preparation = Preparation("", {})
-        self.facts = {"obstacles": [], "unknown": []}  # type: Dict[str, Any]
+        self.facts: "Dict[str, Any]" = {"obstacles": [], "unknown": []}
 
     def add_obstacle(self, part: str, text: str) -> None:
         if all(obstacle["text"] != text for obstacle in self.facts["obstacles"]):

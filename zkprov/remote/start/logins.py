@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
     from ..logins.jaas import Module
+    from ..requests.reads import Logins
     from .access import Account
 
 
@@ -95,7 +96,7 @@ def account_of_user(user: str) -> "Optional[Account]":
     return entry.pw_uid, [entry.pw_gid, *user_groups(entry.pw_uid)]
 
 
-def answer(request: "Dict[str, Any]") -> "Dict[str, Any]":
+def answer(request: "Logins") -> "Dict[str, Any]":
     """For a server that is not installed yet."""
     account = account_of_user(request["user"])
     logins = LoginFiles(request["flags"], request["settings"], account or ANY_USER)

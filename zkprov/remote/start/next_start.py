@@ -1,6 +1,6 @@
 """Prints what would start on this host now: Java, the release, and what would make that start fail. Nothing remains of it.
 
-`zkprov.observe.host.next_start` has the arguments, and `zkprov.model.host.start_facts` describes the answer.
+`zkprov.model.host.start_facts` describes the answer.
 """
 
 import base64
@@ -65,6 +65,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Tuple
 
+    from ..requests.reads import NextStart
     from .access import Account
 
 
@@ -81,7 +82,7 @@ LACKS_CLASS = re.compile("ClassNotFoundException|NoClassDefFoundError")
 class StartSurvey(StartCommand):
     """Adds what would make that command fail."""
 
-    def __init__(self, wanted: "Dict[str, Any]") -> None:
+    def __init__(self, wanted: "NextStart") -> None:
         super().__init__(wanted)
         self.account: "Optional[Account]" = None
         self.logins: "Optional[LoginFiles]" = None
@@ -417,7 +418,7 @@ def with_likely_cause(why: str, closed: "List[str]", jars: "List[str]") -> str:
     return "; ".join([why, *causes[:1]])
 
 
-def next_start_facts(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
+def next_start_facts(wanted: "NextStart") -> "Dict[str, Any]":
     return StartSurvey(wanted).read()
 
 

@@ -7,7 +7,7 @@ import contextlib
 import json
 import socket
 import time
-from typing import Any, Dict, List, Optional, Set
+from typing import TYPE_CHECKING, Any, Dict, List, Optional, Set
 
 from ..container.runtime import inspect_container
 from ..container.server import server_in
@@ -21,6 +21,9 @@ from ..read.server_error import answer as logged_failure
 from ..read.service_state import state_of_container, state_of_unit
 from .data import read_data
 
+if TYPE_CHECKING:
+    from ..requests.reads import Logs, State
+
 LOOKS = 5
 LOOK_S = 0.1
 MUCH_READING = 500000
@@ -32,7 +35,7 @@ LOG_TIME_S = 1.0
 LOOPBACK_FOR = {"0.0.0.0": "127.0.0.1", "::": "127.0.0.1"}  # noqa: S104 - nothing listens here
 
 
-def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+def answer(request: "State") -> Dict[str, Any]:
     state = {}  # type: Dict[str, Any]
     if request["container"]:
         inspected = inspect_container(request["container"]) or {}
@@ -54,7 +57,8 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
         process.update(ask_server(state.get("listeners", []), request["client_port"]))
 
     starts = 2 if service.get("is_restarting") else 1
-    logged = logged_failure(dict(request, within_s=since_start_s(process, service), starts=starts))
+    of_logs: "Logs" = request
+    logged = logged_failure({**of_logs, "within_s": since_start_s(process, service), "starts": starts})
     return dict(state, process=process, service=service, logged=logged or None)
 
 

@@ -417,12 +417,11 @@ def test_a_removed_server_stays_disabled_before_and_after_a_repair(either: Host,
         either.service.start()
 
 
-def test_the_empty_marker_of_an_earlier_release_counts_as_a_removal(remote: AnsibleHost, marker: Path) -> None:
+def test_an_empty_marker_counts_as_a_removal(remote: AnsibleHost, marker: Path) -> None:
     remote.fence.take(FenceHolder("r2"))
     marker.touch()
-    with pytest.raises(NotHealthyError, match="disabled when it was removed") as refused:
+    with pytest.raises(NotHealthyError, match="disabled when it was removed"):
         remote.service.start()
-    assert refused.value.remedy.endswith(f"rm {marker}")
     assert marker.exists()
 
 

@@ -7,7 +7,6 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-import msgspec
 from msgspec.structs import replace
 
 from zkprov.model.container.definition import UnknownDefinition
@@ -26,6 +25,7 @@ from zkprov.observe.host.reader import HostReader
 
 if TYPE_CHECKING:
     from zkprov.observe.host.installed import InstalledAnswer
+    from zkprov.remote.requests.reads import ContainerFacts
 
 ROUNDS = 12
 WITHIN_S = 45.0
@@ -119,9 +119,10 @@ class ContainerReader(HostReader):
 
     def _ask_host(self, questions: ContainerQuestions, more: dict[str, list[str]] | None) -> HostWithContainer:
         host = self.host
-        arguments = arguments_of(host, more) | {
+        arguments: ContainerFacts = {
+            **arguments_of(host, more),
             "container": self._container.arguments,
-            "asked": msgspec.to_builtins(questions),
+            "asked": questions.arguments(),
             "zoo_cfg": host.zoo_cfg,
             "places": places_to_check(host),
             "host_folders": _host_folders(host),

@@ -1,0 +1,1 @@
+from zkprov.remote.backup.actions import *  # noqa: F403

@@ -1,0 +1,1 @@
+from zkprov.remote.files.zoo_cfg import *  # noqa: F403

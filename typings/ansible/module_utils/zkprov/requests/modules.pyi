@@ -1,0 +1,1 @@
+from zkprov.remote.requests.modules import *  # noqa: F403

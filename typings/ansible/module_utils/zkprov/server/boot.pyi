@@ -1,0 +1,1 @@
+from zkprov.remote.server.boot import *  # noqa: F403

@@ -1,0 +1,1 @@
+from zkprov.remote.server.new_server import *  # noqa: F403

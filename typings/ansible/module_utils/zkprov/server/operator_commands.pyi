@@ -1,0 +1,1 @@
+from zkprov.remote.server.operator_commands import *  # noqa: F403

@@ -1,0 +1,1 @@
+from zkprov.remote.server.unit_start import *  # noqa: F403

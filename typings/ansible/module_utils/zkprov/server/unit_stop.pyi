@@ -1,0 +1,1 @@
+from zkprov.remote.server.unit_stop import *  # noqa: F403

@@ -1,0 +1,1 @@
+from zkprov.remote.software.operator_unit import *  # noqa: F403

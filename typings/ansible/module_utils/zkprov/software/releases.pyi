@@ -1,0 +1,1 @@
+from zkprov.remote.software.releases import *  # noqa: F403

@@ -1,0 +1,1 @@
+from zkprov.remote.software.requirements import *  # noqa: F403

@@ -21,8 +21,6 @@ PLAYBOOK_PHASES = ("install", "configure", "start", "stop", "release", "retire",
 """The playbooks that have hooks. The undo of a step may run any of them."""
 ALL_PHASES = (*map(str, StepKind), *PLAYBOOK_PHASES, REBOOT)
 REPLACEABLE = ("install", "configure", "start", "stop", "release", "reboot", "backup", "reach")
-ONLY_MANUAL = ("preflight", "retire")
-"""These playbooks are for `ansible-playbook`. zkprov has programs of its own for their work."""
 LEAST_SIMILARITY = 0.88
 """A name that is this similar to that of a hook counts as a slip."""
 
@@ -116,7 +114,7 @@ def _misnamed_in(folder: Path) -> list[Path]:
     misnamed = []
     for path in sorted(set(folder.iterdir()) - used):
         name = hook_name(path)
-        is_like_playbook = name in (*REPLACEABLE, *ONLY_MANUAL) and path.suffix.lower() in (".yml", ".yaml")
+        is_like_playbook = name in REPLACEABLE and path.suffix.lower() in (".yml", ".yaml")
         is_like_hook = _is_like_hook(name) and (bool(path.suffix) or os.access(path, os.X_OK))
         if path.is_file() and (is_like_hook or is_like_playbook):
             misnamed.append(path)

@@ -34,7 +34,7 @@ CORE = (
     "zkprov/checks/start/first_quorum.py",
     "zkprov/checks/start/own_files.py",
     "zkprov/checks/start/member_states.py",
-    "zkprov/engine/run/member_start.py",
+    *(str(file.relative_to(ROOT)) for file in sorted(ROOT.glob("zkprov/engine/run/doors/[a-z]*.py"))),
 )
 KNOWN_EFFORT_S = 600.0
 

@@ -15,9 +15,9 @@ from zkprov.engine.preconditions.left_fences import continuation_without_plan, i
 from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.active_run import RunContext
+from zkprov.engine.run.doors.stop import NoMember, stop_server
 from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.ensemble.ledger.store import Ledger
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
@@ -158,10 +158,10 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
     try:
         if host.fence.held_by() != fence.run:
             return []
-        if plan is not None and plan.id == fence.run and _is_left_joiner(runner, ledger, plan, fence.host):
+        if plan is not None and plan.id == fence.run and (joiner := _left_joiner(runner, ledger, plan, fence.host)):
             host.fence.take(holder)
             if host.data.has_folders():
-                host.service.stop(STOP_S)
+                stop_server(host, because=joiner)
                 where = host.data.set_aside(f"set-aside-{fence.run}-{fence.attempt}.u")
                 done.append(f"{fence.host} is stopped; its data was moved to {where}")
         host.fence.release(holder)
@@ -173,24 +173,25 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
     return done
 
 
-def _is_left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> bool:
-    """Whether the plan starts a joiner on this host, and the server there is still that joiner, and no member."""
+def _left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> NoMember | None:
+    """The reason to stop the server on this host, if it is still the joiner that the plan has started, and no member."""
     if plan.ensemble != runner.ensemble.inventory.ensemble:
-        return False  # ensembles on one host share its fence, but the server there would be this ensemble's
+        return None  # ensembles on one host share its fence, but the server there would be this ensemble's
     starts = [step for step in plan.steps if step.kind is StepKind.START and step.host == name]
     if not starts:
-        return False
+        return None
     joiner_id = starts[0].server
 
     ledger.now_ms()  # after this write, the session reads the final configuration
     live = ledger.live()
     host = runner.ensemble.inventory_host(name)
     if joiner_id in live.ids or any(host.is_server(server) for server in live.servers):
-        return False
+        return None
 
     topology = topology_of(runner.ensemble.survey(clients=False))
     disk = topology.survey.disk(name)
     # the fence may be old, and the operator may have given the host another server since
     has_other_id = disk is not None and disk.my_id not in (None, joiner_id)
     serves_elsewhere = topology.standing.get(name) in (ServerStanding.STRANGER, ServerStanding.ROGUE)
-    return topology.member_on(host) is None and not has_other_id and not serves_elsewhere
+    is_joiner = topology.member_on(host) is None and not has_other_id and not serves_elsewhere
+    return NoMember(live, joiner_id) if is_joiner else None

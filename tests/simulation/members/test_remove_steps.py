@@ -15,7 +15,7 @@ from tests.simulation.support.step_views import events, records_and_acts, result
 from tests.simulation.world import faults
 from tests.simulation.world.oracle import live_config
 from zkprov.engine.journal.store import NotRecorded
-from zkprov.engine.step_helpers import reconfiguration
+from zkprov.engine.run.doors import reconfig
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.survey.facts import Fact, FactOutcome
@@ -446,9 +446,7 @@ def test_one_quorum_is_proved_again_just_before_a_removal(monkeypatch: pytest.Mo
 
     scene = Scene("healthy 4", checked=False)
     leader = live_config(scene.world).get(4)
-    scene.play(
-        REMOVE_LEADER, at={"event step.begun": partial(monkeypatch.setattr, reconfiguration, "prove_step", unsafe)}
-    )
+    scene.play(REMOVE_LEADER, at={"event step.begun": partial(monkeypatch.setattr, reconfig, "prove_step", unsafe)})
     assert scene.summary == "failed at step 1: R1 one quorum; undone; members {1,2,3,4}"
     assert proved == [("{1,2,3,4}", "{1,2,3} +4o", leader.with_role(Role.OBSERVER))]
 

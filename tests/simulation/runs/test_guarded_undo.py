@@ -9,7 +9,7 @@ import pytest
 from tests.simulation.edges import host_backups, host_software
 from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.support.scene import Scene
-from zkprov.engine.run import member_start
+from zkprov.engine.run.doors import start
 from zkprov.hosts.parts.data import ServerData
 from zkprov.model.host.data_settings import Content, DataNeeds, DataSettings
 from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart
@@ -19,7 +19,7 @@ ZK2_IS_STOPPED = ("healthy 3", "new setting", "restart --config", "at after stop
 
 
 def test_the_promises_notice_the_start_of_a_second_leader(monkeypatch):
-    monkeypatch.setattr(member_start, "start_blocker", lambda *_: None)
+    monkeypatch.setattr(start, "start_blocker", lambda *_: None)
     with pytest.raises(Violation, match=Promise.ONE_LEADER):
         Scene(*ZK2_IS_STOPPED, "old list zk2", "abort")
 

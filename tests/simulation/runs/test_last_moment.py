@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from unittest.mock import Mock
 
 import pytest
@@ -16,6 +17,7 @@ from tests.support.plans import plan
 from tests.support.surveys import NOW_MS, OTHERS, FakeSurvey, healthy, inventory, server
 from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.verdict import Purpose, Verdict
+from zkprov.engine.run.doors.reconfig import Change, check_may_reconfigure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.hosts.parts.data import ServerData
 from zkprov.model.errors import NotHealthyError
@@ -94,7 +96,8 @@ def test_a_newcomer_period_that_has_become_too_short_stops_the_promotion():
 
 def check_promotion(made: FakeSurvey, season_s: float, *, lab: bool = False) -> None:
     run = Parts(inventory=inventory(lab=lab)).run(plan(options=Options(season_s=season_s)))
-    add_steps._check_promotion(run, made.health(Purpose.CHANGE), made.live.with_server(server(4)), server(4), NOW_MS)
+    because = add_steps._reason_to_promote(run, made.health(Purpose.CHANGE), 4, NOW_MS)
+    check_may_reconfigure(Change(made.live, server(4)), because=because)
 
 
 def test_only_a_lab_needs_no_digests_for_a_short_newcomer_period():
@@ -202,7 +205,8 @@ def test_the_age_of_a_newcomer_is_that_at_the_time_of_the_promotion():
     """The ledger in a survey has only the time of its last write."""
     made = healthy(2, observers=(3,)).ledger((1,), young={2: SEASON_S - 10})
     run = Parts(inventory=inventory()).run(plan())
-    promotion = (run, made.health(Purpose.CHANGE), made.live.with_server(server(3)), server(3))
-    add_steps._check_promotion(*promotion, NOW_MS + 10_000)
+    change = Change(made.live, server(3))
+    reason_at = partial(add_steps._reason_to_promote, run, made.health(Purpose.CHANGE), 3)
+    check_may_reconfigure(change, because=reason_at(NOW_MS + 10_000))
     with pytest.raises(GateFailed, match="newest voters"):
-        add_steps._check_promotion(*promotion, NOW_MS + 9_000)
+        check_may_reconfigure(change, because=reason_at(NOW_MS + 9_000))

@@ -1,27 +1,25 @@
-"""The lint's rule that a guard comes before each act."""
+"""The lint's rule that only the doors stop a server, start one, or change the configuration."""
 
 import pytest
 
-from tools.guards import Package
-
-ACT = "def act():\n    host.service.stop(1)\n"
-GUARDED_CALLER = "def step():\n    ask()\n    act()\ndef ask():\n    quorum_allows_stop()\n"
+from tools.guards import acts_in
 
 
 @pytest.mark.parametrize(
-    ("source", "is_guarded"),
+    ("source", "is_act"),
     [
-        (ACT, False),
-        ("def act():\n    start_blocker()\n    start_member()\n    host.service.start()\n", False),
-        ("def act():\n    host.new_server.configure_and_start()\n", False),
-        ("def act():\n    check_one_quorum()\n    send_reconfig()\n", False),
-        ("def act():\n    check_one_quorum()\n    promotion_blocker()\n    send_reconfig()\n", True),
-        (ACT + "    quorum_allows_stop()\n", False),
-        (ACT + GUARDED_CALLER, True),
-        (ACT + GUARDED_CALLER.replace("quorum_allows_stop", "start_blocker"), False),
-        (ACT + GUARDED_CALLER + "def undo():\n    act()\n", False),
+        ("host.service.stop(1)", True),
+        ("hosts[number].service.restart(1)", True),
+        ("pool.submit(host.service.start)", True),
+        ("service = host.service; service.start_with([], stop_s=1)", True),
+        ("host.new_server.configure_and_start({}, holder)", True),
+        ("run.reconfigurer.leave(4, live)", True),
+        ("Reconfigurer(client).join(server, live)", True),
+        ("stop_server(host, because=NoMember(live, 4))", False),
+        ("host.service.run_hook_before_stop()", False),
+        ("Reconfigurer(client).find_blocker(member)", False),
+        ("self.meters.start('stopping')", False),
     ],
 )
-def test_each_way_to_an_act_needs_its_guard(source, is_guarded):
-    problems = list(Package({"operations/new/steps.py": source}).unguarded_acts())
-    assert len(problems) == (0 if is_guarded else 1)
+def test_finds_each_act_that_passes_no_door(source, is_act):
+    assert len(list(acts_in(source))) == int(is_act)

@@ -1,4 +1,4 @@
-"""Decides whether a member that is down may start. `start_member` (`engine/run/member_start.py`) obeys it.
+"""Decides whether a member that is down may start. `start_server` (`engine/run/doors/start.py`) obeys it.
 
 The ensemble may be waiting for this server. So only what the start itself could cause counts, and not the health of the others.
 """

@@ -5,7 +5,7 @@ A stop changes no configuration. So R1 depends only on the present configuration
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
 from zkprov.checks.blocker import Blocker
@@ -73,6 +73,12 @@ def quorum_allows_stop(health: Health, names: Sequence[str]) -> OkToAnswer:
         reasons=tuple(reasons),
         notes=tuple(notes),
     )
+
+
+def first_not_overridden(reasons: Sequence[Blocker], overrides: Collection[str]) -> Blocker | None:
+    """The first reason against a stop that remains. Only R4 can be overridden, by a plan that accepts an outage."""
+    accepts_outage = Rule.SPARE_VOTER in overrides
+    return next((reason for reason in reasons if not (accepts_outage and reason.rule is Rule.SPARE_VOTER)), None)
 
 
 def quorum_blocker(members: Members, in_sync: Set[int], stopped: Set[int], names: Mapping[int, str]) -> Blocker | None:

@@ -12,9 +12,9 @@ from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.preconditions.staleness import check_same_sources
 from zkprov.engine.resume.stopped_server import member_serves
 from zkprov.engine.run.active_run import PlanRun
-from zkprov.engine.run.member_start import start_member
+from zkprov.engine.run.doors.start import SecondVoter, start_server
+from zkprov.engine.run.doors.stop import NoMemberServes, stop_server
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import STATUS, Suggestions, Verb, manual_step, step_then
 from zkprov.model.survey.facts import Survey
@@ -35,7 +35,8 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     inventory or the templates have changed; `BusyError` or `InterruptedRun` if another run has the host.
     """
     ensemble = run.ensemble
-    vote = awaited_vote(topology_of(survey), step.before, step.after, step.host)
+    topology = topology_of(survey)
+    vote = awaited_vote(topology, step.before, step.after, step.host)
     if isinstance(vote, str):
         raise _unread_error(ensemble, vote)
     check_same_sources(ensemble, run.plan, manual_step(MANUALLY))
@@ -49,11 +50,10 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     if not vote.is_written:
         repair = f"give {vote.second} its configuration {vote.wanted}, then {repair}"
     run.events.emit(Fixing(what=f"{vote.first} waits for a second voter: {repair}"))
-    host.service.stop(STOP_S)
+    stop_server(host, because=NoMemberServes(topology))
     if not vote.is_written:
         host.files.rewrite_dynamic_file(vote.path, vote.text, run.holder)
-    # a quorum of two voters has the writes of both
-    start_member(ensemble, host, Start(step.host, run.plan.server(step.server), step.after), is_data_safe=lambda: True)
+    start_server(ensemble, host, because=SecondVoter(Start(step.host, run.plan.server(step.server), step.after)))
 
     served = run.survey_until(member_serves)
     if served is None:

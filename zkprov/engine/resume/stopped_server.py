@@ -15,9 +15,9 @@ from zkprov.checks.start.rule import Start
 from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.run.doors.start import MemberDown, StartBlocked, StartWay, start_server
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.logged_causes import logged_causes
-from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.step_helpers.former_files import blocker_of_former_files
 from zkprov.engine.step_helpers.former_release import next_start_differs, report_other_release, restore_former_start
@@ -159,7 +159,7 @@ class _Starter:
         start = Start(member.host, member.server, self._step.before)
         prepare = partial(self._prepare, member, host, survey)
         try:
-            start_member(run.ensemble, host, start, survey=survey, prepare=prepare, as_before=True)
+            start_server(run.ensemble, host, because=MemberDown(start, survey), how=StartWay.AS_BEFORE, prepare=prepare)
         except StartBlocked as blocked:
             self._leave_down(member, blocked.blocker)
             return

@@ -24,10 +24,10 @@ from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.journal.event_kinds import Fixing
+from zkprov.engine.run.doors.start import MemberDown, StartBlocked, start_at_once, start_server
+from zkprov.engine.run.doors.stop import NoMemberServes, stop_server
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import StartBlocked, start_at_once, start_member
 from zkprov.ensemble.surveys.readiness import judge_starts
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.suggestion import STATUS
 from zkprov.model.text.durations import short_duration
@@ -207,7 +207,7 @@ class LeaderWatch:
         start = Start(name, line, topology.live)
         announce = partial(self._run.events.try_emit, Fixing(what=f"this run stopped {name}: start it"))
         try:
-            start_member(self._run.ensemble, host, start, survey=topology.survey, prepare=announce)
+            start_server(self._run.ensemble, host, because=MemberDown(start, topology.survey), prepare=announce)
         except StartBlocked as blocked:
             note = f"{name} stays down: {blocked.blocker.line}"
             self._run.events.try_emit(Fixing(what=note))
@@ -291,7 +291,7 @@ class LeaderWatch:
         watched.notes.append(f"rescue: {acts}")
         for number in sorted(rescue.stop):
             with _noting_errors(names[number], watched.notes):
-                hosts[number].service.stop(STOP_S)
+                stop_server(hosts[number], because=NoMemberServes(topology))
         live = topology.live or run.whole_plan.base
         for server in (server for server in live.servers if server.id in rescue.start):
             with _noting_errors(names[server.id], watched.notes):

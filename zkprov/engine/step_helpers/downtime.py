@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from zkprov.checks.changes.missing_leader import change_of_leader_s
 from zkprov.checks.cluster.time_limits import patience_s
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.start.rule import Start
-from zkprov.checks.topology.server_reports import leads
-from zkprov.checks.topology.topology import Topology, topology_of
+from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, failed_gate
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.run.doors.other_members import OtherMembers
+from zkprov.engine.run.doors.start import AfterOwnStop, start_at_once
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_at_once
 from zkprov.hosts.host import Host
-from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, manual_step
-from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.step import Step
 from zkprov.system.waiting import Deadline
@@ -41,23 +37,14 @@ class Downtime:
         self._step = step
         self._topology = topology
         self._live = topology.live or step.before
-        serving = {facts.name: topology.member_id(facts) for facts in topology.members if facts.serving}
-        self._others = {name: server_id for name, server_id in serving.items() if server_id != step.server}
+        self._others = OtherMembers(run.ensemble, run.plan, topology, self._live, step.server)
         self._waiting: list[str] = []
         """What waits for the others, in words."""
         self._short_stop = Deadline(SHORT_STOP_S, run.clock)
 
-    @property
-    def _keeps_quorum(self) -> bool:
-        """Whether the others can acknowledge writes while the server is stopped."""
-        plan = self._run.plan
-        # during a change of static members, the others may use a configuration in which they are none
-        accepts_outage = plan.other_members is not None and Rule.SPARE_VOTER in plan.options.overrides
-        return self._live.quorums.contains_quorum(set(self._others.values())) and not accepts_outage
-
     def hold_hooks(self) -> bool:
         """Call it before the stop. Returns whether anything will wait. Nothing does if the others are no quorum."""
-        if self._keeps_quorum:
+        if self._others.are_quorum:
             self._waiting = [f"the hook {hook}" for hook in self._host.service.hold_hooks()]
             if self._step.reboots:
                 self._waiting.append("the patching and the reboot")
@@ -68,7 +55,7 @@ class Downtime:
         run = self._run
         # the start of this server is the mildest rescue, so it comes first
         with run.leader_watch.suspended():
-            if self._waiting and not run.wait_until(self._others_serve, timeout_s=self._limit_s, every_s=POLL_S):
+            if self._waiting and not run.wait_until(self._others.serve, timeout_s=self._limit_s, every_s=POLL_S):
                 return False
         self._host.service.release_hooks()
         return True
@@ -82,31 +69,13 @@ class Downtime:
         run.events.try_emit(Acting(what=f"{name}: start, because the others do not serve"))
         start_at_once(run.ensemble, self._host, Start(name, run.plan.server(self._step.server), self._live))
         limit = short_duration(round(self._limit_s))
-        summary = f"{', '.join(self._others)} did not serve within {limit} after the stop of {name}"
+        summary = f"{', '.join(self._others.ids)} did not serve within {limit} after the stop of {name}"
         skipped = Evidence(name, f"started again at once, without {', '.join(self._waiting)}")
         raise GateFailed(failed_gate(Gate.QUORUM, summary, evidence=[skipped], remedy=(STATUS, CHECK_ELECTIONS)))
 
-    def is_data_safe(self) -> bool:
-        """Whether the survey before the stop still holds for the start: the stop was short, or the others serve."""
-        is_short = not self._waiting and not self._short_stop.is_over
-        return is_short or not self._keeps_quorum or self._others_serve()
-
-    def _others_serve(self) -> bool:
-        """Whether the other members are a quorum with a leader.
-
-        Only a survey finds a member outside the inventory, or a leader that accepts no clients.
-        """
-        ensemble = self._run.ensemble
-        listed = [name for name in self._others if ensemble.inventory.host(name)]
-        if listed and self._are_quorum_with_leader(ensemble.probes.ask_all(listed)):
-            return True
-        return self._are_quorum_with_leader(topology_of(ensemble.surveys.take_once(clients=False)).members)
-
-    def _are_quorum_with_leader(self, servers: Iterable[ServerFacts]) -> bool:
-        """Followers still serve until they notice that their leader has stopped."""
-        serving = [facts for facts in servers if facts.serving and facts.name in self._others]
-        ids = {self._others[facts.name] for facts in serving}
-        return any(map(leads, serving)) and self._live.quorums.contains_quorum(ids)
+    def reason_to_start(self, start: Start) -> AfterOwnStop:
+        """Why the server may start again at the end of this time."""
+        return AfterOwnStop(start, self._others, self._short_stop, has_waited=bool(self._waiting))
 
     @property
     def _limit_s(self) -> float:

@@ -1,27 +1,33 @@
-"""Changes the configuration in a step: proves the change, sends the `reconfig`, and waits for its outcome."""
+"""Calls `reconfigure` for a step or an undo: records the request, reports it, and waits for its outcome."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
-from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import failed_gate
-from zkprov.engine.journal.event_kinds import Acting, Answered
+from zkprov.engine.journal.event_kinds import Acting, Answered, Undoing
+from zkprov.engine.run.doors.reconfig import (
+    Admitting,
+    Change,
+    Leaving,
+    Moving,
+    Promoting,
+    ReconfigReason,
+    VoteBack,
+    reconfigure,
+)
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.signals import signal_error
+from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey
 from zkprov.engine.step_helpers.uncommitted_reconfig import unblock_if_reconfig_is_stuck
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Server
 from zkprov.model.errors import StaleError
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Verb
+from zkprov.model.suggestion import ABORT, STATUS, Verb
 from zkprov.plan.step import Step
-from zkprov.proof.prove import ProofResult
 
 if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun
@@ -30,42 +36,62 @@ if TYPE_CHECKING:
 PLAN_AGAIN = Verb.ABORT.suggest(purpose="then plan the change again")
 
 
+GatedReason = Admitting | Promoting | Leaving | Moving | VoteBack
+"""The reasons that rest on a survey which has passed the gates."""
+
+
+class _SurveyOutdated(Exception):
+    """The survey that has allowed a reconfig is too old, and another one does not confirm it."""
+
+
 def live_of(health: Health) -> Members:
     """The configuration, which is known once all gates have passed."""
     assert health.topology.live is not None  # noqa: S101 - a gate fails without it
     return health.topology.live
 
 
-def check_one_quorum(topology: Topology, before: Members, after: Members, server: Server) -> None:
-    """Raises `GateFailed` unless the change from `before` to `after` is proved to be safe (R1)."""
-    check_proofs(prove_step(topology, before, after, server))
+def request_in_step(  # noqa: PLR0913 - the step, its act, and two options of the wait
+    run: ActiveRun, step: Step, change: Change, because: GatedReason, *, deadline: float, watches_leader: bool = False
+) -> reconfig.ReconfigReply | None:
+    """Once the rule allows the reconfig, records the intent, and sends it. Pass the reply to `await_reconfig`.
+
+    Returns None if nothing was sent, because the survey in `because` no longer holds. The step then asks its gates again.
+
+    `deadline`: as in `record_intent_and_confirm_survey`
+    `watches_leader`: whether the change may cost the ensemble its leader
+    """
+
+    def prepare() -> None:
+        if not record_intent_and_confirm_survey(run, step, deadline, because.health):
+            raise _SurveyOutdated
+        if watches_leader:
+            run.leader_watch.begin(run.plan.step_numbered(step.number), because.health.topology)
+        announce_reconfig(run, change)
+
+    try:
+        return reconfigure(run.reconfigurer, change, because=because, prepare=prepare)
+    except _SurveyOutdated:
+        return None
 
 
-def check_proofs(proofs: Iterable[tuple[str, ProofResult]]) -> None:
-    """Raises `GateFailed` unless one quorum is proved in all these states (R1)."""
-    for label, proof in proofs:
-        if not proof.safe:
-            summary = f"{label}: {proof.verdict}"
-            prove = Verb.PROVE.suggest()
-            raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy=prove))
+def announce_reconfig(run: ActiveRun, change: Change) -> None:
+    run.events.emit(Acting(what=str(change), from_config=change.live.version_hex))
 
 
-def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> None:
-    """Adds the server `want` to the configuration `live`, or changes its line there. Raises like `await_reconfig`."""
-    seat = step.after.seat(want.id)
-    in_group = f" in {seat}" if seat is not None else ""
-    what = f"reconfig joining {want.line}{in_group} from config {live.version_hex}"
-    run.events.emit(Acting(what=what, from_config=live.version_hex))
-    outcome = run.reconfigurer.join(want, live, seat=seat)
-    await_reconfig(run, step, outcome)
+def request_in_undo(
+    run: ActiveRun, change: Change, because: ReconfigReason, prepare: Callable[[], object] = lambda: None
+) -> reconfig.ReconfigReply:
+    """Sends the reconfig of an undo, which must then read the outcome. Raises `InterruptedRun` after a signal."""
 
+    def announce() -> None:
+        prepare()
+        run.events.emit(Undoing(what=str(change), from_config=change.live.version_hex))
 
-def send_removal(run: ActiveRun, step: Step, live: Members) -> None:
-    """Removes the step's server from the configuration `live`. Raises like `await_reconfig`."""
-    what = f"reconfig leaving {step.server} from config {live.version_hex}"
-    run.events.emit(Acting(what=what, from_config=live.version_hex))
-    outcome = run.reconfigurer.leave(step.server, live)
-    await_reconfig(run, step, outcome)
+    reply = reconfigure(run.reconfigurer, change, because=because, prepare=announce)
+    run.events.emit(Answered(answer=str(reply.answer), why=reply.why))
+    if run.stop.is_set():
+        raise signal_error(remedy=(ABORT, Verb.RESUME.suggest(purpose="continues it instead")))
+    return reply
 
 
 def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.ReconfigReply) -> None:

@@ -18,9 +18,9 @@ from zkprov.checks.topology.server_reports import epoch_of, leads
 from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, PlanRun
-from zkprov.engine.run.member_start import StartBlocked, start_at_once, start_member
+from zkprov.engine.run.doors.start import MemberDown, StartBlocked, start_at_once, start_server
+from zkprov.engine.run.doors.stop import LeaderCommitsNothing, StopBlocked, stop_server
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.suggestion import RESUME, STATUS, Verb
 from zkprov.model.survey.facts import ServerFacts, Survey
@@ -105,7 +105,7 @@ def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
     start = Start(step.host, run.plan.server(step.server), step.before)
     announce = partial(run.events.emit, Fixing(what=f"this run stopped {step.host}: start it"))
     try:
-        start_member(run.ensemble, host, start, survey=survey, prepare=announce)
+        start_server(run.ensemble, host, because=MemberDown(start, survey), prepare=announce)
     except StartBlocked:
         return survey
     return _await_commits(run)
@@ -122,16 +122,17 @@ def _restart_joiner(run: PlanRun, step: Step, survey: Survey, pending: PendingRe
     _check_fenced(run, step.host, host.fence.held_by())
     host.fence.take(run.holder)
     host.service.run_hook_before_stop()
-    # the hook has taken time; an unknown answer is no refusal
-    still_refuses = _opens_session(run, leader) is False
-    if not still_refuses:
-        return False
 
-    run.events.step = step.number
-    what = f"{pending}: restart {step.host}, so that the members elect a leader again and commit it"
-    run.events.emit(Fixing(what=what))
-    host.service.hold_hooks()
-    host.service.stop(STOP_S)
+    def prepare() -> None:
+        run.events.step = step.number
+        what = f"{pending}: restart {step.host}, so that the members elect a leader again and commit it"
+        run.events.emit(Fixing(what=what))
+        host.service.hold_hooks()
+
+    try:
+        stop_server(host, because=LeaderCommitsNothing(run.ensemble, leader), prepare=prepare)
+    except StopBlocked:
+        return False
     start_at_once(run.ensemble, host, Start(step.host, run.plan.server(step.server), step.before))
     return True
 

@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from zkprov.checks.changes.stop_or_remove import current_blockers, voters_in_sync
 from zkprov.checks.gates.digests import awaits_digest
-from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Condition, Health
-from zkprov.engine.journal.event_kinds import Answered, Undoing
+from zkprov.engine.run.doors.reconfig import Change, ReconfigBlocked, VoteBackInUndo
 from zkprov.engine.run.gates import POLL_S
-from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.run.undo_result import Remains, Undone
+from zkprov.engine.step_helpers.reconfiguration import request_in_undo
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import StaleError
-from zkprov.model.suggestion import ABORT, Verb, only_if
+from zkprov.model.suggestion import Verb, only_if
 from zkprov.model.survey.own_line import means_itself
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
@@ -33,45 +33,19 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -
     It must serve, and there must be no second quorum. ZooKeeper refuses this (-13) if there is only one other voter, because an observer
     does not count for the new quorum.
     """
-    health = _await_stable(run, step)
-    if obstacle := _why_no_vote(run.plan, step, health, live, planned):
-        run.report_not_undone(f"{step.host} does not get its vote back: {obstacle}")
+    because = VoteBackInUndo(_await_stable(run, step), run.plan.base, step.host)
+    change = Change(live, planned, run.plan.base.seat(planned.id))
+    try:
+        outcome = request_in_undo(run, change, because, prepare=partial(run.record_head, step.number))
+    except ReconfigBlocked as blocked:
+        run.report_not_undone(f"{step.host} does not get its vote back: {blocked.blocker}")
         return Remains()
-
-    seat = run.plan.base.seat(planned.id)
-    run.record_head(step.number)
-    what = f"reconfig joining {planned.line} from config {live.version_hex}"
-    run.events.emit(Undoing(what=what, from_config=live.version_hex))
-    outcome = run.reconfigurer.join(planned, live, seat=seat)
-    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
-    if run.stop.is_set():
-        raise signal_error(remedy=(ABORT, Verb.RESUME.suggest(purpose="continues it instead")))
 
     run.record_head(step.number)  # after this write, the outcome of the reconfig is final
     if run.ledger.live().get(step.server) == planned:
         return Undone(f"{step.host} votes again")
     run.report_not_undone(f"{step.host} does not get its vote back: {outcome.why}")
     return Remains()
-
-
-def _why_no_vote(plan: Plan, step: Step, health: Health, live: Members, voter: Server) -> str:
-    """Why the server must not become this voter of `live` now; empty if it may."""
-    if blockers := current_blockers(health):
-        return str(blockers[0])
-
-    facts = health.topology.member(step.server)
-    serves = facts is not None and facts.serving
-    seat = plan.base.seat(voter.id)
-    # if the configuration got or lost quorum groups, another client changed it, and the former group is not valid any more
-    had_groups = seat is not None
-    is_unchanged = health.topology.live == live and live.hierarchical == had_groups
-    if not serves or not is_unchanged:
-        return f"{step.host} does not serve, or another client changed the configuration"
-
-    proofs = prove_step(health.topology, live, live.with_server(voter, seat), voter)
-    if not all(proof.safe for _, proof in proofs):
-        return "a second quorum may be possible"
-    return ""
 
 
 def _await_stable(run: ActiveRun, step: Step) -> Health:

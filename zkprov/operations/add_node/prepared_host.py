@@ -3,22 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 
 from zkprov.checks.topology.topology import Topology
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.start import EmptyServer, WithFiles, start_server
 from zkprov.ensemble.surveys.host_files import read_jvms
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 
 
-def configure_and_start(run: ActiveRun, host: Host, files: Mapping[str, str], topology: Topology) -> None:
+def configure_and_start(run: ActiveRun, host: Host, files: Mapping[str, str], joiner: EmptyServer) -> None:
     """Without the drop-in, the unit would start its own release, and no upgrade could change that."""
     release = host.host.release
-    if not release or not _needs_drop_in(run, host, topology):
-        host.new_server.configure_and_start(dict(files), run.holder)
-        return
+    if release and _needs_drop_in(run, host, joiner.topology):
+        prepare = partial(_configure_with_drop_in, run, host, files, release)
+        start_server(run.ensemble, host, because=joiner, prepare=prepare)
+    else:
+        start_server(run.ensemble, host, because=joiner, how=WithFiles(files, run.holder))
+
+
+def _configure_with_drop_in(run: ActiveRun, host: Host, files: Mapping[str, str], release: str) -> None:
     run.events.emit(Acting(what=f"{host.name}: let {host.host.unit}.service start {release}"))
     host.releases.install(release, run.holder, any_unit=True)
     host.new_server.configure(dict(files), run.holder)
@@ -29,7 +36,6 @@ def configure_and_start(run: ActiveRun, host: Host, files: Mapping[str, str], to
     else:
         host.layout.take(release, run.holder)
     host.service.enable()
-    host.service.start()
 
 
 def _needs_drop_in(run: ActiveRun, host: Host, topology: Topology) -> bool:

@@ -2,31 +2,24 @@
 
 from __future__ import annotations
 
-from enum import Enum, auto
-
 from zkprov.engine.handler import UndoCause
-from zkprov.engine.journal.event_kinds import Answered, Undoing
+from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.reconfig import Change, UndoWithoutVote
+from zkprov.engine.run.doors.stop import NoMember, stop_server
 from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.foreign_server import foreign_server_in_undo
+from zkprov.engine.step_helpers.reconfiguration import request_in_undo
 from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
-from zkprov.model.errors import InterruptedRun, NotHealthyError, UnreachableError
-from zkprov.model.suggestion import ABORT, RESUME, Verb
+from zkprov.model.errors import NotHealthyError, UnreachableError
+from zkprov.model.suggestion import RESUME
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 MAX_REMOVAL_REQUESTS = 3
 """How often the removal of a joiner is requested."""
-
-
-class _Membership(Enum):
-    """Where the undo has left the joiner in the configuration."""
-
-    NO_MEMBER = auto()  # it was removed, or never added
-    REMAINS_VOTER = auto()
 
 
 class _NotStopped(NotHealthyError):
@@ -35,14 +28,15 @@ class _NotStopped(NotHealthyError):
 
 def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
     """Removes the joiner and clears its host. A joiner that is a voter remains."""
-    if _remove_unless_voter(run, step) is _Membership.REMAINS_VOTER:
+    live = _remove_unless_voter(run, step)
+    if step.server in live.voters:
         return Remains()
 
     host = run.ensemble.host(step.host)
     try:
         if host.fence.held_by() != run.plan.id:
             return _leave_foreign_host(run, step)
-        return _clear_host(run, host, step)
+        return _clear_host(run, host, step, live)
     except NotHealthyError as error:
         if cause is not UndoCause.ABORT or isinstance(error, _NotStopped):
             raise
@@ -69,8 +63,8 @@ def _may_have_joined(run: ActiveRun, step: Step) -> bool:
     return step.kind is not StepKind.START or run.is_retry
 
 
-def _remove_unless_voter(run: ActiveRun, step: Step) -> _Membership:
-    """Removes the joiner from the configuration, and rewinds the run. A voter stays."""
+def _remove_unless_voter(run: ActiveRun, step: Step) -> Members:
+    """Removes the joiner from the configuration, and rewinds the run. A voter stays. Returns the configuration."""
     start_step = run.plan.start_step_for(step)
     # one more round than requests, to read the result of the last one
     for requests_sent in range(MAX_REMOVAL_REQUESTS + 1):
@@ -80,27 +74,18 @@ def _remove_unless_voter(run: ActiveRun, step: Step) -> _Membership:
         live = run.ledger.live()
         present = planned_server_in_config(run.plan, live, step.server)
         if present is not None and present.votes:
-            return _Membership.REMAINS_VOTER
+            return live
 
         # if the undo is interrupted from here on, `resume` begins with the start of the joiner
         run.rewind_to(start_step)
         if present is None:
-            return _Membership.NO_MEMBER
+            return live
         if requests_sent < MAX_REMOVAL_REQUESTS:
-            _request_removal(run, step.server, live)
+            request_in_undo(run, Change(live, present, leaves=True), UndoWithoutVote())
     raise NotHealthyError(f"{step.host} is still a member", remedy=RESUME)
 
 
-def _request_removal(run: ActiveRun, server_id: int, live: Members) -> None:
-    request = f"reconfig leaving {server_id} from config {live.version_hex}"
-    run.events.emit(Undoing(what=request, from_config=live.version_hex))
-    outcome = run.reconfigurer.leave(server_id, live)
-    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
-    if run.stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy=(ABORT, Verb.RESUME.suggest(purpose="continues it instead")))
-
-
-def _clear_host(run: ActiveRun, host: Host, step: Step) -> Undone:
+def _clear_host(run: ActiveRun, host: Host, step: Step, live: Members) -> Undone:
     """Stops the joiner, moves its data aside, and removes the fence."""
     host.fence.take(run.holder)
     undone = foreign_server_in_undo(run, step)
@@ -108,7 +93,7 @@ def _clear_host(run: ActiveRun, host: Host, step: Step) -> Undone:
         start_step = run.plan.start_step_for(step)
         run.confirm_ownership(start_step)
         try:
-            host.service.stop(STOP_S)
+            stop_server(host, because=NoMember(live, step.server))
             run.confirm_ownership(start_step)
             folder = host.data.set_aside(_set_aside_label(run))
         except NotHealthyError as error:

@@ -13,12 +13,12 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.copies.all_copies import newest_first
 from zkprov.checks.copies.copy import may_be_running, was_read
-from zkprov.checks.gates.one_quorum import one_quorum_for_repair, state_within_step
+from zkprov.checks.gates.one_quorum import one_quorum_for_repair
+from zkprov.checks.incidents.kept_side import prove_correction
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.silence.unheard import sign_of_another_server
 from zkprov.checks.topology.identities import is_on_host
@@ -43,7 +43,6 @@ from zkprov.operations.heal.proposal import HealSurvey, describe_identity, ident
 from zkprov.plan.plan import Restarted
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.refusals import AGAIN, with_advice
-from zkprov.proof.prove import ProofResult, prove
 
 ABSENT: Fact[Disk] = Fact("disk", FactOutcome.ABSENT, detail="fenced")
 SHOW_PROOF = Verb.PROVE.suggest(purpose="shows which servers could elect a leader")
@@ -518,9 +517,3 @@ def one_quorum_after_fencing(
     fenced = {server_id for side in split.lost for server_id in side.ids - in_use}
     excused = frozenset() if returning else split.unread_ids
     return one_quorum_for_repair(topology, accepted, excused, fenced | returning)
-
-
-def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> ProofResult:
-    """R1 while the servers of the kept side get the configuration `after` instead of `before`, one after the other."""
-    servers = tuple(server for server in servers_of(topology) if server.seen or server.id not in fenced_ids)
-    return prove(state_within_step(servers, before, after))

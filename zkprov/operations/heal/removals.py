@@ -6,13 +6,11 @@ from collections.abc import Iterable, Sequence
 from itertools import permutations
 from typing import NamedTuple
 
+from zkprov.checks.incidents.kept_side import COUNTER_BITS
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.topology.server_reports import member_at, our_ids_in
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import Retired
-
-COUNTER_BITS = 0xFFFFFFFF
-"""These bits of a configuration's version are 0 until the first `reconfig`: the version is the zxid of the change."""
 
 
 class Removal(NamedTuple):

@@ -15,6 +15,7 @@ from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.incident import Shape
+from zkprov.checks.incidents.kept_side import runs_with_data
 from zkprov.checks.incidents.sides import SplitSide, by_data, by_groups, may_have_equal_digests, sides_of, unknown_data
 from zkprov.checks.silence.silent_leaders import silent_leader_of
 from zkprov.checks.silence.unheard import unheard_servers
@@ -38,7 +39,6 @@ from zkprov.model.suggestion import STATUS, Verb, only_if
 from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.idle_sides import with_idle_sides
-from zkprov.operations.heal.kept_side import runs_with_data
 from zkprov.operations.heal.plan import plan_heal, returning_in
 from zkprov.operations.heal.proposal import HealSurvey, propose
 from zkprov.operations.heal.removals import find_removals

@@ -12,6 +12,7 @@ from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.incident import HEAL
+from zkprov.checks.incidents.kept_side import returned_losers, second_side
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.handler import Handler, StepHandler, UndoCause, reject_quorumless_step
 from zkprov.engine.journal.result import Result, RunOutcome
@@ -31,7 +32,6 @@ from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS, Verb, each_once
 from zkprov.operations.heal.brokers import record_brokers_to_restart
-from zkprov.operations.heal.kept_side import returned_losers, second_side
 from zkprov.operations.heal.plan import returning_in, split_of
 from zkprov.operations.heal.request import HEAL_AGAIN, survey_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end

@@ -18,6 +18,14 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
+from zkprov.checks.incidents.kept_side import (
+    COUNTER_BITS,
+    fence_blocker,
+    other_leader,
+    returned_losers,
+    seed_blocker,
+    silent_outside_plan,
+)
 from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.silence.unread_hosts import suggest_reaching
 from zkprov.checks.start.own_files import second_quorum_by_start
@@ -27,21 +35,20 @@ from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
+from zkprov.engine.run.doors.start import EmptyServer, KeptSide, Seed, StartBlocked, WithFiles, start_server
+from zkprov.engine.run.doors.stop import Correction, LosingSide, NotServing, stop_server
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.step_helpers.effects import prove_on
 from zkprov.engine.step_helpers.foreign_server import check_not_foreign
 from zkprov.engine.step_helpers.former_release import report_other_release
 from zkprov.engine.step_helpers.intent import take_fence
-from zkprov.engine.step_helpers.reconfiguration import check_one_quorum, check_proofs
 from zkprov.engine.step_helpers.server_start import StartWatch
 from zkprov.ensemble.server_files import render_member
 from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
@@ -54,18 +61,10 @@ from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import BackupOfRun, copies_at_once, copy_disks
 from zkprov.operations.heal.brokers import with_brokers
-from zkprov.operations.heal.fencing import one_quorum_after_fencing, prove_correction
+from zkprov.operations.heal.fencing import one_quorum_after_fencing
 from zkprov.operations.heal.idle_sides import without_snapshot
 from zkprov.operations.heal.kept_files import is_overwritten, other_configurations, with_members
-from zkprov.operations.heal.kept_side import (
-    fence_blocker,
-    other_leader,
-    returned_losers,
-    seed_blocker,
-    silent_outside_plan,
-)
 from zkprov.operations.heal.plan import returning_in, split_of, why_sides_differ
-from zkprov.operations.heal.removals import COUNTER_BITS
 from zkprov.operations.heal.request import HEAL_AGAIN
 from zkprov.operations.rebuild.first_epoch import with_version
 from zkprov.operations.rebuild.release import keeping_release
@@ -159,17 +158,18 @@ class HealSteps(QuorumlessRun):
             raise StaleError(why, place=f"plan {self.plan.id}", remedy=(STATUS, HEAL_AGAIN))
         return survey
 
-    def _await(self, blocker: Callable[[], GateResult | None]) -> None:
-        """Wait until no gate fails. Raises GateFailed when time runs out."""
+    def _await(self, survey: Callable[[], Survey], blocker: Callable[[Topology], GateResult | None]) -> Topology:
+        """The first survey in which no gate fails. Raises GateFailed when time runs out."""
         limit = time_limit(self)
         reported = ""
-        while gate := blocker():
+        while gate := blocker(topology := topology_of(survey(), self.members)):
             if gate.summary != reported:
                 reported = gate.summary
                 self._report_blocking(gate, limit.seconds)
             if limit.is_over:
                 raise GateFailed(gate, limit)
             self.pause(limit.pause_s(SURVEY_EVERY_S))
+        return topology
 
     def _seeds_until(self, number: int) -> set[int]:
         return {step.server for step in self.plan.steps[:number] if step.kind is StepKind.SEED}
@@ -233,20 +233,16 @@ class HealSteps(QuorumlessRun):
     def _fence(self, step: Step) -> str:
         """Disable a server, so that nothing starts it again, then stop it and move its data aside."""
         host = self.ensemble.host(step.host)
-        self._await(lambda: self._fence_blocker(step))
+        seeds = self._seeds_until(self.plan.last_number)
+        topology = self._await(self._survey_same_sides, lambda now: fence_blocker(self.split, now, step.host, seeds))
         take_fence(self, host, step)
         self.raise_if_interrupted()
         self.has_begun_fencing = True
         self.events.emit(Acting(what=f"{step.host}: disable, stop, move its data aside"))
-        host.service.disable()
-        host.service.stop(STOP_S)
+        stop_server(host, because=LosingSide(self.split, topology, seeds), prepare=host.service.disable)
         prove_on(self, step.host, why_not_stopped)
         where = self._move_aside(host)
         return f"stopped and disabled; its data was moved to {where}"
-
-    def _fence_blocker(self, step: Step) -> GateResult | None:
-        topology = topology_of(self._survey_same_sides(), self.members)
-        return fence_blocker(self.split, topology, step.host, self._seeds_until(self.plan.last_number))
 
     def _move_aside(self, host: Host) -> str:
         where = host.data.set_aside(self.split.label)
@@ -329,7 +325,6 @@ class HealSteps(QuorumlessRun):
     def _seed(self, step: Step) -> str:
         """Start an empty server that may vote. It cannot lead, because the kept side has newer data."""
         host = self.ensemble.host(step.host)
-        server = self.plan.server(step.server)
         since = self.clock.monotonic()
         take_fence(self, host, step)
         if self.is_retry:
@@ -338,13 +333,12 @@ class HealSteps(QuorumlessRun):
             if self._election.files:
                 self._correct_configuration(self._election)
             # only a kept server that runs shows its heap and flags
-            self._await(lambda: self._prepare_vote(step))
+            self._await_vote(step)
             topology = self._survey_topology()
-            check_one_quorum(topology, self.members, self.members, server)
             files = self._files_like_kept_side(step, topology)
             host = self.ensemble.host(step.host)
             take_fence(self, host, step)
-            self._install(step, host, files)
+            self._install(step, host, files, topology.survey)
         StartWatch(self, host, time_limit(self), since).wait_until(lambda facts: facts.up)
         return f"runs without data, and may vote in {self.members}"
 
@@ -366,29 +360,36 @@ class HealSteps(QuorumlessRun):
         releases = (release_on(self.ensemble, name) for name in self._election.hosts if survey.disk(name) is not None)
         return next(filter(None, releases), "")
 
-    def _install(self, step: Step, host: Host, files: dict[str, str]) -> None:
+    def _install(self, step: Step, host: Host, files: dict[str, str], survey: Survey) -> None:
         files["initialize"] = ""  # lets it vote without data
         if version := self.members.version:
             # without the version, a removed server that returns could give it a former configuration
             files = with_version(files, host.host.config_dir, epoch=version >> 32, counter=version & COUNTER_BITS)
         if host.data.has_folders():
-            host.service.stop(STOP_S)
+            stop_server(host, because=NotServing(survey))
             where = host.data.set_aside(f"set-aside-{self.plan.id}-{self.attempt}")
             self.events.emit(Acting(what=f"{step.host}: files of an earlier attempt were moved to {where}"))
         self.events.emit(Acting(what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start"))
         self.meters.start("installing", step.host)
         host.new_server.install()
-        self._await(lambda: self._prepare_vote(step))
-        host.new_server.configure_and_start(dict(files), self.holder)
+        start_server(self.ensemble, host, because=self._await_vote(step), how=WithFiles(files, self.holder))
 
-    def _prepare_vote(self, step: Step) -> GateResult | None:
-        """Start the stopped servers of the kept side. Returns the failed gate while the empty server must not vote."""
-        # only its log shows whether a server without a quorum has returned with an old disk
-        topology = topology_of(with_checked_data(self.ensemble, self.ensemble.survey(clients=False)), self.members)
-        if other_leader(self.split, topology) is None:
-            self._start_stopped(topology.survey)
+    def _await_vote(self, step: Step) -> Seed:
+        """Start the stopped servers of the kept side, and wait until the empty server may vote."""
         seeds = self._seeds_until(self.plan.last_number)
-        return seed_blocker(self.split, topology, seeds, voting=self._seeds_until(step.number))
+        voting = self._seeds_until(step.number)
+
+        def survey() -> Survey:
+            # only its log shows whether a server without a quorum has returned with an old disk
+            return with_checked_data(self.ensemble, self.ensemble.survey(clients=False))
+
+        def prepare_vote(topology: Topology) -> GateResult | None:
+            if other_leader(self.split, topology) is None:
+                self._start_stopped(topology.survey)
+            return seed_blocker(self.split, topology, seeds, voting)
+
+        empty = EmptyServer(self._await(survey, prepare_vote), self.members, self.plan.server(step.server))
+        return Seed(empty, self.split, seeds, voting)
 
     def _start_stopped(self, survey: Survey) -> bool:
         """Returns whether a server of the kept side was stopped."""
@@ -448,8 +449,6 @@ class HealSteps(QuorumlessRun):
         """Write the kept configuration into each zoo.cfg that has another one, while all servers are stopped."""
         topology = self._survey_topology()
         differing = other_configurations(topology.survey, step.hosts, self.members)
-        if differing:
-            self._prove_correction(topology, before=next(iter(differing.values())))
         hosts = {name: self.ensemble.host(name) for name in step.hosts}
         for host in hosts.values():
             take_fence(self, host, step)
@@ -460,17 +459,13 @@ class HealSteps(QuorumlessRun):
             check_start(self, topology, PlannedStart(name), self.ensemble.hosts.read_next_start(name))
         corrected = self._corrected_zoo_cfgs([hosts[name] for name in differing])
 
+        because = Correction(self.split, topology, before=next(iter(differing.values())), after=self.members)
         for name, host in hosts.items():
-            self.events.emit(Acting(what=f"{name}: stop, until all have the configuration {self.members}"))
-            host.service.stop(STOP_S)
+            acting = Acting(what=f"{name}: stop, until all have the configuration {self.members}")
+            stop_server(host, because=because, prepare=partial(self.events.emit, acting))
         for name in differing:
             self.events.emit(Acting(what=f"{name}: write the configuration {self.members} into zoo.cfg"))
             hosts[name].files.replace({"zoo.cfg": corrected[name]}, self.holder)
-
-    def _prove_correction(self, topology: Topology, before: Members) -> None:
-        """Raises GateFailed if two quorums could exist while some servers still have the configuration `before`."""
-        proof = prove_correction(topology, before, self.members, {loser.id for loser in self.split.losers})
-        check_proofs([(f"while the configuration {self.members} is written", proof)])
 
     def _corrected_zoo_cfgs(self, hosts: Sequence[Host]) -> dict[str, str]:
         """Host → its zoo.cfg from the backup, with the kept configuration. Raises NotHealthyError."""
@@ -507,6 +502,5 @@ class HealSteps(QuorumlessRun):
             self.events.emit(Acting(what=f"{name} does not serve: {action}"))
             report_other_release(self, name, self.plan.releases.get(server.id, ""))
             if stop_first:
-                host.service.stop(STOP_S)
-            # the plan has chosen the data that is kept
-            start_member(self.ensemble, host, Start(name, server, self.members), is_data_safe=lambda: True)
+                stop_server(host, because=NotServing(survey))
+            start_server(self.ensemble, host, because=KeptSide(Start(name, server, self.members), self.split))

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.topology import Topology
 from zkprov.engine.run.active_run import BaseRun
+from zkprov.engine.run.doors.start import FirstServer, start_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.step_admission import OutOfTime
 from zkprov.engine.run.suggestions import has_command, suggestions_for
@@ -78,14 +79,14 @@ class FirstServerRun(BaseRun):
                 host.fence.release(self.holder)
             raise
 
-    def start_first(self, host: Host) -> None:
+    def start_first(self, host: Host, survey: Survey) -> None:
         self.raise_if_interrupted()
         host.service.enable()
         if not host.service.is_active():
             self.say(f"{host.name}: start the first server")
             self.meters.start("starting", host.name)
             with explaining_start_of(self, host.name, has_quorum=False):
-                host.service.start()
+                start_server(self.ensemble, host, because=FirstServer(survey))
 
     def render_first_files(self, name: str, founder: Server, survey: Survey) -> dict[str, str]:
         """Its configuration has only itself, without a version."""

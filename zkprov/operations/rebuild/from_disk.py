@@ -66,7 +66,7 @@ class FromDisk(RebuildRun):
         if any(one.name == backup and one.state == "whole" and one.data for one in backups.list_backups(host)):
             return
         self._check_has_data(host)
-        self.stop_server(host)
+        self.stop_for_rebuild(host)
         prove_on(self, name, why_not_stopped)
         if why := why_disk_changed(survivor, backups.read_data_extent(host)):
             raise self.end_as_outdated(why)

@@ -23,6 +23,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.engine.preconditions.left_fences import is_rebuild
 from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.resume.ledger_run import unfinished_run_error
+from zkprov.engine.run.doors.stop import Rebuild, stop_server
 from zkprov.engine.runner import Runner
 from zkprov.engine.step_helpers.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
@@ -31,7 +32,6 @@ from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
 from zkprov.hosts.data_copy import salvage_source
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, StaleError, Unsafe, ZkprovError
@@ -249,7 +249,7 @@ class RebuildRun(FirstServerRun):
         leaders = {facts.name for facts in self._check().topology.survey.servers if leads(facts)}
         for name in sorted(self.recovery.hosts, key=lambda name: name in leaders):
             self.raise_if_interrupted()
-            self.stop_server(self.ensemble.host(name))
+            self.stop_for_rebuild(self.ensemble.host(name))
 
         topology = self._check().topology
         for name in self.recovery.hosts:
@@ -259,14 +259,16 @@ class RebuildRun(FirstServerRun):
         self.raise_if_interrupted()
         self._advance(moving=True)
 
-    def stop_server(self, host: Host) -> None:
+    def stop_for_rebuild(self, host: Host) -> None:
+        """Stops it also without a process, because systemd may be about to start one."""
+
+        def announce() -> None:
+            if host.service.is_active():
+                self.say(f"{host.name}: stop")
+                self.meters.start("stopping", host.name)
+
         self._has_stopped_server = True
-        host.fence.take(self.holder)
-        if host.service.is_active():
-            self.say(f"{host.name}: stop")
-            self.meters.start("stopping", host.name)
-        # also without a process, because systemd may be about to start one
-        host.service.stop(STOP_S)
+        stop_server(host, because=Rebuild(self.holder), prepare=announce)
 
     def _move_aside(self, copy: BackupCopy) -> None:
         """Move the data of all hosts aside, that of the first server last."""
@@ -290,7 +292,7 @@ class RebuildRun(FirstServerRun):
         host.fence.take(self.holder)
         # if the run ends before the last move, `restart` must be able to start the server with its data
         host.service.disable(for_repair=True)
-        self.stop_server(host)
+        self.stop_for_rebuild(host)
         return host.data.set_aside(label) if host.data.has_folders() else ""
 
     def _clear(self, host: Host, label: str) -> str:
@@ -325,7 +327,7 @@ class RebuildRun(FirstServerRun):
         if self._has_started_first:
             self._check_dead_are_off(topology)
         first.fence.take(self.holder)
-        self.start_first(first)
+        self.start_first(first, topology.survey)
         self.await_first_leader(first.name)
 
     def _write_ledger(self) -> None:

@@ -21,17 +21,18 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import failed_gate, listed
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.reconfig import Change, Leaving, ReconfigBlocked, TakingBack, reconfigure
+from zkprov.engine.run.doors.start import MemberDown, StartWay, start_server
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.step_helpers.client_moves import move_clients, unlisted_leavers
-from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.step_helpers.intent import take_fence
 from zkprov.engine.step_helpers.reconfiguration import (
-    check_one_quorum,
+    announce_reconfig,
+    await_reconfig,
     live_of,
     members_changed,
-    send_reconfig,
-    send_removal,
+    request_in_step,
 )
 from zkprov.engine.step_helpers.server_start import await_serving
 from zkprov.model.cluster.members import Members
@@ -115,11 +116,11 @@ def _leave_and_join(run: ActiveRun, step: Step, observing: Members) -> None:
         observer = live.get(step.server)
         if observer is None or not live.same_list(observing):
             raise members_changed(step, live)
-        check_one_quorum(health.topology, live, live.without(step.server), observer)
-        if record_intent_and_confirm_survey(run, step, deadline, health):
+        because = Leaving(health, step.host, run.plan.options.overrides)
+        if reply := request_in_step(run, step, Change(live, observer, leaves=True), because, deadline=deadline):
             break
     try:
-        send_removal(run, step, live)
+        await_reconfig(run, step, reply)
     finally:
         _put_in(run, step, observing)  # also after a signal
 
@@ -127,13 +128,18 @@ def _leave_and_join(run: ActiveRun, step: Step, observing: Members) -> None:
 def _put_in(run: ActiveRun, step: Step, observing: Members) -> None:
     """Waits for no gate: a server cannot start while its own configuration lacks it."""
     observer = run.plan.server(step.server).with_role(Role.OBSERVER)
+    because = TakingBack(left=observing.without(step.server))
     for _ in range(TRIES):
         live = run.ledger.live()
         if step.server in live.ids:
             return
-        if not live.same_list(observing.without(step.server)):
-            raise members_changed(step, live)
-        send_reconfig(run, msgspec.structs.replace(step, after=observing), observer, live)
+        change = Change(live, observer, observing.seat(step.server))
+        announce = partial(announce_reconfig, run, change)
+        try:
+            reply = reconfigure(run.reconfigurer, change, because=because, prepare=announce)
+        except ReconfigBlocked:
+            raise members_changed(step, live) from None
+        await_reconfig(run, msgspec.structs.replace(step, after=observing), reply)
         run.flush_session(step)
     summary = f"{step.host} is not an observer again after {TRIES} tries"
     raise GateFailed(failed_gate(Gate.RECONFIG, summary, remedy=STATUS))
@@ -190,6 +196,6 @@ def _start_if_locked_out(run: ActiveRun, step: Step, observing: Members) -> None
     run.events.emit(Acting(what=f"{step.host}: write the configuration {live}, start"))
     host.files.edit_zoo_cfg({POINTER: host.files.add_dynamic_file(live, run.holder)}, run.holder)
     host.files.drop_replaced(run.holder)
-    start_member(run.ensemble, host, Start(step.host, observer, live), as_before=True)
+    start_server(run.ensemble, host, because=MemberDown(Start(step.host, observer, live)), how=StartWay.AS_BEFORE)
     await_serving(run, host, as_restart(step), since=None)
     run.gates.drop_kept()

@@ -27,8 +27,9 @@ from zkprov.checks.verdict import Verdict
 from zkprov.checks.vote.leader_handover import leader_in, why_may_stall
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.start import MemberDown, StartWay, start_server
+from zkprov.engine.run.doors.stop import OthersAreQuorum, stop_server
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_member
 from zkprov.engine.step_helpers.downtime import Downtime
 from zkprov.engine.step_helpers.effects import prove_on
 from zkprov.engine.step_helpers.intent import take_fence
@@ -37,7 +38,6 @@ from zkprov.engine.step_helpers.reconfiguration import live_of
 from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.operations.remove_node.plan import election_note, stall_warning, why_must_keep_running
 from zkprov.operations.start_checks import check_start, read_planned_start
 from zkprov.plan.plan import Plan
@@ -154,14 +154,15 @@ class Election:
             self._run.events.emit(HookDone(hook="before-stop", host=self._step.host))
         return has_run
 
-    def stop_leader(self, topology: Topology) -> None:
+    def stop_leader(self, health: Health) -> None:
         """Raises `GateFailed` unless it has stopped."""
         name = self._step.host
+        self._run.leader_watch.begin(self._run.plan.step_numbered(self._step.number), health.topology)
         self._run.events.emit(Acting(what=f"{name}: stop"))
         self._run.server_state = f"{name} was stopped"
-        downtime = Downtime(self._run, self._host, self._step, topology)
+        downtime = Downtime(self._run, self._host, self._step, health.topology)
         downtime.hold_hooks()
-        self._host.service.stop(STOP_S)
+        stop_server(self._host, because=OthersAreQuorum(health, self._run.plan.options.overrides))
         prove_on(self._run, name, why_not_stopped)
         downtime.release_hooks()
 
@@ -172,10 +173,10 @@ def start_observer(run: ActiveRun, step: Step, health: Health) -> None:
     take_fence(run, host, step)
     since = None
     if not host.service.is_active():
-        start = Start(step.host, run.plan.server(step.server), step.after)
+        down = MemberDown(Start(step.host, run.plan.server(step.server), step.after), health.topology.survey)
         announce = partial(run.events.emit, Acting(what=f"{step.host}: start"))
         with explaining_start(run, step) as since:
-            start_member(run.ensemble, host, start, survey=health.topology.survey, prepare=announce, as_before=True)
+            start_server(run.ensemble, host, because=down, how=StartWay.AS_BEFORE, prepare=announce)
         run.server_state = f"{step.host} was started again, as an observer"
     await_serving(run, host, as_restart(step), since)
     run.gates.wait_until_passed(expect=step.after, needs=run.needs_after_step)

@@ -8,19 +8,20 @@ import msgspec
 
 from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.changes.removed_servers import suggest_switching_off, was_checked_before
-from zkprov.checks.changes.stop_or_remove import member_named, voters_in_sync, why_may_be_up
+from zkprov.checks.changes.stop_or_remove import member_named, why_may_be_up
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_its_disk
-from zkprov.checks.health import Health, check_health
+from zkprov.checks.health import Health
 from zkprov.checks.topology.server_reports import client_of
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
-from zkprov.checks.vote.taking import why_vote_must_stay
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary, UndoCause
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.reconfig import Change, Leaving, check_may_reconfigure
+from zkprov.engine.run.doors.stop import NoMember, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
@@ -33,15 +34,13 @@ from zkprov.engine.step_helpers.readiness import ReadinessGate
 from zkprov.engine.step_helpers.reconfiguration import (
     PLAN_AGAIN,
     agreement_text,
-    check_one_quorum,
+    await_reconfig,
     live_of,
     members_changed,
-    send_reconfig,
-    send_removal,
+    request_in_step,
 )
 from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.paths import place_aside
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
@@ -116,36 +115,43 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         if present is None:
             return
 
-        observer = present.with_role(Role.OBSERVER)
-        becomes_observer = present.votes and (_leads(health, step) or step.server in step.after.ids)
-        after = live.with_server(observer) if becomes_observer else live.without(step.server)
-        _check_rules(run, health, live, after, present)
+        leaver = run.plan.leaver(step.server)
+        _check_still_down(run, health.topology, leaver)
+        change = _next_change(step, health, present)
+        because = Leaving(health, leaver.host, run.plan.options.overrides)
+        if may_have_clients or _leads(health, step):
+            # no client is moved, and no leader is stopped, for a change that must not follow
+            check_may_reconfigure(change, because=because)
         has_waited = may_have_clients and move_clients_of(run, step, demote=hand_over)
         may_have_clients = False
         if has_waited:
             deadline = time_limit(run).deadline
             continue
-        elects = election.is_needed(health)
-        if elects:
-            election.prepare()
-        if not record_intent_and_confirm_survey(run, step, deadline, health):
-            continue
-        if elects and election.run_hook_before_stop():
-            deadline = time_limit(run).deadline
-            continue
 
-        tries += 1
-        if tries > TRIES:
+        if tries == TRIES:
             role = "a voter" if present.votes else "an observer"
             summary = f"{server_name(run.plan, step.server)} is still {role} after {TRIES} tries"
             raise GateFailed(failed_gate(Gate.RECONFIG, summary, remedy=STATUS))
-        run.leader_watch.begin(run.plan.step_numbered(step.number), health.topology)
-        if elects:
-            election.stop_leader(health.topology)
-        elif becomes_observer:
-            send_reconfig(run, step, observer, live)
-        else:
-            send_removal(run, step, live)
+        if election.is_needed(health):
+            election.prepare()
+            if not record_intent_and_confirm_survey(run, step, deadline, health):
+                continue
+            if election.run_hook_before_stop():
+                deadline = time_limit(run).deadline
+                continue
+            tries += 1
+            election.stop_leader(health)
+        elif reply := request_in_step(run, step, change, because, deadline=deadline, watches_leader=True):
+            tries += 1
+            await_reconfig(run, step, reply)
+
+
+def _next_change(step: Step, health: Health, present: Server) -> Change:
+    """A voter becomes an observer if it leads, or is to stay a member. Any other server leaves."""
+    live = live_of(health)
+    if present.votes and (_leads(health, step) or step.server in step.after.ids):
+        return Change(live, present.with_role(Role.OBSERVER), step.after.seat(step.server))
+    return Change(live, present, leaves=True)
 
 
 def _leads(health: Health, step: Step) -> bool:
@@ -178,35 +184,10 @@ def _await_removal(run: ActiveRun, step: Step) -> Health:
     return health
 
 
-def _check_rules(run: ActiveRun, health: Health, live: Members, after: Members, server: Server) -> None:
-    """Check the plan's rules again by the latest survey. Raises `GateFailed`."""
-    leaver = run.plan.leaver(server.id)
-    if not leaver.up:
-        _check_still_down(run, health.topology, leaver)
-
-    if server.votes:
-        in_sync = voters_in_sync(health)
-        reasons = why_vote_must_stay(
-            before=live,
-            after=after,
-            in_sync=in_sync,
-            newcomers={newcomer.id for newcomer in health.newcomers},
-            server_id=server.id,
-            up=server.id in in_sync,
-            overrides=set(run.plan.options.overrides),
-            name=leaver.host,
-        )
-        if reasons:
-            reason = reasons[0]
-            if reason.rule == Rule.SPARE_VOTER and after.voters - in_sync:
-                # the step's gates excuse a later leaver that has died, so they give no advice on it
-                reason = reason._replace(next=check_health(health.topology.survey).gate(Gate.MEMBERS_ANSWER).next)
-            raise GateFailed(reason.as_gate(Gate.LEAVING))
-    check_one_quorum(health.topology, live, after, after.get(server.id) or server)
-
-
 def _check_still_down(run: ActiveRun, topology: Topology, leaver: Leaver) -> None:
     """Raises `GateFailed` if a server that was down may run now, unless it serves on a host where zkprov can stop it."""
+    if leaver.up:
+        return
     named = member_named(topology, leaver.host or str(leaver.server.id))
     if leaver.host and named.up:
         return
@@ -314,10 +295,9 @@ def _attest_command(leaver: Leaver) -> str:
 
 def _stop_for_good(run: ActiveRun, host: Host, step: Step) -> Disk | None:
     """Disables and stops the server. Returns its disk as it is then. Raises `GateFailed` unless it has stopped."""
-    _check_still_removed(run, step)
+    live = _check_still_removed(run, step)
     run.events.emit(Acting(what=f"{host.name}: disable, stop, move its data aside"))
-    host.service.disable()
-    host.service.stop(STOP_S)
+    stop_server(host, because=NoMember(live, step.server), prepare=host.service.disable)
     return prove_on(run, host.name, why_not_stopped).disk.value
 
 
@@ -334,14 +314,15 @@ def _move_data_aside(run: ActiveRun, host: Host, step: Step, entry: Retired) -> 
     return folder
 
 
-def _check_still_removed(run: ActiveRun, step: Step) -> None:
-    """Raises `StaleError` if another client has added the server again. Called before it is stopped."""
+def _check_still_removed(run: ActiveRun, step: Step) -> Members:
+    """Returns the final configuration. Raises `StaleError` if another client has added the server again."""
     run.raise_if_interrupted()
     run.flush_session(step)
     live = run.ledger.live()
     if step.server in live.ids:
         problem = f"the members are {live}: another client has added {server_name(run.plan, step.server)} again"
         raise StaleError(problem, remedy=PLAN_AGAIN)
+    return live
 
 
 def _own_entry(run: ActiveRun, server_id: int, ledger: LedgerEntries | None) -> Retired | None:

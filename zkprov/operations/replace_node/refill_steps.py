@@ -18,13 +18,13 @@ from zkprov.checks.start.rule import Start
 from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.member_start import StartBlocked, start_member
+from zkprov.engine.run.doors.start import MemberDown, StartBlocked, start_server
+from zkprov.engine.run.doors.stop import NewDisk, stop_server
 from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.intent import take_fence
 from zkprov.engine.step_helpers.reconfiguration import live_of
 from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.model.host.disk_facts import Disk, is_blank
 from zkprov.model.rules import Rule
@@ -67,7 +67,8 @@ def _may_keep_running(health: Health, step: Step) -> bool:
 def _empty_disk(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
     """Keeps the data that an earlier attempt has got from the leader."""
     server = run.plan.server(step.server)
-    _stop_failing_server(run, host, step, health)
+    check_rules(run, health, step, server)
+    stop_server(host, because=NewDisk(health, live_of(health), step.server))  # systemd may still try to start it
     start = start_after_refill(step)
     start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)
 
@@ -94,15 +95,6 @@ def _empty_disk(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
         run.events.emit(Acting(what=f"{step.host}: its former data was moved to {folder}"))
 
 
-def _stop_failing_server(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
-    """systemd may still try to start it."""
-    facts = health.topology.survey.by_name(step.host)
-    if facts is not None and facts.serving:
-        _obey(step, Blocker(Rule.EMPTY_JOINER, "it serves already"))
-    check_rules(run, health, step, run.plan.server(step.server))
-    host.service.stop(STOP_S)
-
-
 def _settings_for(disk: Disk) -> dict[str, str]:
     settings = {"db.autocreate": "false"}
     if "snapshot.trust.empty" in disk.settings:
@@ -115,7 +107,7 @@ def _start(run: ActiveRun, host: Host, step: Step) -> None:
     start = Start(step.host, run.plan.server(step.server), step.after, Occasion.REFILL)
     announce = partial(run.events.emit, Acting(what=f"{step.host}: start"))
     with explaining_barrier(run, host, step), explaining_start(run, step):
-        start_member(run.ensemble, host, start, prepare=announce)
+        start_server(run.ensemble, host, because=MemberDown(start), prepare=announce)
 
 
 def _obey(step: Step, blocker: Blocker | None) -> None:

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.stop import Rollback, StopBlocked, stop_server
 from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.foreign_server import foreign_server_in_undo
-from zkprov.engine.step_helpers.member_stop import prepare_stop
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.model.suggestion import Verb, manual_step
 from zkprov.plan.step import Step
@@ -44,14 +45,14 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> Undone | Rem
     host.fence.take(run.holder)
     if foreign := foreign_server_in_undo(run, step):
         return Undone(foreign)
-    if host.service.is_active() and (obstacle := prepare_stop(run, host)):
-        run.report_not_undone(f"{step.host} keeps running: {obstacle}")
-        return Remains()
     if not host.data.has_folders():
         return NOTHING_CHANGED
 
-    run.confirm_ownership(step)
-    host.service.stop(STOP_S)
+    try:
+        stop_server(host, because=Rollback(run.ensemble, run.plan), prepare=partial(run.confirm_ownership, step))
+    except StopBlocked as blocked:
+        run.report_not_undone(f"{step.host} keeps running: {blocked.blocker.line}")
+        return Remains()
     run.confirm_ownership(step)
     folder = host.data.set_aside(f"{set_aside_label(run)}.u")
     undone = f"{step.host} is stopped again; its files were moved to {folder}"

@@ -11,8 +11,8 @@ from zkprov.checks.health import Health, check_health
 from zkprov.checks.start.own_files import second_quorum_by_start
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.start import StartBlocked
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import StartBlocked
 from zkprov.engine.step_helpers.effects import prove, prove_on
 from zkprov.ensemble.surveys.host_files import read_capacities, read_installed
 from zkprov.hosts.host import Host

@@ -10,18 +10,17 @@ from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import failed_gate
-from zkprov.checks.vote.leader_handover import why_no_transfer
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.reconfig import Change, HandingOver, ReconfigBlocked, TakingBack, reconfigure
+from zkprov.engine.run.doors.stop import OnceObserver, OthersAreQuorum, check_may_stop, stop_server
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.step_helpers.member_stop import check_may_stop
 from zkprov.engine.step_helpers.outdated_epoch import drop_outdated_epoch
 from zkprov.engine.step_helpers.reconfiguration import live_of
 from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.acts.server import ObserverWatch
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import InterruptedRun, ZkprovError
@@ -50,17 +49,22 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
     live = live_of(health)
     voter = run.plan.server(step.server)
     observer = voter.with_role(Role.OBSERVER)
+    because = OthersAreQuorum(health, run.plan.options.overrides)
     with run.ensemble.tasks.pool(2) as pool:
         ready = threading.Event()
-        stopping = pool.submit(_stop_observer, host, observer, live, ready)
+        watching = OnceObserver(ObserverWatch(observer.id, live.version, WATCH_S), ready)
+        stopping = pool.submit(_stop_observer, host, because, watching)
         stopping.add_done_callback(lambda _: ready.set())
         run.clock.wait(ready, READY_S)
-        _check_may_hand_over(run, step)
+        _check_no_signal(run)
 
-        applied = _take_vote(run, step, observer, live, stopping)
+        # the wait for the host may have taken so long that the others have changed
+        fresh = health if run.gates.survey_is_fresh else run.gates.take_confirming_survey()
+        applied = _take_vote(run, step, Change(live, observer), HandingOver(fresh), stopping)
         if not applied and not _others_run(run, step, health):
             # after the wait for an answer, the last survey is too old for a stop
-            check_may_stop(run, reboot_steps.await_others(run, step), step)
+            because = because._replace(health=reboot_steps.await_others(run, step))
+            check_may_stop(host, because=because)
 
         run.events.emit(Acting(what=f"{step.host}: stop; reconfig joining {voter.line} meanwhile"))
         run.server_state = f"{step.host} was stopped, and may be an observer now"
@@ -68,7 +72,7 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
             giving_back = pool.submit(_give_vote_back, run, voter, live.with_server(observer), live.seat(voter.id))
             try:
                 if not _has_stopped(stopping):
-                    host.service.stop(STOP_S)
+                    stop_server(host, because=because)
                 # a slow stop can end the former leader while it syncs with the new one
                 drop_outdated_epoch(run, host)
             finally:
@@ -79,18 +83,20 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
         run.server_state = f"{step.host} was stopped"
 
 
-def _take_vote(run: ActiveRun, step: Step, observer: Server, live: Members, stopping: Future[bool]) -> bool:
+def _take_vote(run: ActiveRun, step: Step, change: Change, because: HandingOver, stopping: Future[bool]) -> bool:
     """Make the leader an observer. Returns whether that is known to be applied, and raises `GateFailed` if it is refused."""
-    act = f"reconfig joining {observer.line} from config {live.version_hex}"
-    state = f"{step.host} may be an observer now"
-    host_watches = not stopping.done()
-    if host_watches:
-        act += "; then its host stops it"
-        state += ", and may be down"
-    run.events.emit(Acting(what=act, from_config=live.version_hex))
-    run.server_state = state
 
-    outcome = run.reconfigurer.join(observer, live, patience_s=BACK_S)
+    def announce() -> None:
+        act = str(change)
+        state = f"{step.host} may be an observer now"
+        host_watches = not stopping.done()
+        if host_watches:
+            act += "; then its host stops it"
+            state += ", and may be down"
+        run.events.emit(Acting(what=act, from_config=change.live.version_hex))
+        run.server_state = state
+
+    outcome = reconfigure(run.reconfigurer, change, because=because, prepare=announce, patience_s=BACK_S)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     # the host stops the leader only after the reconfig, whose answer is often lost
     applied = outcome.answer is reconfig.ReconfigAnswer.APPLIED or _has_stopped(stopping)
@@ -107,21 +113,10 @@ def _check_no_signal(run: ActiveRun) -> None:
         raise InterruptedRun("stopped by a signal", remedy=RESUME)
 
 
-def _check_may_hand_over(run: ActiveRun, step: Step) -> None:
-    """Raises `InterruptedRun` after a signal, and `GateFailed` if the wait for the host took so long that the others may have changed."""
-    _check_no_signal(run)
-    if run.gates.survey_is_fresh:
-        return
-    health = run.gates.take_confirming_survey()
-    if why_not := why_no_transfer(health, step.server, voters_in_sync(health)):
-        summary = f"{step.host} cannot hand over leadership: {why_not}"
-        raise GateFailed(failed_gate(Gate.HAND_OVER, summary, remedy=STATUS))
-
-
-def _stop_observer(host: Host, observer: Server, live: Members, ready: threading.Event) -> bool:
+def _stop_observer(host: Host, because: OthersAreQuorum, watching: OnceObserver) -> bool:
     """See `Service.stop_observer`. After an error, which may be a lost connection, `Service.stop` is called."""
     try:
-        return host.service.stop_observer(ObserverWatch(observer.id, live.version, WATCH_S), STOP_S, ready)
+        return stop_server(host, because=because, how=watching)
     except ZkprovError:
         return False
 
@@ -162,12 +157,12 @@ def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: S
             now = run.ledger.live()
             if now.get(meant.id) == meant:
                 return reconfig.ReconfigReply(reconfig.ReconfigAnswer.APPLIED, f"config {now.version_hex}")
-            if not now.same_list(as_observer):
-                return reconfig.ReconfigReply(
-                    reconfig.ReconfigAnswer.REFUSED, f"another client changed the members: {now}"
-                )
             left_s = max(0.1, deadline.left_s)
-            last = run.reconfigurer.join(meant, now, seat=seat, patience_s=left_s)
+            try:
+                change = Change(now, meant, seat)
+                last = reconfigure(run.reconfigurer, change, because=TakingBack(as_observer), patience_s=left_s)
+            except ReconfigBlocked as blocked:
+                return reconfig.ReconfigReply(reconfig.ReconfigAnswer.REFUSED, blocked.blocker.what)
         if last.answer is not reconfig.ReconfigAnswer.APPLIED:
             run.clock.wait(run.stop, PROBE_INTERVAL_S)
     return last

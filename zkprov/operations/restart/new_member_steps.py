@@ -12,15 +12,16 @@ from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Acting, Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.start import NewStaticMember, StartWay, start_server
+from zkprov.engine.run.doors.stop import NoVote, Rollback, StopBlocked, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
-from zkprov.engine.step_helpers.member_stop import prepare_stop
 from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
 from zkprov.ensemble.preflight import next_container
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.suggestion import ABORT, STATUS, Verb, inventory_edit
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.new_member import creation_blocker
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.step import Step
@@ -34,11 +35,11 @@ def create(run: ActiveRun, step: Step) -> str:
     if not host.service.is_active():
         run.meters.start("installing", step.host)
         host.service.prepare_restart("")
-        _await_permission(run, step)
+        empty = NewStaticMember(_await_permission(run, step))
         run.events.emit(Acting(what=f"{step.host}: create its container"))
         host.service.enable()
         with explaining_start(run, step) as started_at:
-            host.service.recreate("", STOP_S)
+            start_server(run.ensemble, host, because=empty, how=StartWay.NEW_CONTAINER)
     await_serving(run, host, step, started_at)
 
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, also=lambda now: _why_not_joined(now, step))
@@ -48,8 +49,8 @@ def create(run: ActiveRun, step: Step) -> str:
     return "is in sync"
 
 
-def _await_permission(run: ActiveRun, step: Step) -> None:
-    """Raises `GateFailed` if a definition or the disk has changed since the plan was made."""
+def _await_permission(run: ActiveRun, step: Step) -> Survey:
+    """Returns a fresh survey. Raises `GateFailed` if a definition or the disk has changed since the plan was made."""
     deadline = time_limit(run).deadline
     while True:
         # this comes first, because the survey must be fresh at the start
@@ -61,7 +62,7 @@ def _await_permission(run: ActiveRun, step: Step) -> None:
         if blocker := creation_blocker(health.topology, new, run.plan.server(step.server), Verb.RESTART.command()):
             raise GateFailed(blocker.as_gate(Gate.JOINER))
         if record_intent_and_confirm_survey(run, step, deadline, health):
-            return
+            return health.topology.survey
 
 
 def _why_not_joined(health: Health, step: Step) -> GateResult | None:
@@ -100,11 +101,13 @@ def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Rema
     if host.fence.held_by() != run.plan.id:
         return NOTHING_CHANGED
     host.fence.take(run.holder)
-    is_voter = step.server in topology_of(run.ensemble.survey(clients=False)).live_voters
-    if is_voter and host.service.is_active() and (obstacle := prepare_stop(run, host)):
-        run.report_not_undone(f"{step.host} keeps running: {obstacle}")
+    topology = topology_of(run.ensemble.survey(clients=False))
+    is_voter = step.server in topology.live_voters
+    try:
+        stop_server(host, because=Rollback(run.ensemble, run.plan) if is_voter else NoVote(topology, step.server))
+    except StopBlocked as blocked:
+        run.report_not_undone(f"{step.host} keeps running: {blocked.blocker.line}")
         return Remains()
-    host.service.stop(STOP_S)
     host.fence.release(run.holder)
     undone = f"{step.host} is stopped"
     run.events.emit(Undoing(what=undone))

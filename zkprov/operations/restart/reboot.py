@@ -20,8 +20,8 @@ from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered, Fixing, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.start import MemberDown, StartBlocked, start_server
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.step_helpers.server_start import CLOSED_PORT_INTERVAL_S, ProcessWatch, explaining_start
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_state
@@ -255,7 +255,7 @@ def _start_if_down(run: ActiveRun, host: Host, step: Step) -> None:
     start = Start(step.host, run.plan.server(step.server), step.before)
     announce = partial(run.events.emit, Acting(what=f"{step.host}: start, because it did not start with its host"))
     with explaining_start(run, step):
-        start_member(run.ensemble, host, start, survey=survey, prepare=announce)
+        start_server(run.ensemble, host, because=MemberDown(start, survey), prepare=announce)
 
 
 def _run_hook(run: ActiveRun, when: str, step: Step) -> None:

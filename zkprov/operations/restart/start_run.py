@@ -26,9 +26,9 @@ from zkprov.engine.preconditions.left_fences import continuation_without_plan, h
 from zkprov.engine.preconditions.open_run import idle_run_on
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
+from zkprov.engine.run.doors.start import MemberDown, start_server
 from zkprov.engine.run.ending import End, Ending, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_member
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.step_helpers.server_start import StartWatch
@@ -81,9 +81,9 @@ class StartRun(QuorumlessRun):
         topology = self._check_safe(step)
         since = self.clock.monotonic()
         if not host.service.is_active():
-            start = self._start_of(step)
+            down = MemberDown(self._start_of(step), topology.survey, is_checked=True)
             announce = partial(self.events.emit, Acting(what=f"{step.host}: start"))
-            start_member(self.ensemble, host, start, survey=topology.survey, is_checked=True, prepare=announce)
+            start_server(self.ensemble, host, because=down, prepare=announce)
         self._await(host, lambda facts: facts.up, since)
 
         unseen = {topology.member_id(facts) for facts in topology.members if facts.may_vote_unseen}

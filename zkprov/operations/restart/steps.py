@@ -24,25 +24,38 @@ from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.checks.vote.leader_handover import leader_in, why_may_stall, why_no_transfer
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
+from zkprov.engine.run.doors.common import OneCall
+from zkprov.engine.run.doors.reconfig import Change, VoteBack
+from zkprov.engine.run.doors.start import StartBlocked, blocker_by_new_survey, start_server
+from zkprov.engine.run.doors.stop import (
+    NotServing,
+    OthersAreQuorum,
+    Recreate,
+    Restart,
+    StopReason,
+    check_may_stop,
+    stop_server,
+)
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import StartBlocked, check_may_start, start_member
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.step_helpers.client_moves import move_clients
 from zkprov.engine.step_helpers.downtime import Downtime
 from zkprov.engine.step_helpers.effects import prove_on
 from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.step_helpers.member_records import confirm_on_disks, record_newcomer
-from zkprov.engine.step_helpers.member_stop import check_may_stop
 from zkprov.engine.step_helpers.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.step_helpers.readiness import ReadinessGate
-from zkprov.engine.step_helpers.reconfiguration import check_one_quorum, live_of, send_reconfig
+from zkprov.engine.step_helpers.reconfiguration import (
+    await_reconfig,
+    live_of,
+    request_in_step,
+)
 from zkprov.engine.step_helpers.server_start import ExitWatch, await_serving, explaining_start
 from zkprov.engine.step_helpers.undo import planned_server_in_config
 from zkprov.ensemble.ledger.requests import PATIENCE_S
-from zkprov.hosts.acts.files import CheckVoters
 from zkprov.hosts.acts.server import SwitchRelease, TakeLayout
 from zkprov.hosts.parts.layout import act_to_leave
-from zkprov.hosts.parts.service import STOP_S, FailedBeforeStart, StopPostponed
+from zkprov.hosts.parts.service import FailedBeforeStart, StopPostponed
 from zkprov.hosts.transport import Act
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import NotHealthyError, ZooCfgChanged
@@ -121,8 +134,8 @@ class _Restart:
         """The container that the step replaces, if its host tells containers apart."""
         self._started_at: float | None = None
         """When this attempt started the server, if that was later than the beginning of its stop."""
-        self._changes: list[Act[None]] = []
-        """What the host changes in the same call as the start. Empty if each change is a call of its own."""
+        self._one_call: OneCall | None = None
+        """What the host changes in the same call as the start. None if each change is a call of its own."""
         # reading the unit takes longer than a survey may be old, so it comes first
         self._unit = unit_of(run.ensemble, run.ensemble.inventory_host(step.host)) if UNIT in step.files else ""
 
@@ -189,6 +202,7 @@ class _Restart:
             # before the survey, so that a container which the gates have not seen is never stopped
             self._instance = host.service.instance()
             health, _ = self._await_permission_to_stop()
+            because = self._reason_to_stop(health)
             self._watch_leader(health)
 
             outage = _Outage(began_at=run.clock.monotonic())
@@ -196,14 +210,16 @@ class _Restart:
             run.server_state = f"{step.host} was told to stop"
             downtime = Downtime(run, host, step, health.topology)
             if downtime.hold_hooks():
-                host.service.stop(STOP_S)
+                stop_server(host, because=because)
                 downtime.release_hooks()
                 host.service.run_hook_before_start()
-                if not downtime.is_data_safe():
-                    check_may_start(run.ensemble, Start(step.host, run.plan.server(step.server), live_of(health)))
+                start = Start(step.host, run.plan.server(step.server), live_of(health))
+                needs_survey = not downtime.reason_to_start(start).survey_holds()
+                if needs_survey and (blocker := blocker_by_new_survey(run.ensemble, start)):
+                    raise StartBlocked(step.host, blocker)
             try:
                 with explaining_start(run, step):
-                    host.service.recreate(self._instance, STOP_S)
+                    stop_server(host, because=because, how=Recreate(self._instance))
             except StopPostponed as postponed:
                 run.server_state = ""
                 recreation_steps.report_postponed(run, host, postponed.problem, limit)
@@ -229,6 +245,7 @@ class _Restart:
         # a confirming survey leaves out a server that was down
         if self._has_started_by_itself(health) or (run.plan.only_starts and run.ensemble.probes.ask(step.host).serving):
             return _Outage(began_at=None)
+        because = self._reason_to_stop(health)
         others_are_quorum = self._watch_leader(health)
         changes_host = bool(step.reboots or step.release or step.files or step.settings)
         outage = _Outage(began_at=run.clock.monotonic(), handed_over=hands_over)
@@ -243,17 +260,18 @@ class _Restart:
             run.events.emit(Acting(what=f"{step.host}: stop and start"))
             run.server_state = f"{step.host} was stopped"
             with explaining_start(run, step):
-                host.service.restart(STOP_S)
+                stop_server(host, because=because, how=Restart())
             run.server_state = started_text(step)
             return outage
-        elif not self._changes:
+        elif self._one_call is None:
             run.events.emit(Acting(what=f"{step.host}: stop"))
             run.server_state = f"{step.host} was stopped"
-            host.service.stop(STOP_S)
+            stop_server(host, because=because)
         downtime.release_hooks()
 
         # until the server runs again, nothing is asked of the ensemble, which may be waiting for this server
-        has_started = bool(self._changes) and self._start_with_changes(is_stopped=hands_over)
+        call = self._one_call
+        has_started = call is not None and self._start_with_changes(call, because, is_stopped=hands_over)
         if not has_started:
             self._switch_release()
             self._write_files()
@@ -263,7 +281,7 @@ class _Restart:
             run.events.emit(Acting(what=f"{step.host}: start"))
             start = Start(step.host, run.plan.server(step.server), step.after)
             with explaining_start(run, step) as started_at:
-                start_member(run.ensemble, host, start, is_data_safe=downtime.is_data_safe)
+                start_server(run.ensemble, host, because=downtime.reason_to_start(start))
             self._started_at = started_at
             run.server_state = started_text(step)
 
@@ -294,14 +312,13 @@ class _Restart:
             samples = 1
 
             hands_over = leader_in(health) == step.server and _may_hand_over(run, health, step)
-            if not run.plan.only_starts or process_of(health.topology.survey, step.host) != STOPPED:
-                check_may_stop(run, health, step)
+            check_may_stop(self._host, because=self._reason_to_stop(health))  # before the fence and the hook
             _check_will_start(health, step, run.plan.server(step.server))
             if run.plan.only_starts and (loss := hidden_loss(health.topology, step.host, run.plan.options.accepted)):
                 raise StartBlocked(step.host, loss)
             check_start(run, health.topology, start, start_facts)
             self._prepare_host(health)
-            self._changes = self._changes_for_one_call(health, hands_over=hands_over)
+            self._one_call = self._changes_for_one_call(health, hands_over=hands_over)
 
             if not record_intent_and_confirm_survey(run, step, deadline, health):
                 continue
@@ -311,6 +328,13 @@ class _Restart:
             run.events.emit(HookDone(hook="before-stop", host=step.host))
             needs = needs.excusing(step.server)  # it may have taken the server out of service
             deadline = time_limit(run).deadline
+
+    def _reason_to_stop(self, health: Health) -> StopReason:
+        plan = self._run.plan
+        survey = health.topology.survey
+        if plan.only_starts and process_of(survey, self._step.host) == STOPPED:
+            return NotServing(survey)
+        return OthersAreQuorum(health, plan.options.overrides)
 
     def _has_started_by_itself(self, health: Health) -> bool:
         """A plan that only starts members has not made the checks that the stop of a serving one needs."""
@@ -358,15 +382,15 @@ class _Restart:
         if step.files:
             self._files.check(run, health, self._host, step, self._unit)
 
-    def _changes_for_one_call(self, health: Health, *, hands_over: bool) -> list[Act[None]]:
-        """The acts of `_switch_release` and `_write_files`; empty if the host cannot get them in one call with the start."""
+    def _changes_for_one_call(self, health: Health, *, hands_over: bool) -> OneCall | None:
+        """The acts of `_switch_release` and `_write_files`; None if the host cannot get them in one call with the start."""
         run = self._run
         step = self._step
         host = self._host
         if step.reboots or not host.service.can_start_with_changes() or (step.release and host.host.why_no_switch):
-            return []
+            return None
         if hands_over and (step.files or step.settings):
-            return []  # the handover changes zoo.cfg
+            return None  # the handover changes zoo.cfg
 
         changes: list[Act[None]] = []
         if step.release:
@@ -378,10 +402,10 @@ class _Restart:
                 changes.append(SwitchRelease(run.holder, step.release))
         changes += self._files.acts_to_write(run, health, host, step, self._unit)
         if not changes and not hands_over:
-            return []
-        return [CheckVoters.of(live_of(health), step.server), *changes]
+            return None
+        return OneCall(live_of(health), step.server, changes)
 
-    def _start_with_changes(self, *, is_stopped: bool) -> bool:
+    def _start_with_changes(self, call: OneCall, because: StopReason, *, is_stopped: bool) -> bool:
         """Returns False if the server was stopped and not started, because its zoo.cfg may have changed by then."""
         run = self._run
         step = self._step
@@ -390,7 +414,10 @@ class _Restart:
         run.server_state = f"{step.host} may be down or restarting{change_text(step)}: see zkprov status"
         try:
             with explaining_start(run, step) as started_at:
-                self._host.service.start_with(self._changes, stop_s=None if is_stopped else STOP_S)
+                if is_stopped:
+                    start_server(run.ensemble, self._host, because=call)
+                else:
+                    stop_server(self._host, because=because, how=call)
         except FailedBeforeStart as failure:
             run.server_state = state_when_stopped
             if isinstance(failure.error, ZooCfgChanged):
@@ -582,9 +609,7 @@ def _restore_vote(run: ActiveRun, step: Step, needs: Needs) -> None:
     deadline = time_limit(run).deadline
     while present is not None and meant.votes and not present.votes:
         health = run.gates.wait_until_passed(expect=step.after.with_server(meant.with_role(Role.OBSERVER)), needs=needs)
-        live = live_of(health)
-        seat = step.after.seat(meant.id)
-        check_one_quorum(health.topology, live, live.with_server(meant, seat), meant)
-        if record_intent_and_confirm_survey(run, step, deadline, health):
-            send_reconfig(run, step, meant, live)
+        change = Change(live_of(health), meant, step.after.seat(meant.id))
+        if reply := request_in_step(run, step, change, VoteBack(health, former=step.after), deadline=deadline):
+            await_reconfig(run, step, reply)
         present = planned_server_in_config(run.plan, run.ledger.live(), step.server)

@@ -11,19 +11,18 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.start import MemberDown, StartBlocked, StartWay, start_server
+from zkprov.engine.run.doors.stop import Rollback, StopBlocked, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
-from zkprov.engine.run.member_start import StartBlocked, start_member
 from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
 from zkprov.engine.step_helpers.downtime import Downtime
 from zkprov.engine.step_helpers.former_files import blocker_of_former_files
 from zkprov.engine.step_helpers.former_release import next_start_differs, report_other_release, restore_former_start
-from zkprov.engine.step_helpers.member_stop import prepare_stop
 from zkprov.engine.step_helpers.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.step_helpers.server_start import await_serving, explaining_start
 from zkprov.engine.step_helpers.undo import give_vote_back, planned_server_in_config
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.reboot import may_have_rebooted
@@ -171,7 +170,11 @@ def _undo_changes(
         if obstacle := _why_not_restored(run, step, changes, survey):
             _report_not_undone(run, step, obstacle)
             return Remains()
-        restored = _stop_and_restore(run, step, changes, survey)
+        try:
+            restored = _stop_and_restore(run, step, changes, survey)
+        except StopBlocked as blocked:
+            _report_not_undone(run, step, _keeps_running(step, changes, blocked.blocker.line))
+            return Remains()
         # all hosts, because only the others know the address of a member whose own line has 0.0.0.0
         survey = run.ensemble.survey(clients=False)
 
@@ -203,27 +206,31 @@ def _leave_serving(run: ActiveRun, step: Step, changes: _HostChanges, *, on_abor
 
 
 def _why_not_restored(run: ActiveRun, step: Step, changes: _HostChanges, survey: Survey) -> str:
-    """Why the host keeps its changes; empty if its server may be stopped now. Runs the hook before the stop."""
+    """Why the host keeps its changes; empty if its server could start without them."""
     if not changes.can_switch_back:
         return f"{changes.former_release} is no longer installed there, so it keeps {step.release}"
-    if not changes.server_runs:
-        return ""
     facts = survey.by_name(step.host)
-    obstacle = ""
-    if facts is not None and facts.serving:
-        obstacle = why_former_start_fails(run, step, topology_of(survey))
-    obstacle = obstacle or prepare_stop(run, changes.host)
+    serves = changes.server_runs and facts is not None and facts.serving
+    if serves and (obstacle := why_former_start_fails(run, step, topology_of(survey))):
+        return _keeps_running(step, changes, obstacle)
+    return ""
+
+
+def _keeps_running(step: Step, changes: _HostChanges, obstacle: str) -> str:
     new = step.release if changes.switched else "the new files"
-    return f"it runs with {new}, and {obstacle}" if obstacle else ""
+    return f"it runs with {new}, and {obstacle}"
 
 
 def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey: Survey) -> list[str]:
-    """Returns what the server has again, in words."""
+    """Returns what the server has again, in words. Raises `StopBlocked` if it must keep running."""
     host = changes.host
     downtime = Downtime(run, host, step, topology_of(survey))
-    if changes.server_runs:
-        downtime.hold_hooks()
-    host.service.stop(STOP_S)
+
+    def hold_hooks() -> None:
+        if changes.server_runs:
+            downtime.hold_hooks()
+
+    stop_server(host, because=Rollback(run.ensemble, run.plan), prepare=hold_hooks)
     run.server_state = f"{step.host} was stopped for the rollback"
     if not downtime.try_release_hooks():
         run.events.emit(Undoing(what=f"{step.host} starts without hooks, because the others do not serve"))
@@ -273,7 +280,7 @@ def _start_as_before(run: ActiveRun, host: Host, step: Step, survey: Survey) -> 
 
     start = Start(step.host, run.plan.server(step.server), step.before)
     with explaining_start(run, step):
-        start_member(run.ensemble, host, start, survey=survey, prepare=prepare, as_before=True)
+        start_server(run.ensemble, host, because=MemberDown(start, survey), how=StartWay.AS_BEFORE, prepare=prepare)
     run.server_state = f"{step.host} was started again: see zkprov status"
 
 

@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.health import Health
 from zkprov.checks.start.rule import Start
 from zkprov.checks.topology.server_reports import client_of
@@ -18,18 +17,19 @@ from zkprov.engine.composed_handler import ComposedHandler
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.reconfig import Change, Moving
+from zkprov.engine.run.doors.start import start_at_once
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import start_at_once
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.step_helpers.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.step_helpers.intent import take_fence
 from zkprov.engine.step_helpers.member_records import confirm_on_disks
 from zkprov.engine.step_helpers.readiness import ReadinessGate
 from zkprov.engine.step_helpers.reconfiguration import (
     agreement_text,
-    check_proofs,
+    await_reconfig,
     live_of,
     members_changed,
-    send_reconfig,
+    request_in_step,
 )
 from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S, await_serving
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
@@ -88,12 +88,12 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
 
         _check_may_move(run, health, live, step, moved)
         _check_ports_free(run, step, moved)
-        check_proofs(prove_move(health.topology, live, moved.to))
-        if not record_intent_and_confirm_survey(run, step, deadline, health):
+        change = Change(live, moved.to, step.after.seat(step.server))
+        reply = request_in_step(run, step, change, Moving(health), deadline=deadline, watches_leader=True)
+        if reply is None:
             continue
 
-        run.leader_watch.begin(step, health.topology)
-        send_reconfig(run, step, moved.to, live)
+        await_reconfig(run, step, reply)
         live = run.ledger.live()
         locate_moved_members(run.ensemble, run.plan, live)
         if moved.up and live.get(step.server) != moved.server:

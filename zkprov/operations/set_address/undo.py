@@ -5,17 +5,18 @@ from __future__ import annotations
 from zkprov.checks.cluster.server_failure import log_advice
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
-from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.doors.reconfig import Change, UndoWithoutVote
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
+from zkprov.engine.step_helpers.reconfiguration import request_in_undo
 from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.ensemble.surveys.reachability import listening_places
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
-from zkprov.model.errors import InterruptedRun, NotHealthyError
-from zkprov.model.suggestion import ABORT, Verb, manual_step
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import Verb, manual_step
 from zkprov.operations.set_address.plan import can_move_back, former_variables, line_on_disk
 from zkprov.plan.plan import Moved
 from zkprov.plan.step import Step
@@ -48,7 +49,7 @@ def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
             return _describe_undone(step, moved, was_moved_back=requests_sent > 0)
         if not _is_same_line(present, moved.to) or _exited_after_move(run, moved):
             return Remains()
-        _request_former_line(run, moved, live)
+        request_in_undo(run, Change(live, moved.server), UndoWithoutVote())
     return Remains()
 
 
@@ -61,15 +62,6 @@ def _describe_undone(step: Step, moved: Moved, *, was_moved_back: bool) -> Undon
     variables = former_variables(moved.server, moved.to)
     # zkprov looks for the member where the inventory has it
     return Undone(f"{undone}; until it moves, the inventory must have the former address of {moved.host}: {variables}")
-
-
-def _request_former_line(run: ActiveRun, moved: Moved, live: Members) -> None:
-    request = f"reconfig joining {moved.server.line} from config {live.version_hex}"
-    run.events.emit(Undoing(what=request, from_config=live.version_hex))
-    outcome = run.reconfigurer.join(moved.server, live)
-    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
-    if run.stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy=(ABORT, Verb.RESUME.suggest(purpose="continues it instead")))
 
 
 def _exited_after_move(run: ActiveRun, moved: Moved) -> bool:

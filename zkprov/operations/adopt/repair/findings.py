@@ -18,6 +18,7 @@ from zkprov.checks.cluster.overwritten import (
     started_with_file,
 )
 from zkprov.checks.gates.own_disk import why_not_its_disk
+from zkprov.checks.stop.repair import lacks_config
 from zkprov.checks.topology.releases import running_releases
 from zkprov.checks.topology.server_reports import config_on_disk, leads, our_ids_in, reported_config, reported_release
 from zkprov.checks.topology.topology import Topology
@@ -119,11 +120,6 @@ def is_unconfirmed(topology: Topology, config: Members) -> bool:
     has_expected_voters = required <= config.voters <= allowed
     has_retired_server = bool(retired & (config.ids - allowed))
     return not has_expected_voters or has_retired_server
-
-
-def lacks_config(disk: Disk, config: Members) -> bool:
-    """Whether the server would start with neither this dynamic configuration nor a newer one."""
-    return disk.start_config is None or disk.start_config.members.version < config.version
 
 
 def with_outdated(topology: Topology, config: Members, members: Sequence[Damage]) -> list[Damage]:

@@ -9,7 +9,6 @@ from collections.abc import Callable, Sequence
 from functools import cached_property, partial
 
 from zkprov.checks.changes.effects import why_not_restarted, why_not_stopped
-from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.overwritten import other_danger, second_side, started_static
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
@@ -17,16 +16,18 @@ from zkprov.checks.health import check_health
 from zkprov.checks.silence.absent_members import suggest_bringing_back
 from zkprov.checks.start.first_quorum import Occasion
 from zkprov.checks.start.member_states import not_serving
-from zkprov.checks.start.rule import Start, start_blocker
-from zkprov.checks.stop.rule import quorum_blockers
+from zkprov.checks.start.rule import Start
+from zkprov.checks.stop.repair import lost_config_blocker, repair_stop_blocker
 from zkprov.checks.topology.server_reports import has_config_on_disk, leads
 from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
+from zkprov.engine.run.doors.common import AllRepaired
+from zkprov.engine.run.doors.start import AfterRepair, StartReason, check_may_start, start_server
+from zkprov.engine.run.doors.stop import OneRepaired, Restart, Rival, StopReason, check_may_stop, stop_server
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.member_start import StartBlocked
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.step_helpers.downtime import Downtime
@@ -37,21 +38,18 @@ from zkprov.engine.step_helpers.reconfiguration import agreement_text
 from zkprov.engine.step_helpers.server_start import ASSUMED_START_AGE_S, StartWatch
 from zkprov.ensemble.surveys.checked_data import checked_server, with_checked_data
 from zkprov.hosts.host import Host
-from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.release.release import Release
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Verb, each_once, manual_step, step_then
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Verb, each_once, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.operations.adopt.repair.findings import (
     gets_data_of_leader,
     has_dynamic_leader,
-    lacks_config,
     smallest_quorum,
 )
 from zkprov.operations.adopt.repair.request import newest_history, super_digest
@@ -103,7 +101,7 @@ class RepairSteps(QuorumlessRun):
         for name in serving:
             self._hosts[name].service.run_hook_before_stop()
         self._on_hosts(step.hosts, "disable", lambda host: host.service.disable(for_repair=True))
-        self._on_hosts(step.hosts, "stop", lambda host: host.service.stop(STOP_S))
+        self._stop_all(step.hosts, Rival(self.plan, survey))
         self._survey_stopped(step.hosts)
         return "stopped, and disabled until all start together"
 
@@ -162,25 +160,12 @@ class RepairSteps(QuorumlessRun):
             # a hook may take long, so the survey before it is too old for a stop
             if not host.service.run_hook_before_stop():
                 break
-        self._check_repaired(survey)
+        because = OneRepaired(self.plan, survey, step.server)
         stopped_at = self.clock.monotonic()
         if host.service.involves_operator():
-            downtime = Downtime(self, host, step, topology_of(survey, self.plan.base))
-            downtime.hold_hooks()
-            self._on_hosts([step.host], "stop", lambda host: host.service.stop(STOP_S))
-            if not downtime.try_release_hooks():
-                self.events.emit(Acting(what=f"{step.host} starts without hooks, because the others do not serve"))
-            try:
-                self._start([step.host], self.ensemble.survey(clients=False))
-            except NotHealthyError:
-                # the server may need the hooks that were left out
-                if not host.service.release_hooks():
-                    raise
-                self._start([step.host], self.ensemble.survey(clients=False))
+            self._stop_and_start(step, because)
         else:
-            if not _serves(survey, step.host):
-                self._check_loses_no_write(step.host)
-            self._on_hosts([step.host], "stop and start", lambda host: host.service.restart(STOP_S))
+            stop_server(host, because=because, how=Restart(), prepare=partial(self._prepare_restart, host, survey))
             self._await_serving([step.host])
         if any(leads(facts) for facts in survey.servers if facts.name == step.host):
             self._pause_s = self.clock.monotonic() - stopped_at
@@ -188,12 +173,35 @@ class RepairSteps(QuorumlessRun):
         prove_on(self, step.host, lambda now: why_not_restarted(now, former, self.clock.monotonic() - stopped_at))
         return "serves again"
 
+    def _prepare_restart(self, host: Host, survey: Survey) -> None:
+        """The host stops and starts in one call, so the rule for the start of a member that is down comes first."""
+        if not _serves(survey, host.name):
+            check_may_start(self.ensemble, host, because=self._reason_to_start(host.name))
+        self._announce([host.name], "stop and start")
+
+    def _stop_and_start(self, step: Step, because: OneRepaired) -> None:
+        """Restart one member, with the operator's hooks in between."""
+        host = self._hosts[step.host]
+        downtime = Downtime(self, host, step, topology_of(because.survey, self.plan.base))
+
+        def prepare() -> None:
+            downtime.hold_hooks()
+            self._announce([step.host], "stop")
+
+        stop_server(host, because=because, prepare=prepare)
+        if not downtime.try_release_hooks():
+            self.events.emit(Acting(what=f"{step.host} starts without hooks, because the others do not serve"))
+        try:
+            self._start([step.host], self.ensemble.survey(clients=False))
+        except NotHealthyError:
+            # the server may need the hooks that were left out
+            if not host.service.release_hooks():
+                raise
+            self._start([step.host], self.ensemble.survey(clients=False))
+
     def _why_not_stop(self, survey: Survey, step: Step) -> GateResult | None:
-        if not _serves(survey, step.host) or Rule.SPARE_VOTER in self.plan.options.overrides:
-            return None
-        health = check_health(survey)
-        blockers = quorum_blockers(health.topology, self.plan.base, voters_in_sync(health), {step.server})
-        return blockers[0].as_gate(Gate.QUORUM) if blockers else None
+        blocker = repair_stop_blocker(survey, self.plan.base, step.host, step.server, self.plan.options.overrides)
+        return blocker.as_gate(Gate.QUORUM) if blocker else None
 
     def _reunite(self, step: Step) -> str:
         """Stop all members, and start them with the dynamic configuration.
@@ -201,7 +209,7 @@ class RepairSteps(QuorumlessRun):
         The members that were left out can be a quorum together with a member that lacks the last writes. So the first servers to
         start are just one quorum, which includes the newest history.
         """
-        survey = self._await(lambda _: None)  # only dangers count
+        survey = self._await()
         silent = [name for name in step.hosts if not _serves(survey, name)]
         serving = [name for name in step.hosts if name not in silent]
         configs = [facts.config.value for facts in survey.servers if facts.name in serving]
@@ -215,12 +223,12 @@ class RepairSteps(QuorumlessRun):
         for name in serving:
             self._hosts[name].service.run_hook_before_stop()
         # a hook may take long
-        self._check_repaired(self.ensemble.survey(clients=False))
-        self._on_hosts(silent, "stop", lambda host: host.service.stop(STOP_S))
+        because = AllRepaired(self.plan, self.ensemble.survey(clients=False))
+        self._stop_all(silent, because)
         self.raise_if_interrupted()
 
         stopped_at = self.clock.monotonic()
-        self._on_hosts(serving, "stop", lambda host: host.service.stop(STOP_S))
+        self._stop_all(serving, because)
         stopped = self._survey_stopped(step.hosts)
         first = self._first_quorum(step, stopped)
         self._start(first, stopped, is_first_quorum=True)
@@ -276,39 +284,34 @@ class RepairSteps(QuorumlessRun):
         return self.plan.releases.get(self._id_of(name), str(newest))
 
     def _check_repaired(self, survey: Survey) -> None:
-        """Raises `GateFailed` unless every host has the plan's dynamic configuration on its disk, or a newer one.
-
-        The other program may have run again since zoo.cfg was written. Its server lines could form a second quorum.
-        """
-        config = self.plan.base
-        if not config.version:
-            return
-        disks = {facts.name: facts.disk.value for facts in survey.servers if facts.disk.value is not None}
-        if lost := [name for name in self.plan.hosts if name in disks and lacks_config(disks[name], config)]:
-            what = f"the zoo.cfg of {', '.join(lost)} has lost config {config.version_hex} again"
-            remedy = (*step_then("stop the program that writes zoo.cfg", ABORT.command), Suggestion(COMMAND))
-            raise GateFailed(failed_gate(Gate.ZOO_CFG, what, rule=Rule.LIVE_CONFIG, remedy=remedy))
-        if unread := [name for name in self.plan.hosts if name not in disks]:
-            what = f"the zoo.cfg of {', '.join(unread)} cannot be read"
-            raise GateFailed(unknown_gate(Gate.ZOO_CFG, what, rule=Rule.LIVE_CONFIG, remedy=STATUS))
+        """Raises `GateFailed` unless every host has the plan's dynamic configuration on its disk, or a newer one."""
+        if blocker := lost_config_blocker(survey, self.plan.base, self.plan.hosts):
+            raise GateFailed(blocker.as_gate(Gate.ZOO_CFG))
 
     def _id_of(self, name: str) -> int:
         return next(member.server.id for member in self.plan.restarted if member.host == name)
 
-    def _on_hosts(self, names: Sequence[str], what: str, act: Callable[[Host], None]) -> None:
+    def _announce(self, names: Sequence[str], what: str) -> None:
+        self.events.emit(Acting(what=f"{', '.join(names)}: {what}"))
+
+    def _on_hosts(self, names: Sequence[str], what: str, act: Callable[[Host], object]) -> None:
         if names:
-            self.events.emit(Acting(what=f"{', '.join(names)}: {what}"))
+            self._announce(names, what)
             at_once(self.ensemble.tasks, lambda name: act(self._hosts[name]), names)
 
-    def _check_loses_no_write(self, name: str) -> None:
-        """Raises `StartBlocked` if the rule for a start forbids that of this member."""
+    def _stop_all(self, names: Sequence[str], because: StopReason) -> None:
+        """Stop these servers at once, or none of them."""
+        for name in names:
+            check_may_stop(self._hosts[name], because=because)
+        self._on_hosts(names, "stop", partial(stop_server, because=because))
+
+    def _reason_to_start(self, name: str) -> AfterRepair:
+        """Takes the survey by which the rule for a start judges this member."""
         survey = with_checked_data(self.ensemble, self.ensemble.survey(clients=False))
         member = next(member for member in self.plan.restarted if member.host == name)
         is_refill = gets_data_of_leader(member, survey.disk(name), parse_releases(self.plan.releases.values()))
         start = Start(name, member.server, self.plan.base, Occasion.REFILL if is_refill else Occasion.RUN)
-        if blocker := start_blocker(survey, start):
-            # no other command may start a server while a repair is unfinished
-            raise StartBlocked(name, blocker._replace(next=(ABORT, *blocker.next)))
+        return AfterRepair(start, survey)
 
     def _start(self, names: Sequence[str], survey: Survey, *, is_first_quorum: bool = False) -> None:
         """Start these servers, if the fresh `survey` shows that every zoo.cfg is still repaired.
@@ -318,13 +321,16 @@ class RepairSteps(QuorumlessRun):
         self._check_repaired(survey)
         hooks_ran = [self._hosts[name].service.run_hook_before_start() for name in names]
         if any(hooks_ran):
-            self._check_repaired(self.ensemble.survey(clients=False))
-        if not is_first_quorum:
-            for name in names:
-                self._check_loses_no_write(name)
+            survey = self.ensemble.survey(clients=False)
+            self._check_repaired(survey)
+        reasons: dict[str, StartReason] = {}
+        for name in names:
+            reasons[name] = AllRepaired(self.plan, survey) if is_first_quorum else self._reason_to_start(name)
+            # no server is enabled or started if one of them must stay down
+            check_may_start(self.ensemble, self._hosts[name], because=reasons[name])
         disabled = [name for name in names if name in self.disabled_hosts]
         self._on_hosts(disabled, "enable", lambda host: host.service.enable())
-        self._on_hosts(names, "start", lambda host: host.service.start())
+        self._on_hosts(names, "start", lambda host: start_server(self.ensemble, host, because=reasons[host.name]))
         self._await_serving(names)
 
     def _await_serving(self, names: Sequence[str]) -> None:
@@ -340,8 +346,11 @@ class RepairSteps(QuorumlessRun):
                 watches[facts.name].check(facts)
             self.pause(limit.pause_s(SURVEY_EVERY_S))
 
-    def _await(self, why_not: Callable[[Survey], GateResult | None]) -> Survey:
-        """The last of `samples` surveys in a row without a failed gate. Raises `GateFailed` when time runs out, or for a danger."""
+    def _await(self, why_not: Callable[[Survey], GateResult | None] | None = None) -> Survey:
+        """The last of `samples` surveys in a row without a second side, in which the gate `why_not` passes too.
+
+        Raises `GateFailed` when time runs out, or for a danger.
+        """
         limit = time_limit(self)
         passed_in_a_row = 0
         while True:
@@ -349,7 +358,7 @@ class RepairSteps(QuorumlessRun):
             health = check_health(survey)
             if danger := other_danger(health.gates):
                 raise GateFailed(danger)
-            failed = why_not(survey)
+            failed = why_not(survey) if why_not else None
             if sides := second_side(health.topology):
                 failed = unknown_gate(Gate.ONE_LEADER, "; ".join(sides), remedy=Verb.HEAL.suggest(plan=True))
             passed_in_a_row = 0 if failed else passed_in_a_row + 1

@@ -7,22 +7,27 @@ from __future__ import annotations
 
 from collections.abc import Collection, Set
 
+from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.copies.copy import has_empty_disk, may_be_running, was_read
 from zkprov.checks.copies.writes import Difference, Writes, surplus, writes_in_survey
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader, leaders_of
+from zkprov.checks.gates.one_quorum import state_within_step
 from zkprov.checks.incidents.incident import HEAL
 from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.silence.unread_hosts import suggest_reaching
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
+from zkprov.model.cluster.members import Members
 from zkprov.model.repair.split_brain import BY_DATA, SideServer, Split
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, STATUS, manual_step
 from zkprov.model.survey.facts import ServerFacts, Survey
-from zkprov.operations.heal.removals import COUNTER_BITS
+from zkprov.proof.prove import ProofResult, prove
 
 PLAN_AGAIN = (ABORT, HEAL)
+COUNTER_BITS = 0xFFFFFFFF
+"""The part of a zxid that counts the writes of its epoch."""
 
 
 def fence_blocker(split: Split, topology: Topology, name: str, seeds: Set[int]) -> GateResult | None:
@@ -163,3 +168,9 @@ def runs_with_data(facts: ServerFacts) -> bool:
         return False
     # a server that a leader rejects does not always answer, so its process counts too
     return facts.up or disk.active is True
+
+
+def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> ProofResult:
+    """R1 while the servers of the kept side get the configuration `after` instead of `before`, one after the other."""
+    servers = tuple(server for server in servers_of(topology) if server.seen or server.id not in fenced_ids)
+    return prove(state_within_step(servers, before, after))

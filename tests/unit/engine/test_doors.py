@@ -194,7 +194,7 @@ RECONFIGS = [
     (
         HANDOVER,
         reconfig.HandingOver(ZK1_DOWN.health(Purpose.CHANGE)),
-        "zk3 cannot hand over leadership: not in sync: zk1",
+        "zk3 cannot hand over leadership: zk1",
     ),
     (VOTE, reconfig.VoteBack(FOUR.health(), VOTE.after), ""),
     (VOTE, reconfig.VoteBack(FOUR.health(), FOUR.live), "server 4 had no vote"),

@@ -46,7 +46,7 @@ def test_nothing_that_is_wrong_is_hidden(screens, case):
     assert [line for line in (*status, *check) if len(line) > 80 and "zkprov " not in line] == []
 
     warnings = {str(warning) for gate in health.gates for warning in gate.warnings}
-    for advice in set(status_document(health).next) - warnings:
+    for advice in set(map(str, status_document(health).next)) - warnings:
         assert advice.split()[0] in words(status) and advice.split()[0] in words(check)
     if health.incidents:
         assert health.incidents[0].shape in words(status)
@@ -81,7 +81,7 @@ def test_vulnerabilities_are_counted_but_stay_in_the_document(screens):
     health, status, check = screens("healthy 3", "release 3.8.6", "look")
     assert status[-1] == "note  1 lasting warning; see zkprov check"
     assert "known vulnerabilities; upgrade to 3.8." in words(check) and "CVE" not in words(check)
-    assert "CVE-" in status_document(health).next[0]
+    assert "CVE-" in status_document(health).next[0].purpose
 
 
 def test_a_release_that_loses_data_is_named(screens):
@@ -118,4 +118,4 @@ def test_a_dead_member_whose_line_has_no_client_port_gets_the_command_that_start
     """Most ensembles that zkprov did not create have `clientPort` in zoo.cfg instead."""
     live = Members.of(*(server(number, client=False) for number in (1, 2, 3))).at_version(0x700000012)
     advice = status_document(ensemble(live, 3).down(1).health()).next
-    assert any(line.startswith("zkprov restart --only zk1") for line in advice), advice
+    assert any(step.text.startswith("zkprov restart --only zk1") for step in advice), advice

@@ -12,6 +12,7 @@ import pytest
 
 from tests.cases.cases import check
 from tests.cases.surveys import WORDS, survey_of
+from tests.support.advice import pairs_of
 from tests.support.surveys import host
 from zkprov.checks.blocker import Blocker
 from zkprov.model.config.secrets import Seal
@@ -137,7 +138,7 @@ def compared(lines: tuple[str, ...]) -> str:
 
 def restarted(found: dict[str, tuple[str, ...]] | Blocker, remaining: tuple[str, ...]) -> str:
     if isinstance(found, Blocker):
-        steps = [" - ".join(filter(None, way)) for way in found.next]
+        steps = [" - ".join(filter(None, way)) for way in pairs_of(found.next)]
         return "\n".join([f"{found.exit_code} {refusal_of(found)}", *found.evidence, *steps])
     lines = [f"{host}: {', '.join(files) or 'only a restart'}" for host, files in found.items()]
     return "\n".join([*lines, *(f"remains: {line}" for line in remaining)]) or "nothing"

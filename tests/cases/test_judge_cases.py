@@ -14,6 +14,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.incidents.lost_history import LastHealthy
 from zkprov.checks.topology.topology import ServerStanding
 from zkprov.checks.verdict import Purpose, Verdict
+from zkprov.model.suggestion import remedy_text
 
 FILES = sorted((Path(__file__).parent / "judge").glob("*.txt"))
 
@@ -51,7 +52,7 @@ def printed(health: Health) -> str:
     for incident in health.incidents:
         lines += [f"incident {incident.shape}", *(f"  {s}" for s in incident.sides)]
         lines += [f"  {e}" for e in incident.evidence]
-        lines += [f"  next: {step}" for step in incident.next]
+        lines += [f"  next: {step}" for step in incident.steps]
     for standing in (ServerStanding.JOINER, ServerStanding.ROGUE, ServerStanding.STRANGER):
         lines += [
             f"{standing} {f.name}: {health.topology.why[f.name]}" for f in health.topology.with_standing(standing)
@@ -63,7 +64,7 @@ def printed(health: Health) -> str:
             marks = [m for m, on in (("unsafe", gate.unsafe), ("not required", not gate.required)) if on]
             lines.append(f"{gate.verdict}{' (' + ', '.join(marks) + ')' if marks else ''} {gate.gate}: {gate.summary}")
             lines += [f"  {e}" for e in gate.evidence if str(e) != gate.summary]
-            lines += [f"  next: {line}" for line in gate.remedy.splitlines()]
+            lines += [f"  next: {line}" for line in remedy_text(gate.next).splitlines()]
         lines += [f"warning {gate.gate}: {w}" for w in gate.warnings]
     return "\n".join(lines)
 

@@ -9,7 +9,8 @@ from tests.hosts.layouts import LOG
 from tests.hosts.operator import QUICK
 from tests.hosts.years import Years
 from tests.real.driver import wait_for
-from zkprov.model.suggestion import parse_suggestion
+from tests.support.advice import pasted_words
+from zkprov.stored.advice import read_suggestion
 
 PRELUDE = """
     DATA=/var/lib/zookeeper/version-2
@@ -152,13 +153,13 @@ class Victim:
         self.shell(outage.correction)
         if any(line.startswith("zkprov status") for line in document["next"]):
             document = self._look()
-        for step in map(parse_suggestion, document["next"]):
+        for step in map(read_suggestion, document["next"]):
             if step.purpose.startswith("if it has stopped") and self.shell("pgrep -x java || true").strip():
                 continue
-            if step.arguments[:1] in (["restart"], ["replace-node"]) and "NEW" not in step.arguments:
-                self.zkprov(*step.arguments, *QUICK, timeout_s=400).expect(0)
+            if pasted_words(step)[:1] in (["restart"], ["replace-node"]) and "NEW" not in pasted_words(step):
+                self.zkprov(*pasted_words(step), *QUICK, timeout_s=400).expect(0)
             elif step.purpose.startswith("on zk1") and not outage.correction:
-                self.shell(step.command)
+                self.shell(step.text)
         wait_for(lambda: self.zkprov("status", "-o", "json").json["ensemble"]["verdict"] == "safe", 150, "SAFE")
 
 

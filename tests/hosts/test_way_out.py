@@ -14,7 +14,7 @@ from tests.hosts.operator import QUICK, Operator
 from tests.hosts.years import ADOPT, MakeMachines, Years
 from tests.real.driver import Done, Load, Zkprov, mode, wait_for
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.stored.advice import read_suggestion
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(2400)]
 LONG_S = 600
@@ -27,7 +27,7 @@ def follow(zkprov: Zkprov, beginning: str, *options: str, new: str = "") -> Done
     found = []
 
     def is_suggested() -> bool:
-        commands = (parse_suggestion(line).command for line in zkprov("status", "-o", "json").json["next"])
+        commands = (read_suggestion(line).text for line in zkprov("status", "-o", "json").json["next"])
         found[:] = [command for command in commands if f" {beginning}" in command]
         return bool(found)
 

@@ -18,13 +18,14 @@ from tests.incidents.conftest import Broken
 from tests.incidents.descriptions import matches_its_description
 from tests.incidents.ways_out import nothing_is_lost, one_ensemble
 from tests.real.driver import QUICK, Zkprov, mode, wait_for
+from tests.support.advice import pasted_words
 from tests.support.pace import patient
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.writers import stop_writers
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import parse_suggestion
 from zkprov.remote.files.history import history_at
+from zkprov.stored.advice import read_suggestion
 
 pytestmark = pytest.mark.real
 
@@ -91,11 +92,11 @@ def replace_damaged_data(zkprov: Zkprov, host: InventoryHost) -> None:
     if not history.get("has_damaged_log"):
         return
     checked = zkprov("check", "--output", "json").expect(4, "has a damaged transaction")
-    stop, move, replace = map(parse_suggestion, checked.json["next"])
+    stop, move, replace = map(read_suggestion, checked.json["next"])
     assert stop.purpose.startswith(f"stop {host.name} ")
     LocalHost(host).service.stop(patient(30))
-    subprocess.run(["sh", "-c", move.command], check=True)
-    zkprov(*replace.arguments, *QUICK).expect(0)
+    subprocess.run(["sh", "-c", move.text], check=True)
+    zkprov(*pasted_words(replace), *QUICK).expect(0)
 
 
 def test_the_advice_for_a_full_disk_repairs_the_ensemble(broken: Broken, tmp_path: Path) -> None:

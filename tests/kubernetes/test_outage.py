@@ -9,7 +9,7 @@ import pytest
 from tests.kubernetes.manifests import Chart
 from tests.kubernetes.namespace import ZNODES, Namespace
 from tests.kubernetes.user import User
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.stored.advice import read_suggestion
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -39,7 +39,7 @@ def test_without_zkprov_3_to_7_gives_two_leaders_which_zkprov_recognises(namespa
     admin.restart().expect(3)
     assert namespace.uids() == before
 
-    (scale,) = (parse_suggestion(line).command for line in status["next"] if "--replicas=" in line)
+    (scale,) = (read_suggestion(line).text for line in status["next"] if "--replicas=" in line)
     namespace.cluster.kubectl(*shlex.split(scale)[1:])
     namespace.wait_until_serving(3)
     admin.check(Chart()).expect(0)

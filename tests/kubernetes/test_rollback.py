@@ -12,7 +12,7 @@ from tests.kubernetes.test_unusual_pods import add_pending_fifth_pod
 from tests.kubernetes.user import User
 from tests.kubernetes.writes import no_write_is_lost
 from tests.real.driver import Done
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.stored.advice import read_suggestion
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -21,9 +21,7 @@ def roll(operator: User, chart: Chart) -> Done:
     """Checks and applies the manifest, and runs the advised commands. Returns the result of `restart`."""
     answer = json.loads(operator.check(chart, "--output", "json").expect(0).out)
     operator.namespace.apply_chart(chart)
-    *aborts, restart = (
-        parse_suggestion(line).command.partition(" --statefulset")[0].split() for line in answer["next"]
-    )
+    *aborts, restart = (read_suggestion(line).text.partition(" --statefulset")[0].split() for line in answer["next"])
     for abort in aborts:
         operator(*abort[1:], "--yes").expect(4, "Aborted")  # a pod is still down
     assert restart[:2] == ["zkprov", "restart"], answer

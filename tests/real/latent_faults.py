@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from tests.real.driver import Done, Load, Zkprov, mode, wait_for
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.stored.advice import read_suggestion
 
 
 class Who(StrEnum):
@@ -471,7 +471,7 @@ def _suggested_repair(ground: Ground, who: Who) -> tuple[str, str]:
     """The commands that move the data of the stopped server aside, and that give it the data of the others."""
     host = ground.hosts[who]
     (reason,) = ground.zkprov("ok-to-stop", host.name, *PATIENT, "-o", "json").json["reasons"]
-    _stop, move, replace = (parse_suggestion(line).command for line in reason["next"])
+    _stop, move, replace = (read_suggestion(line).text for line in reason["next"])
     assert all(f"mv {folder}/version-2 " in move for folder in (host.data_dir, host.data_log_dir)), reason
     assert replace.startswith(f"zkprov replace-node {host.name} --same-host"), reason
     return move, replace

@@ -10,13 +10,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import pytest
 
 from tests.real.driver import Zkprov, edited_inventory, mode
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 from zkprov.reports.plan.configure import DriftDocument
+from zkprov.stored.advice import read_with_advice
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("drift")]
 CANARY = "c4nary-of-a-key-store"
@@ -52,7 +52,7 @@ def test_a_fresh_ensemble_has_no_drift(grown: Zkprov) -> None:
     done = grown("plan", "configure", "--detailed-exitcode").expect(0, "no drift", "empty hosts, not members: zk5")
     assert "next" not in done.out and "unhealthy" not in done.out
     document = grown("plan", "configure", "--output", "json").expect(0)
-    assert msgspec.json.decode(document.out, type=DriftDocument, strict=True).drift.ensemble == "kafka"
+    assert read_with_advice(document.out, DriftDocument).drift.ensemble == "kafka"
     assert differences(document.json["drift"]) == {}
     grown("plan", "configure", "--only", "zk1,zk4", "--only", "zk1").expect(0, "zk4")
 

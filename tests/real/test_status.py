@@ -14,6 +14,7 @@ from tests.support.alerts import firing
 from tests.support.pace import patient
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
+from zkprov.stored.advice import read_with_advice
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("status")]
 
@@ -55,7 +56,7 @@ def test_the_json_output_fits_its_schema(three: Zkprov) -> None:
     from zkprov.reports.status.document import StatusDocument
 
     done = three("check", "--output", "json").expect(0)
-    assert msgspec.json.decode(done.out, type=StatusDocument, strict=True).ensemble.name == "kafka"
+    assert read_with_advice(done.out, StatusDocument).ensemble.name == "kafka"
     assert (
         json.loads(done.out).keys()
         == msgspec.json.schema(StatusDocument)["$defs"]["StatusDocument"]["properties"].keys()

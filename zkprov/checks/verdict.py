@@ -20,7 +20,6 @@ from zkprov.model.suggestion import (
     Verb,
     as_suggestions,
     manual_step,
-    remedy_text,
 )
 
 MOST_NAMES = 5
@@ -140,11 +139,6 @@ class GateResult(msgspec.Struct, frozen=True):
     is_applicable: bool = True
     unanswered: tuple[Unanswered, ...] = ()
     is_overwritten: bool = False
-
-    @property
-    def remedy(self) -> str:
-        """`next` as text, with a line for each suggestion."""
-        return remedy_text(self.next)
 
     @property
     def name(self) -> str:

@@ -68,13 +68,6 @@ PLAIN_TYPES: dict[str, dict[str, Any]] = {
     "Rule": {"type": "string"},
     "Gate": {"type": "string"},
     "ExitCode": {"type": "integer"},
-    "Suggestion": {
-        "type": "array",
-        "prefixItems": [{"type": "string"}, {"type": "string"}],
-        "items": False,
-        "minItems": 2,
-        "maxItems": 2,
-    },
 }
 """Types that the schemas do not name. A new rule or gate must not make a document invalid for an older schema."""
 
@@ -95,7 +88,7 @@ def _with_plain_types(part: Any) -> Any:
 
 def schema(name: str) -> str:
     """The schema of one document, as indented JSON."""
-    definitions = _with_plain_types(msgspec.json.schema(DOCUMENTS[name]))
+    definitions = _with_plain_types(msgspec.json.schema(DOCUMENTS[name], schema_hook=lambda _: {"type": "string"}))
     return schema_text(
         {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": f"zkprov {name}", **definitions}
     )

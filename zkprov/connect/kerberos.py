@@ -14,10 +14,14 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.printable import printable
+from zkprov.model.text.shell import ShellCommand
 
 ANY_HOST = "_HOST"
 """Stands for the server's host name in its principal, as in Hadoop's files."""
-GET_TICKET = (Suggestion("kinit", "gets a new ticket"), manual_step("or name a keytab in $KRB5_CLIENT_KTNAME"))
+GET_TICKET = (
+    Suggestion(ShellCommand("kinit"), "gets a new ticket"),
+    manual_step("or name a keytab in $KRB5_CLIENT_KTNAME"),
+)
 _INSTALL = "install zkprov with the extra kerberos: zkprov[kerberos]. It needs gcc, python3-dev and libkrb5-dev"
 _NO_SECURITY_LAYER = b"\x01\x00\x00\x00"
 """ZooKeeper protects no message after the login, so its clients choose no layer and no buffer."""

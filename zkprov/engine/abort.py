@@ -17,7 +17,7 @@ from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
-from zkprov.model.suggestion import STATUS, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.rules.refusals import with_starts
@@ -86,10 +86,10 @@ def _accepted_commands(run: ActiveRun, needs: Suggestions) -> Suggestions:
     return needs
 
 
-def with_missing_members(run: ActiveRun, outcome: RunOutcome, *, start_options: str = "") -> RunOutcome:
+def with_missing_members(run: ActiveRun, outcome: RunOutcome, *, accept: Sequence[str] = ()) -> RunOutcome:
     """The outcome, whose commands begin with those for the members that are down. Most other commands need all members.
 
-    An outcome with an exit code has the commands for its member already. `start_options`: for `zkprov restart`.
+    An outcome with an exit code has the commands for its member already. `accept`: what a start must accept.
     """
     health = check_health(run.ensemble.survey(clients=False))
     if health.incidents and health.condition is Condition.UNSAFE:
@@ -106,7 +106,7 @@ def with_missing_members(run: ActiveRun, outcome: RunOutcome, *, start_options: 
         return outcome
 
     bring_back = suggest_bringing_back(topology, excused=topology.live.ids - missing_ids)
-    suggestions = with_starts(health, bring_back, options=start_options)
+    suggestions = with_starts(health, bring_back, accept=accept)
     way_out = removing_leavers(run.whole_plan, health, replace_members(health))
     return outcome._replace(next=(*suggestions, *way_out, *outcome.next))
 
@@ -116,7 +116,7 @@ def removing_leavers(plan: Plan, health: Health, way_out: Suggestions) -> Sugges
     live = health.topology.live
     if live is None or not plan.final.ids <= live.ids:
         return way_out
-    removals = {
+    removals: dict[object, Suggestion] = {
         Verb.REPLACE_NODE.command(leaver.host, "NEW"): Verb.REMOVE_NODE.suggest(leaver.host, purpose="does without it")
         for leaver in plan.leavers
     }

@@ -23,6 +23,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal
+from zkprov.stored.advice import read_with_advice
 from zkprov.system.environment import for_zkprov
 from zkprov.system.parent import as_parent
 from zkprov.system.this_zkprov import this_zkprov
@@ -104,7 +105,7 @@ class ChildZkprov:
     def read_document(self) -> ChangeOutput:
         """The document that it printed; an empty one if there is none."""
         with contextlib.suppress(msgspec.MsgspecError):
-            return msgspec.json.decode(self.output, type=ChangeOutput)
+            return read_with_advice(self.output, ChangeOutput)
         return ChangeOutput()
 
     @property

@@ -21,7 +21,7 @@ from zkprov.ensemble.ledger.store import Ledger
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.sources import ensemble_options
+from zkprov.model.inventory.sources import selecting
 from zkprov.model.suggestion import STATUS, Suggestion, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.bounds import MOST_ATTEMPTS
@@ -143,7 +143,7 @@ def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
         return None
     record = runner.journal.get_run(run)
     if record is not None and record.state in OPEN_STATES:
-        abort = f"{Verb.ABORT.command(run)} {ensemble_options(record.inventory, record.ensemble)}"
+        abort = Verb.ABORT.command(run, **selecting(record.inventory, record.ensemble))
         raise BusyError(f"run {run} is unfinished", place=record.ensemble, remedy=Suggestion(abort))
     return MOST_ATTEMPTS
 

@@ -499,13 +499,9 @@ class Executor(ActiveRun):
         """If more time helps, adds the option for it to the commands that try the failed step again."""
         if not isinstance(error, GateFailed) or error.limit is None or not error.more_time_helps:
             return suggestions
-        option = error.limit.longer_option
         retries = {RESUME, *self._read_remainder().commands}
-
-        def with_option(retry: Suggestion) -> Suggestion:
-            return retry._replace(command=f"{retry.command} {option}")
-
-        return tuple(with_option(suggestion) if suggestion in retries else suggestion for suggestion in suggestions)
+        longer = error.limit.longer
+        return tuple(step.with_options(step_timeout=longer) if step in retries else step for step in suggestions)
 
     def _read_remainder(self) -> _Remainder:
         try:

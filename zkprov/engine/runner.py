@@ -373,7 +373,7 @@ class Runner:
             with locked(self, access, ledger_run.run, ignore_pause=True):
                 result = self._abort_with_lock(access, run_id, ledger_only=ledger_only)
         is_blocked = quorumless is not None and result is not None and result.state is State.ABORTED
-        return msgspec.structs.replace(result, next=(RESUME.line(),)) if result and is_blocked else result
+        return msgspec.structs.replace(result, next=(RESUME,)) if result and is_blocked else result
 
     def _why_hosts_must_stay_untouched(self, ledger_run: RunDocument, *, ledger_only: bool) -> str | None:
         """Why `abort` must touch no host for this run; None if it may touch them."""

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable
 
 from zkprov.model.suggestion import (
+    Command,
     Remedy,
     Suggestion,
     Suggestions,
@@ -82,7 +83,8 @@ def needs_inventory(suggestion: Suggestion) -> bool:
 
 
 def _command_name(suggestion: Suggestion) -> str:
-    return next((word for word in suggestion.arguments if word != "plan"), "")
+    words = suggestion.command.words if isinstance(suggestion.command, Command) else ()
+    return next((word for word in words if word != Verb.PLAN), "")
 
 
 def possible_with_statefulset(suggestions: Iterable[Suggestion]) -> Suggestions:
@@ -96,4 +98,4 @@ def _replacements(suggestion: Suggestion) -> Suggestions:
     purpose = _VARIABLE.sub(lambda variable: _IN_PLACE_OF_VARIABLE.get(variable[0], variable[0]), suggestion.purpose)
     if not suggestion.command and _NEEDS_INVENTORY.search(purpose):
         return (manual_step(_CORRECT_MANIFEST),)
-    return (suggestion._replace(purpose=purpose),)
+    return (suggestion.with_purpose(purpose),)

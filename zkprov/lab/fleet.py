@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 from zkprov.lab.home import INVENTORY_FILE, RECORD_FILE, labs_home
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.sources import ensemble_options, joined_sources, sources_of
-from zkprov.model.suggestion import Verb
+from zkprov.model.inventory.sources import joined_sources, sources_of
+from zkprov.model.suggestion import Command, Verb
 
 if TYPE_CHECKING:
     from zkprov.inventory.fleet import Fleet, FleetEnsemble
@@ -93,10 +93,10 @@ def chosen_lab(labs: Labs, name: str | None, *, has_all: bool = False) -> str:
     raise BadInput(f"there are several labs: {names}", remedy=f"add -E {first} for one lab, {every}")
 
 
-def short_status_command(name: str) -> str:
+def short_status_command(name: str) -> Command:
     """The command that shows the health of a lab, for an operator whose settings name no inventory and no ensemble."""
     is_alone = list(running_labs()) == [name]
-    return Verb.STATUS.command() if is_alone else "zkprov status " + ensemble_options("", name)
+    return Verb.STATUS.command(E=None if is_alone else name)
 
 
 def read_labs(labs: Labs, limit: str | None = None, *, named: str | None = None) -> Fleet:

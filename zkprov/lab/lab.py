@@ -31,9 +31,9 @@ from zkprov.lab.writers import LOAD_FOLDER, LOAD_MODULE, records, stop_writers
 from zkprov.limited_read import read_bytes, read_text
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost, ReleaseSource
-from zkprov.model.inventory.sources import ensemble_options
+from zkprov.model.inventory.sources import selecting
 from zkprov.model.limits import PASSWORD_FILE, STATE_FILE
-from zkprov.model.suggestion import Suggestion, Verb
+from zkprov.model.suggestion import Command, Suggestion, Verb
 from zkprov.remote.files.file_changes import make_folders
 from zkprov.system.file_locks import try_lock
 from zkprov.system.waiting import Deadline, attempts
@@ -187,12 +187,12 @@ class Lab:
         return self.folder / "auth"
 
     @property
-    def status_command(self) -> str:
+    def status_command(self) -> Command:
         """The command that shows the health of this lab, whatever inventory and ensemble the operator's settings name."""
-        return f"zkprov status {ensemble_options(str(self.inventory_path), self.name)}"
+        return Verb.STATUS.command(**selecting(str(self.inventory_path), self.name))
 
     @property
-    def down_command(self) -> str:
+    def down_command(self) -> Command:
         return Verb.LAB_DOWN.command(name=self.name)
 
     @property

@@ -11,7 +11,7 @@ from zkprov.ensemble.surveyor import retired_in
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.suggestion import STATUS, Suggestion, Verb
+from zkprov.model.suggestion import STATUS, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.plan.rules.refusals import SHOW_MEMBERS
@@ -37,7 +37,7 @@ def members_leaving(health: Health, servers: Sequence[str]) -> tuple[tuple[str, 
     names = names_in_survey(health, not_removed)
     for name in names:
         if not member_named(health.topology, name).is_member:
-            remedy = Suggestion(*SHOW_MEMBERS)
+            remedy = SHOW_MEMBERS
             raise BadInput(f"{name} is not a member of {live}", place=survey.ensemble, remedy=remedy)
     return tuple(names), tuple(removed)
 

@@ -121,4 +121,4 @@ def _not_downgraded(result: Result, reason: str, *details: str) -> Result:
 
 def _not_reverted(result: Result, reason: str, *details: str) -> Result:
     evidence = (*result.evidence, f"other members keep the new layout: {reason}", *details)
-    return msgspec.structs.replace(result, evidence=evidence, next=(*result.next, Verb.ADOPT.command(revert=True)))
+    return msgspec.structs.replace(result, evidence=evidence, next=(*result.next, Verb.ADOPT.suggest(revert=True)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.model.suggestion import Command
 from zkprov.plan.plan import Plan
 
 
@@ -16,12 +17,11 @@ def leaver_names(plan: Plan) -> list[str]:
     return [leaver.host or str(leaver.server.id) for leaver in plan.leavers]
 
 
-def season_words(plan: Plan) -> list[str]:
-    """The option for the plan's newcomer period; empty for the usual one."""
-    return [] if plan.options.season_s == SEASON_S else ["--season", f"{plan.options.season_s:g}s"]
+def season_option(plan: Plan) -> str | None:
+    """The value of `--season` for the plan's newcomer period; None for the usual one."""
+    return None if plan.options.season_s == SEASON_S else f"{plan.options.season_s:g}s"
 
 
-def with_override(command: str, plan: Plan, rule: str) -> str:
+def with_override(command: Command, plan: Plan, rule: str) -> Command:
     """The plan's command with one more override. It asks for a reason, unless the plan has one."""
-    reason = "" if plan.options.reason else " --reason …"
-    return f"{command} --override {rule}{reason}"
+    return command.with_options(override=rule, reason=None if plan.options.reason else ...)

@@ -15,6 +15,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import Command
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan
@@ -49,7 +50,7 @@ class Request(msgspec.Struct, frozen=True):
     has_season_option: ClassVar[bool] = True
 
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         """What to type again after a refusal."""
         raise NotImplementedError
 

@@ -12,8 +12,8 @@ from enum import Flag, auto
 import msgspec
 
 from zkprov.checks.gate_names import Gate
+from zkprov.model.suggestion import Command, Verb
 from zkprov.model.text.printable import printable
-from zkprov.model.text.shell import option_words, shell_command
 from zkprov.plan.plan import Plan
 
 
@@ -31,15 +31,11 @@ class Permit(Flag):
     REPAIR_SPLIT = auto()  # such a plan must also name the sides
 
 
-def _only_kind(plan: Plan) -> list[str]:
-    return [plan.kind]
-
-
 class Traits(msgspec.Struct, frozen=True, kw_only=True):
     """The traits of one kind of plan."""
 
-    command_words: Callable[[Plan], list[str]] = _only_kind
-    """The words after `zkprov` that make the plan again: its servers, and the options that decide what it changes."""
+    plain_command: Callable[[Plan], Command] = lambda _: Verb.STATUS.command()
+    """The command that makes the plan again, without overrides: with its servers, and the options that decide what it changes."""
     permits: Permit = Permit.NOTHING
     rolls: bool = False
     """Whether the plan restarts members one at a time, and leaves the members as they are."""
@@ -52,15 +48,10 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     needs_only_to_reconfigure: frozenset[Gate] = frozenset()
     """The gates that may fail unless the plan changes the configuration."""
 
-    def command(self, plan: Plan, *, only_plans: bool = False) -> str:
-        """The command that makes the plan again, for `next` lines. `only_plans`: as `zkprov plan …`."""
-        words = ["plan", *self.command_words(plan)] if only_plans else self.command_words(plan)
-        for rule in sorted(plan.options.overrides):
-            words += ["--override", rule]
-        if plan.options.reason:
-            words += option_words("--reason", printable(plan.options.reason))
-        # a plan from the ledger or a file has only plain names (`bounds.unsafe_name_in`), so none is read as an option
-        return shell_command("zkprov {:text}", words)
+    def command(self, plan: Plan) -> Command:
+        """The command that makes the plan again, for `next` lines."""
+        reason = printable(plan.options.reason)
+        return self.plain_command(plan).with_options(override=sorted(plan.options.overrides), reason=reason or None)
 
     def unneeded_gates(self, plan: Plan) -> frozenset[Gate]:
         """The gates that may fail during the run of the plan."""

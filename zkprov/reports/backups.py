@@ -10,7 +10,7 @@ import msgspec
 from zkprov.checks.changes.backups import Check, passed
 from zkprov.engine.journal.events import rfc3339
 from zkprov.model.host.backup import Backup
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Completion, Verb
 from zkprov.operations.backup.manage import FoundBackups, VerifiedBackup
 from zkprov.operations.backup.result import MadeBackup, size_text
 from zkprov.reports.text import console, labelled, lines, table
@@ -99,7 +99,7 @@ def row(backup: Backup) -> BackupRow:
     )
 
 
-def show(document: BackupDocument, target: str = "") -> None:
+def show(document: BackupDocument, complete: Completion = tuple) -> None:
     """Print the document as text. Problems go to stdout too, because they are
     what the command was asked for.
     """
@@ -107,7 +107,7 @@ def show(document: BackupDocument, target: str = "") -> None:
     if not document.backups:
         out.print(f"{document.ensemble}: no backup")
     elif document.act == "verify":
-        _show_checks(document, target)
+        _show_checks(document, complete)
     elif document.act == "fetch":
         lines(f"{b.host}  {b.name}  {', '.join(b.what)}: {b.path}" for b in document.backups)
     else:
@@ -121,13 +121,11 @@ def show(document: BackupDocument, target: str = "") -> None:
         out.print(f"{label}  {unread.host}: {unread.why}")
     if document.act == "create" and not document.ok:
         out.print("INCOMPLETE: configs and epochs are saved, but no data is: no server serves clients", style="bold")
-        labelled(
-            out,
-            [("next", Suggestion(f"zkprov backup create --data-of SERVER{target}", "saves the data of SERVER").line())],
-        )
+        (again,) = complete([Verb.BACKUP_CREATE.suggest(data_of="SERVER", purpose="saves the data of SERVER")])
+        labelled(out, [("next", again)])
 
 
-def _show_checks(document: BackupDocument, target: str) -> None:
+def _show_checks(document: BackupDocument, complete: Completion) -> None:
     out = console()
     results = {True: "ok", False: "FAILED", None: "not compared"}
     rows = [
@@ -139,7 +137,5 @@ def _show_checks(document: BackupDocument, target: str) -> None:
     bad = sorted({b.host for b in document.backups if not passed(tuple(b.checks))})
     if bad:
         out.print(f"NOT SOUND on {', '.join(bad)}: do not restore this backup", style="bold")
-        labelled(
-            out,
-            [("next", Suggestion(f"zkprov backup create{target}", "makes a new backup; verify that one too").line())],
-        )
+        (again,) = complete([Verb.BACKUP_CREATE.suggest(purpose="makes a new backup; verify that one too")])
+        labelled(out, [("next", again)])

@@ -7,8 +7,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from zkprov.checks.topology.server_reports import is_standalone
-from zkprov.model.inventory.sources import inventory_options
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, Suggestions, Verb
 from zkprov.operations.discover.plan import InventoryDraft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
 from zkprov.reports.text import console, labelled, paragraph, table
@@ -58,7 +57,7 @@ class DiscoverDocument(msgspec.Struct, frozen=True):
     secrets: tuple[Secret, ...] = ()
     wrong: tuple[WrongValue, ...] = ()
     unlisted: tuple[str, ...] = ()
-    next: tuple[str, ...] = ()
+    next: Suggestions = ()
     format: int = 1
 
 
@@ -118,13 +117,12 @@ def new_document(
     )
 
 
-def _next_steps(draft: InventoryDraft, members: Sequence[Member], file: str) -> Iterator[str]:
-    option = inventory_options(file)
-    yield f"zkprov status {option}"
+def _next_steps(draft: InventoryDraft, members: Sequence[Member], file: str) -> Iterator[Suggestion]:
+    yield Verb.STATUS.suggest(i=file)
     if len(members) == 1 and members[0].facts is not None and is_standalone(members[0].facts):
-        yield Suggestion(f"zkprov adopt {option}", "converts the standalone server into an ensemble of one").line()
+        yield Verb.ADOPT.suggest(i=file, purpose="converts the standalone server into an ensemble of one")
     if any(gap.blind for gap in draft.gaps):
-        yield Suggestion(f"zkprov discover {option}", "checks the assumed values, once the hosts can be read").line()
+        yield Verb.DISCOVER.suggest(i=file, purpose="checks the assumed values, once the hosts can be read")
 
 
 def show(document: DiscoverDocument, *, err: bool = False) -> None:

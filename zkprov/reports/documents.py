@@ -7,6 +7,7 @@ import msgspec
 from zkprov.engine.journal.result import Result
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal
+from zkprov.stored.advice import json_with_advice
 
 
 class ChangeDocument(msgspec.Struct, frozen=True):
@@ -24,7 +25,7 @@ class ChangeDocument(msgspec.Struct, frozen=True):
 
 def as_json(document: object) -> str:
     """The document as indented JSON."""
-    return msgspec.json.format(msgspec.json.encode(document), indent=2).decode()
+    return msgspec.json.format(json_with_advice(document), indent=2).decode()
 
 
 def schema_text(schema: dict[str, object]) -> str:

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.engine.journal.event_kinds import Fixing, RunEnded, StepBegun, StepDone, StepFailed, Undoing
-from zkprov.model.inventory.sources import ensemble_options
-from zkprov.model.suggestion import Suggestion, parse_suggestion, up_to_first_command
+from zkprov.model.inventory.sources import selecting
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, up_to_first_command
 from zkprov.model.survey.clients import Clients, client_lines
 from zkprov.operations.fleet.change import NOT_BEGUN, NOTHING_TO_DO, EnsembleResult, Planned
 from zkprov.plan.difference import merged
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
-from zkprov.plan.refusal import Refusal
+from zkprov.plan.refusal import Refusal, next_lines
 from zkprov.reports.ci.account import MEANINGS
 from zkprov.reports.plan.summary import about, difference_line
 from zkprov.reports.run.activities import RunActivity
@@ -49,7 +49,7 @@ class EndRow(msgspec.Struct, frozen=True):
     took_s: float
     run: str
     headline: str
-    next: list[str]
+    next: list[Suggestion]
     plan: Plan | None = None
     refusal: Refusal | None = None
     clients: Clients | None = None
@@ -66,7 +66,7 @@ class FleetChangeDocument(msgspec.Struct, frozen=True):
     exit_code: int
     took_s: float
     ensembles: list[EndRow]
-    next: list[str] = []
+    next: list[Suggestion] = []
     left_out: list[str] = []
     format: int = 1
 
@@ -109,7 +109,7 @@ def _end_row(end: EnsembleResult, planning: Planned | None, inventory: str, *, d
         took_s=end.took_s,
         run=end.run,
         headline=headline,
-        next=[_for_ensemble(line, end.ensemble, inventory) for line in suggestions],
+        next=list(_for_ensemble(suggestions, end.ensemble, inventory)),
         plan=planning.plan,
         refusal=planning.refusal,
         clients=end.clients,
@@ -129,12 +129,13 @@ def _word(code: int) -> str:
     return MEANINGS.get(code, "failed")
 
 
-def _for_ensemble(line: str, ensemble: str, inventory: str) -> str:
-    """The suggestion for one ensemble of the inventory. Text that is not a command of zkprov stays as it is."""
-    if not line.startswith("zkprov ") or " -E " in line:
-        return line
-    command, purpose = parse_suggestion(line)
-    return Suggestion(f"{command} {ensemble_options(inventory, ensemble)}", purpose).line()
+def _for_ensemble(suggestions: Suggestions, ensemble: str, inventory: str) -> Suggestions:
+    """The suggestions for one ensemble of the inventory."""
+
+    def select(command: Command) -> Command:
+        return command if command.has("E") else command.with_options(**selecting(inventory, ensemble))
+
+    return tuple(step.changed(select) for step in suggestions)
 
 
 def show_planned(  # noqa: PLR0913 - the screen of a plan is no part of the overview
@@ -158,9 +159,7 @@ def show_planned(  # noqa: PLR0913 - the screen of a plan is no part of the over
             out.print()
         elif one.refusal is not None:
             console(err=True).print(f"{one.ensemble}:", style="bold")
-            following = tuple(
-                (_for_ensemble(command, one.ensemble, inventory), purpose) for command, purpose in one.refusal.next
-            )
+            following = next_lines(_for_ensemble(one.next, one.ensemble, inventory))
             show_refusal(msgspec.structs.replace(one.refusal, next=following))
     _show_all_differences([one for one in planned if one.ensemble not in not_begun])
     rows = []
@@ -226,8 +225,13 @@ def show_ends(document: FleetChangeDocument) -> None:
     labelled(out, [("warning", f"{row.ensemble}: {text}") for row in document.ensembles for text in row.warnings])
     labelled(out, [("unknown", f"{row.ensemble}: {text}") for row in document.ensembles for text in row.unchecked])
     advised = [row for row in document.ensembles if row.next]
-    steps = [f"{row.ensemble}: {line}" for row in advised[:8] for line in up_to_first_command(row.next)]
+    steps = [_named(row.ensemble, step) for row in advised[:8] for step in up_to_first_command(row.next)]
     labelled(out, [("next", step) for step in (*steps, *document.next)])
+
+
+def _named(ensemble: str, step: Suggestion) -> Suggestion:
+    """A command of zkprov names its ensemble already."""
+    return step if step.verb else step.with_purpose(f"{ensemble}: {step.purpose}")
 
 
 def _outcome_text(row: EndRow) -> str:

@@ -72,7 +72,7 @@ def ok_to_lines(ensemble: str, act: str, answer: OkToAnswer, complete: Completio
         lines.append(f"and {reason}" if number else f"{ensemble}  NOT OK to {act} {names}: {reason}")
         lines += [f"  {line}" for line in reason.evidence]
     own = answer.reasons[0].next
-    first, *others = (commented(step.line()) for step in complete(own or [_suggestion(act, answer)]))
+    first, *others = (commented(step.text, step.purpose) for step in complete(own or [_suggestion(act, answer)]))
     return [*lines, *notes, f"next  {first}", *(f"      {line}" for line in others)]
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import msgspec
 
 from zkprov.model.cluster.quorum import format_ids
-from zkprov.model.suggestion import Verb
+from zkprov.model.suggestion import Remedy, Suggestions, Verb, as_suggestions
 from zkprov.model.text.printable import printable
 from zkprov.proof.prove import ProofResult, Verdict
 from zkprov.proof.witness import BY_ORACLE, Witness
@@ -30,7 +30,7 @@ class ProofDocument(msgspec.Struct, frozen=True):
     reason: str
     fetch: tuple[str, ...]
     notes: tuple[str, ...]
-    next: tuple[str, ...]
+    next: Suggestions
     servers: int
     lists: int
     steps: int
@@ -48,7 +48,7 @@ def proof_document(
         reason=proof.reason,
         fetch=proof.fetch,
         notes=notes,
-        next=_next(proof),
+        next=as_suggestions(_next(proof)),
         servers=proof.servers,
         lists=proof.lists,
         steps=proof.steps,
@@ -56,20 +56,18 @@ def proof_document(
     )
 
 
-def _next(proof: ProofResult) -> tuple[str, ...]:
+def _next(proof: ProofResult) -> Remedy:
     if proof.safe:
         return ()
     if proof.witness and all(side.under.endswith(BY_ORACLE) for side in proof.witness.sides):
-        return ("remove oraclePath from all zoo.cfg files but one, and restart that server",)
+        return "remove oraclePath from all zoo.cfg files but one, and restart that server"
     if proof.verdict is Verdict.UNSAFE:
-        return (
-            "do not start or restart any of these servers until their configurations agree; see `zkprov help repair/split`",
-        )
+        return "do not start or restart any of these servers until their configurations agree; see `zkprov help repair/split`"
     if proof.fetch:
-        return ("add or correct these files, and run zkprov prove again",)
+        return "add or correct these files, and run zkprov prove again"
     if not proof.lists:
-        return (Verb.STATUS.suggest(purpose="shows the answer of each server, or why there is none").line(),)
-    return ("give the search more time, with --timeout 60",)
+        return Verb.STATUS.suggest(purpose="shows the answer of each server, or why there is none")
+    return "give the search more time, with --timeout 60"
 
 
 def text(document: ProofDocument) -> str:
@@ -91,7 +89,7 @@ def _lines(document: ProofDocument) -> Iterator[str]:
             yield "  in that case, two sets of servers can each elect a leader:"
         yield from _sides(document.witness)
     # only a suggestion has a purpose after two blanks; the others may quote a line with blanks
-    suggestions = tuple(commented(suggestion) for suggestion in document.next)
+    suggestions = tuple(commented(step.text, step.purpose) for step in document.next)
     for label, entries in (("fetch  ", document.fetch), ("note   ", document.notes), ("next   ", suggestions)):
         for n, entry in enumerate(entries):
             yield from wrapped(entry, WIDTH, label if n == 0 else " " * len(label))

@@ -10,12 +10,12 @@ from typing import IO, TYPE_CHECKING, Any, cast
 
 from zkprov.checks.verdict import Verdict
 from zkprov.model.errors import BadInputs
-from zkprov.model.suggestion import parse_suggestion
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.clients import client_lines
 from zkprov.model.text.printable import printable
 from zkprov.plan.refusal import Refusal
 from zkprov.reports.terminal import coloured
-from zkprov.reports.words import COMMAND, LEAST, command_lines, once_for_all, wrapped
+from zkprov.reports.words import LEAST, command_lines, once_for_all, wrapped
 from zkprov.reports.writes import account_text, milliseconds
 
 if TYPE_CHECKING:
@@ -163,34 +163,28 @@ def _widths(rows: Sequence[Sequence[str]], width: int) -> list[int]:
     return widths
 
 
-def labelled(out: Console, entries: Iterable[tuple[str, str]], *, repeats: bool = False) -> None:
-    """Print texts with their labels in front, such as `now` and `next`.
-
-    Two blanks in a text separate a command from its purpose.
+def labelled(out: Console, entries: Iterable[tuple[str, str | Suggestion]], *, repeats: bool = False) -> None:
+    """Print texts and suggestions with their labels in front, such as `now` and `next`.
 
     `repeats`: whether an equal label is repeated, so that each finding stands out. `next` never is.
     """
-    shown = [(label, text) for label, text in entries if text]
+    shown = [(label, entry) for label, entry in entries if entry]
     column = max((len(label) for label, _ in shown), default=0) + GAP
     last_label = ""
-    for label, text in shown:
+    for label, entry in shown:
         is_omitted = label == last_label and (label == "next" or not repeats)
         first = ("" if is_omitted else label).ljust(column)
         last_label = label
-        if COMMAND.fullmatch(text):
-            print_lines(out, command_lines(text, "", out.width, first))
-        else:
-            print_lines(out, _suggestion_or_sentence(text, out.width, first))
+        print_lines(out, _entry_lines(entry, out.width, first))
 
 
-def _suggestion_or_sentence(text: str, width: int, first: str) -> list[str]:
+def _entry_lines(entry: str | Suggestion, width: int, first: str) -> list[str]:
     """The lines of a command with its purpose, or of any other text."""
-    if text.startswith(BULLET):
-        return wrapped(text.removeprefix(BULLET), width, first + BULLET)
-    command, purpose = parse_suggestion(text)
-    if command and purpose:
-        return command_lines(command, purpose, width, first)
-    return wrapped(text, width, first)
+    if isinstance(entry, Suggestion):
+        return command_lines(entry.text, entry.purpose, width, first)
+    if entry.startswith(BULLET):
+        return wrapped(entry.removeprefix(BULLET), width, first + BULLET)
+    return wrapped(entry, width, first)
 
 
 def paragraph(out: Console, text: str, first: str = "", rest: str | None = None, style: str = "") -> None:
@@ -229,9 +223,9 @@ def show_error(error: ZkprovError) -> None:
     first, *rest = str(error).split("\n") if isinstance(error, BadInputs) else [str(error)]
     print_lines(out, wrapped(first, width, "error: "))
     print_lines(out, rest)
-    for number, (command, purpose) in enumerate(error.next):
+    for number, step in enumerate(error.next):
         label = "       " if number else "next   "
-        print_lines(out, command_lines(command, purpose, width, label))
+        print_lines(out, command_lines(step.text, step.purpose, width, label))
 
 
 def show_unconfirmed(run: RunDocument, why: str) -> None:

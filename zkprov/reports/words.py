@@ -7,7 +7,6 @@ import textwrap
 from collections.abc import Sequence
 
 from zkprov.checks.verdict import Evidence, merged
-from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.text.printable import printable
 from zkprov.plan.step_kinds import VERBS, WITHOUT_SERVER, StepKind
 
@@ -87,12 +86,9 @@ def command_lines(command: str, what: str, width: int, first: str = "", column: 
     return [printable(f"{first}{command}"), *wrapped(what, width, below, below)]
 
 
-def commented(line: str) -> str:
+def commented(command: str, purpose: str) -> str:
     """The line of a suggestion, with the purpose of the command as a comment."""
-    command, purpose = parse_suggestion(line)
-    if not command or not purpose:
-        return line
-    return f"{command}  {COMMENT}{purpose}"
+    return f"{command}  {COMMENT}{purpose}" if command and purpose else command or purpose
 
 
 def step_label(name: str, host: str) -> str:

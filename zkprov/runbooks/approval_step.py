@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import secrets
-import shlex
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Protocol
 
 from zkprov.model.approval import Approval, ApprovalRequest
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Command, Verb
 from zkprov.model.text.durations import duration_text
 from zkprov.runbooks.approval_request import PlanSource, covered_steps, default_question, next_approval, request_lines
 from zkprov.runbooks.commands import command_to_type
@@ -140,11 +140,11 @@ class Approvals:
         for line in request_lines(request):
             runner.say(f"   {line}")
 
-        commands = [self._local_command(request), self._local_command(request, "--refuse")]
+        commands = [self._local_command(request), self._local_command(request, refuse=True)]
         if shared is not None:
             self._say_where_to_answer(request, shared)
             if not shared.problem:
-                commands += [_remote_command(request), _remote_command(request, "--refuse")]
+                commands += [_remote_command(request), _remote_command(request, refuse=True)]
         at_terminal = "type y or n, or " if runner.ask is not None else ""
         runner.say(f"   {at_terminal}run this here (--refuse rejects the step):")
         runner.say(f"   {commands[0]}")
@@ -156,7 +156,7 @@ class Approvals:
                 runner.record,
                 Occasion.APPROVAL,
                 headline=f"{headline}: {request.question}",
-                following=commands,
+                following=list(map(str, commands)),
             )
 
     def _say_where_to_answer(self, request: ApprovalRequest, shared: SharedRequest) -> None:
@@ -168,12 +168,11 @@ class Approvals:
             say("   on any machine with the inventory, run this:")
             say(f"   {_remote_command(request)}")
 
-    def _local_command(self, request: ApprovalRequest, *options: str) -> str:
+    def _local_command(self, request: ApprovalRequest, *, refuse: bool = False) -> Command:
         file = os.path.abspath(self._runner.book.place)  # noqa: PTH100 — Path does not take `..` out
-        # `--` keeps a name that begins with a dash from becoming an option
-        names = ["--", file, request.step] if request.step.startswith("-") else [file, request.step]
-        words = ["runbook", "approve", *options, "--run", request.run, "--request", request.id, *names]
-        return command_to_type(words, self._runner.records.journal.path)
+        step = [] if request.step.startswith("-") else [request.step]  # it would be read as an option
+        approve = Verb.RUNBOOK_APPROVE.command(file, *step, refuse=refuse, run=request.run, request=request.id)
+        return command_to_type(approve, self._runner.records.journal.path)
 
     def _await_answer(
         self, request: ApprovalRequest, shared: SharedRequest | None, window: OpenWindow | None
@@ -285,9 +284,9 @@ def _decisive(answers: Sequence[Approval | None], request: ApprovalRequest) -> A
     return min(in_time, key=lambda answer: answer.yes, default=None)
 
 
-def _remote_command(request: ApprovalRequest, *options: str) -> str:
+def _remote_command(request: ApprovalRequest, *, refuse: bool = False) -> Command:
     """It has no `-i`, because the inventory has another path on another machine."""
-    return shlex.join(["zkprov", "runbook", "approve", *options, "--request", request.id, "-E", request.ensemble])
+    return Verb.RUNBOOK_APPROVE.command(refuse=refuse, request=request.id, E=request.ensemble)
 
 
 def _result_of(approval: Approval) -> StepResult:

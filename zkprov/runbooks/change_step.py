@@ -264,8 +264,13 @@ def _may_be_out_of_time(exit_code: int, run: Run | None) -> bool:
 
 
 def source_options(step: RunbookStep) -> list[str]:
+    """`sources_of_step` as words for a child process."""
+    return [f"--{name}={folder}" for name, folder in sources_of_step(step).items()]
+
+
+def sources_of_step(step: RunbookStep) -> dict[str, str]:
     """The step's `--templates` and `--playbooks`, because the plan is valid only with them."""
-    return [f"--{name}={step.values[name]}" for name in SOURCES if name in step.values]
+    return {name: str(step.values[name]) for name in SOURCES if name in step.values}
 
 
 def _headline(ended: ProgramResult) -> str:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-import msgspec
-
 from zkprov.engine.child_process import ChangeOutput
+from zkprov.model.suggestion import Command
+from zkprov.stored.advice import read_with_advice
 from zkprov.system.this_zkprov import this_zkprov
 
 LONGEST_MESSAGE = 300
@@ -21,12 +20,9 @@ def zkprov_command_line(words: Sequence[str], journal: Path) -> list[str]:
     return this_zkprov(["--journal", str(journal), *words])
 
 
-def command_to_type(words: Sequence[str], journal: Path) -> str:
-    """The command as an operator types it, in a shell whose environment may
-    differ from that of this process.
-    """
-    options = [] if is_usual_journal(journal) else ["--journal", str(journal.absolute())]
-    return shlex.join(["zkprov", *options, *words])
+def command_to_type(command: Command, journal: Path) -> Command:
+    """The command for an operator whose shell may have another environment than this process."""
+    return command if is_usual_journal(journal) else command._replace(journal=str(journal.absolute()))
 
 
 def is_usual_journal(journal: Path) -> bool:
@@ -45,5 +41,5 @@ def last_line(text: str) -> str:
 def change_output(text: str) -> ChangeOutput:
     """The JSON document that a change printed; empty if it printed none."""
     with contextlib.suppress(ValueError, RecursionError):
-        return msgspec.json.decode(text, type=ChangeOutput)
+        return read_with_advice(text, ChangeOutput)
     return ChangeOutput()

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.suggestion import Suggestion, Verb
+from zkprov.model.suggestion import Completion, Suggestion, Verb
 from zkprov.reports.text import console, labelled, lines, paragraph, print_lines, table_of_names
 from zkprov.reports.words import counted
 from zkprov.salvage.dead_letter import DeadLetter, Fate, Origin, ReplayOutcome, Why
@@ -203,8 +203,8 @@ def show_differences(document: DifferencesDocument) -> None:
     _print_omissions(document.more, document.flaws)
 
 
-def show_salvaged(document: SalvageDocument, target: str = "") -> None:
-    """`target`: the options that select the ensemble, for suggested commands."""
+def show_salvaged(document: SalvageDocument, complete: Completion = tuple) -> None:
+    """`complete` adds the typed options to a suggestion."""
     origin = document.origin
     parted = f"equal up to {origin.parted:#x}" if origin.parted else "no common history"
     lines([f"{counted(origin.letters, 'stranded write')} in {document.file}"])
@@ -225,9 +225,9 @@ def show_salvaged(document: SalvageDocument, target: str = "") -> None:
     _print_omissions(0, origin.flaws)
     if origin.letters:
         show = Verb.SALVAGE_SHOW.command(document.file)
-        replay = Verb.SALVAGE_APPLY.command(document.file, only="/", dry_run=True)
+        (replay,) = complete([Verb.SALVAGE_APPLY.suggest(document.file, only="/", dry_run=True)])
         out.print(f"next    {show}", soft_wrap=True)
-        out.print(f"        {replay}{target}", soft_wrap=True)
+        out.print(f"        {replay}", soft_wrap=True)
 
 
 def _print_missing(origin: Origin) -> None:
@@ -269,10 +269,10 @@ def _state(row: LetterRow) -> str:
             return row.fate.value
 
 
-def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: str = "") -> None:
+def show_applied(document: SalvageDocument, only: Sequence[str] = (), complete: Completion = tuple) -> None:
     """Print the stranded writes that are left to the operator, and how many had which outcome.
 
-    `only`: the paths that were asked for; `target`: the options that select the ensemble; both for suggested commands
+    `only`: the paths that were asked for; `complete` adds the typed options to a suggestion
     """
     out = console()
     aside = [r for r in document.letters if r.fate is Fate.CONFLICT]
@@ -283,14 +283,13 @@ def show_applied(document: SalvageDocument, only: Sequence[str] = (), target: st
     if document.stopped:
         paragraph(console(), document.stopped, "stopped  ")
     file = document.file
-    following = list[str]()
+    following = list[Suggestion]()
     if document.dry_run and document.fates.get(Fate.REPLAYED.value):
-        replay = Verb.SALVAGE_APPLY.command(file, only=list(only))
-        following.append(Suggestion(replay + target, "replays them").line())
+        following += complete([Verb.SALVAGE_APPLY.suggest(file, only=list(only), purpose="replays them")])
     if aside:
         command = Verb.SALVAGE_SHOW.command(file, only=aside[-1].path, data=True, output="json")
-        following.append(Suggestion(command, "has the data of a conflict, in base64").line())
-    labelled(out, [("next", text) for text in following])
+        following.append(Suggestion(command, "has the data of a conflict, in base64"))
+    labelled(out, [("next", step) for step in following])
 
 
 def _fates_text(document: SalvageDocument) -> str:

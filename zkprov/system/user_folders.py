@@ -25,14 +25,16 @@ def config_home() -> Path:
 
 def default_journal() -> Path:
     """Return `$ZKPROV_JOURNAL`, else `journal.db` in `state_home`. Raises `BadInput`."""
-    return Path(os.environ.get("ZKPROV_JOURNAL") or state_home() / "journal.db")
+    if path := os.environ.get("ZKPROV_JOURNAL"):
+        return Path(path)
+    return _folder("XDG_STATE_HOME", "~/.local/state", instead="ZKPROV_JOURNAL") / "journal.db"
 
 
-def _folder(variable: str, default: str) -> Path:
+def _folder(variable: str, default: str, instead: str = "") -> Path:
     base = Path(os.environ.get(variable, ""))
     if base.is_absolute():  # the specification says that a relative path is to be ignored
         return base / "zkprov"
     try:
         return Path(default).expanduser() / "zkprov"
     except RuntimeError:
-        raise BadInput("this user has no home folder", remedy=f"set HOME or {variable}") from None
+        raise BadInput("this user has no home folder", remedy=f"set HOME or {instead or variable}") from None

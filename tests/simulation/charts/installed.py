@@ -17,6 +17,7 @@ from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.support.process import Process
 from tests.simulation.world.build import RUNNING_S
 from tests.simulation.world.world import World
+from tests.support.advice import pasted_words
 from tests.support.statefulsets import TARGET
 from zkprov.checks.health import check_health
 from zkprov.kubernetes.connect.errors import ApiError, Failure
@@ -65,7 +66,7 @@ class InstalledChart(Cluster):
     def follow(self, verdict: ManifestVerdict) -> list[CommandOutcome]:
         """Runs each command of zkprov that the check has advised."""
         options = {"restart": f"--yes {QUICK}", "abort": "--yes"}
-        commands = [step.arguments for step in verdict.next if step.arguments]
+        commands = [pasted_words(step) for step in verdict.next if pasted_words(step)]
         return [self.zkprov(" ".join((*words, options.get(words[0], ""))).replace("…", "test")) for words in commands]
 
 

@@ -66,7 +66,7 @@ class WayOut:
             self._do_manual_step(suggestion)
             words = self._pasted(suggestion)
             if words is None:
-                has_skipped_step |= not suggestion.command
+                has_skipped_step |= not suggestion.text
             elif self._is_new(words):
                 result = self._type(words)
                 depends_on_step = has_skipped_step and words == ("resume",)
@@ -120,9 +120,9 @@ class WayOut:
 
     def _pasted(self, suggestion: Suggestion) -> Words | None:
         """None for a manual step, and for a command that only looks, takes a risk, or would not suit this operator."""
-        if not suggestion.command.startswith("zkprov ") or "…" in suggestion.command:
+        if not suggestion.text.startswith("zkprov ") or "…" in suggestion.text:
             return None
-        name, *arguments = shlex.split(suggestion.command)[1:]
+        name, *arguments = shlex.split(suggestion.text)[1:]
         if name in ONLY_LOOK | LOSE_WRITES or (RISKS.intersection(arguments) and "other-release" not in arguments):
             return None
         if name == "recover":

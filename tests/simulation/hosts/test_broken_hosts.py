@@ -38,7 +38,7 @@ def test_a_run_says_why_its_accept_does_not_cover_a_new_obstacle():
 
 def test_an_edit_of_the_inventory_is_not_followed_by_resume():
     edit = inventory_edit("correct zkprov_data_dir")
-    assert [step.command for step in ways_on((edit, RESUME, ABORT))] == [ABORT.command, ""]
+    assert [step.text for step in ways_on((edit, RESUME, ABORT))] == [ABORT.command, ""]
     assert RESUME in ways_on((manual_step("mount it"), RESUME))
 
 

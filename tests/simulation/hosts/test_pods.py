@@ -157,7 +157,7 @@ def test_the_statefulset_of_an_operator_is_refused(outdated: Deployed) -> None:
 def test_a_rolling_update_of_kubernetes_is_refused(outdated: Deployed) -> None:
     outdated.strategy = "RollingUpdate"
     patch = """'{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'"""
-    assert outdated.scene.play(RESTART).refusal.next[0].command == f"kubectl -n ns patch statefulset zk -p {patch}"
+    assert outdated.scene.play(RESTART).refusal.next[0].text == f"kubectl -n ns patch statefulset zk -p {patch}"
 
 
 def test_a_finished_rolling_update_is_no_obstacle() -> None:
@@ -301,7 +301,7 @@ def test_new_pods_that_are_locked_out_need_an_override() -> None:
     delete_leader(statefulset)
     refusal = statefulset.scene.play("wait 4s", RESTART).refusal
     assert (members_in_use(statefulset), statefulset.evicted) == ([3, 3, 0, 0], [])
-    assert "locked out zk3, zk4" in refusal.evidence[-1] and "--override R4" in refusal.next[0].command
+    assert "locked out zk3, zk4" in refusal.evidence[-1] and "--override R4" in refusal.next[0].text
 
     assert statefulset.scene.play(f"{RESTART} {OVERRIDE}").exit_code == 0
     assert (members_in_use(statefulset), statefulset.evicted) == ([4] * 4, ["zk1", "zk2"])

@@ -71,7 +71,7 @@ def test_an_installation_that_fails_during_the_removal_fails_the_start(scene, mo
     monkeypatch.setattr(SequentialTasks, "start", lambda _, work, *__, **___: begun.append(work))
     outcome = scene.play(f"{REPLACE} --no-backup", at={"before reconfig": lambda: begun[-1]()})  # noqa: PLW0108
     assert "step 3 of 6: zk4: no Java" in outcome.result.headline
-    assert "zkprov add-node zk4" in [suggestion.command for suggestion in outcome.suggestions]
+    assert "zkprov add-node zk4" in [suggestion.text for suggestion in outcome.suggestions]
     assert not scene.fenced and not scene.has_unfinished_run
 
 

@@ -56,8 +56,8 @@ def test_a_disk_that_was_moved_aside_with_its_vote_must_be_deleted():
     scene = scene_of(f"healthy 3|spare zk5|crash zk3|wait 20s|replace zk3 zk5|wait 1h|{REBUILDS['recover']}")
     delete, way_on = scene.last.suggestions
     assert delete.purpose.startswith("delete /var/lib/zookeeper.retired-3-")
-    assert way_on.command.endswith(" --wiped zk3=WHY")
-    assert scene.play(way_on.command.replace("WHY", "deleted")).exit_code == 0
+    assert way_on.text.endswith(" --wiped zk3=WHY")
+    assert scene.play(way_on.text.replace("WHY", "deleted")).exit_code == 0
 
 
 def test_the_other_refusals_of_add_node_come_before_the_first_stop_too():

@@ -96,7 +96,7 @@ def test_abort_does_not_end_any_other_recovery(point: str, abort: str) -> None:
 
 def last_command(scene: Scene) -> str:
     """The last suggestion of the error, with a reason for each WHY."""
-    return scene.last.error.next[-1].command.replace("WHY", "seen")
+    return scene.last.error.next[-1].text.replace("WHY", "seen")
 
 
 ALL_POINTS = [FENCED, OTHER_MOVED, FIRST_MOVED, FIRST_CONFIGURED, "after start zk2"]

@@ -30,7 +30,7 @@ def killed(scene: Scene, trigger: str, command: str = UPGRADE) -> None:
 
 
 def suggests_both_ways(scene: Scene) -> bool:
-    commands = [suggestion.command for suggestion in scene.last.suggestions]
+    commands = [suggestion.text for suggestion in scene.last.suggestions]
     return all(any(command.startswith(expected) for command in commands) for expected in BOTH_WAYS)
 
 

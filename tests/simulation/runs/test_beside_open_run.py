@@ -8,6 +8,7 @@ from tests.simulation.explore import truth
 from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.support.scene import Scene
 from tests.simulation.world.server_files import propose_config
+from tests.support.advice import pasted_words
 from zkprov.cli import SECTIONS
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Verb
@@ -78,11 +79,11 @@ def paste_in_order(scene: Scene, outcome: CommandOutcome) -> list[str]:
     """Runs the commands that precede the first manual step or alternative. Each must succeed."""
     pasted = []
     for suggestion in outcome.suggestions:
-        if suggestion.verb is None or "NEW" in suggestion.arguments:
+        if suggestion.verb is None or "NEW" in pasted_words(suggestion):
             break
-        result = scene.play(suggestion.command)
+        result = scene.play(suggestion.text)
         assert result.exit_code == ExitCode.DONE, result.text
-        pasted.append(" ".join(suggestion.arguments))
+        pasted.append(" ".join(pasted_words(suggestion)))
     return pasted
 
 
@@ -128,7 +129,7 @@ def test_resume_does_not_say_that_a_serving_member_may_be_stopped():
 def test_status_begins_with_the_cure_of_a_member_that_needs_no_start():
     scene = Scene(*INTERRUPTED["addition"].split("|"), "freeze zk1", "wait 1m")
     first, *others = scene.play("status").suggestions
-    assert first.command.startswith("kill -CONT")
+    assert first.text.startswith("kill -CONT")
     assert [suggestion.verb for suggestion in others] == [Verb.RESUME, Verb.ABORT]
 
 

@@ -18,6 +18,7 @@ from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.run.ending import describe_failure
 from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, REPORT_EVERY_S, GateFailed, GateWaiter, leader_fields
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.model.suggestion import remedy_text
 
 
 def test_the_age_of_a_kept_survey_counts_from_its_beginning() -> None:
@@ -204,7 +205,7 @@ def test_other_members_than_expected_fail_the_gates() -> None:
     gates = gates_of(Parts(), step_timeout_s=0.1)
     with pytest.raises(GateFailed, match=r"the members are \{1,2,3\} instead of \{1,2\}") as failed:
         gates.wait_until_passed(expect=members((1, 2)))
-    assert (failed.value.gate.name, failed.value.gate.remedy) == ("same config", "zkprov status")
+    assert (failed.value.gate.name, remedy_text(failed.value.gate.next)) == ("same config", "zkprov status")
 
 
 def test_a_run_that_finishes_a_change_accepts_only_its_two_configurations() -> None:
@@ -219,7 +220,7 @@ def test_a_run_that_finishes_a_change_accepts_only_its_two_configurations() -> N
     with pytest.raises(GateFailed) as failed:
         gates.wait_until_passed()
     assert str(failed.value) == "a server has the members {1,2,3}, but the plan was made for {2,3} and {3}"
-    assert (failed.value.gate.name, failed.value.gate.remedy) == ("same config", "zkprov status")
+    assert (failed.value.gate.name, remedy_text(failed.value.gate.next)) == ("same config", "zkprov status")
 
 
 def test_a_healthy_check_reports_how_long_its_survey_took() -> None:

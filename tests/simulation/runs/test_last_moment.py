@@ -21,6 +21,7 @@ from zkprov.engine.run.doors.reconfig import Change, check_may_reconfigure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.hosts.parts.data import ServerData
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import remedy_text
 from zkprov.operations.add_node import steps as add_steps
 from zkprov.operations.restart.handover import hand_over_and_stop
 from zkprov.plan.plan import Options
@@ -112,7 +113,7 @@ def test_without_a_ledger_no_server_is_promoted():
     with pytest.raises(GateFailed) as failed:
         check_promotion(healthy(3, observers=(4,), identity=OTHERS), SEASON_S)
     assert (failed.value.gate.name, failed.value.gate.verdict) == ("R2 newcomers", Verdict.UNKNOWN)
-    assert failed.value.gate.remedy == "zkprov status"
+    assert remedy_text(failed.value.gate.next) == "zkprov status"
 
 
 def test_after_a_lost_answer_a_fresh_survey_is_enough_to_stop_the_leader():

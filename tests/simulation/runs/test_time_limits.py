@@ -22,6 +22,7 @@ from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.host.disk_facts import ProcessFacts, Sockets
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.dependents import Watch
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.plan import Options
@@ -152,7 +153,7 @@ def test_a_sync_that_can_never_succeed_is_not_awaited():
         start.wait()
     assert start.elapsed_s < 10
     assert failed.value.limit is None
-    assert "-Djute.maxbuffer" in failed.value.gate.remedy
+    assert "-Djute.maxbuffer" in remedy_text(failed.value.gate.next)
 
 
 def test_a_server_that_its_host_starts_again_and_again_is_not_awaited():

@@ -142,7 +142,7 @@ def test_a_failed_start_names_the_same_cause(monkeypatch):
 @pytest.mark.parametrize("asked", ["status", "restart zk2"])
 def test_one_command_cures_damaged_data(ensemble, asked):
     scene = Scene(ensemble, "crash zk2", "damage log zk2", asked)
-    command = next(step.command for step in scene.last.suggestions if step.command)
+    command = next(step.text for step in scene.last.suggestions if step.text)
     scene.play(command)
     assert scene.play("status").status.ensemble.verdict == "safe"
 
@@ -154,7 +154,7 @@ def test_a_hidden_server_is_not_another_program(monkeypatch):
 
 def test_frozen_voters_need_only_to_continue():
     scene = Scene("healthy 3", "freeze zk1, zk2", "wait 30s", "status")
-    assert [step.command.split()[:2] for step in scene.last.suggestions] == [["kill", "-CONT"]] * 2
+    assert [step.text.split()[:2] for step in scene.last.suggestions] == [["kill", "-CONT"]] * 2
 
 
 def test_a_server_that_waits_for_a_quorum_has_no_cause():

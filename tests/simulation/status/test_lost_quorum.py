@@ -15,6 +15,7 @@ from zkprov.reports.status.fleet import fleet_document, seen_row, show_seen
 from zkprov.reports.status.live_page import live_page
 from zkprov.reports.status.watch_update import Surveyed, WatchUpdate
 from zkprov.reports.text import COLOURS
+from zkprov.stored.advice import json_with_advice
 
 START = "zkprov restart --only zk1,zk2"
 
@@ -61,7 +62,7 @@ def test_fleet_and_ci_say_down(surveyed, capsys):
     table = capsys.readouterr().out
     assert "1 down" in table and "unknown" not in table
     assert "<strong>DOWN</strong>" in live_page(WatchUpdate(fleet, [surveyed]), "", 0.0, is_stale=False)
-    assert msgspec.to_builtins(fleet)["ensembles"][0]["verdict"] == "unknown"
+    assert msgspec.json.decode(json_with_advice(fleet))["ensembles"][0]["verdict"] == "unknown"
 
     account = CiAccount("zkprov check")
     account.judged(surveyed.status)
@@ -69,7 +70,7 @@ def test_fleet_and_ci_say_down(surveyed, capsys):
 
 
 def test_no_gate_advises_a_manual_start(surveyed):
-    remedies = {gate.remedy for gate in surveyed.status.gates if gate.is_problem and gate.remedy}
+    remedies = {str(gate.remedy) for gate in surveyed.status.gates if gate.is_problem and gate.remedy.steps}
     assert remedies == set(surveyed.status.next)
 
 

@@ -8,11 +8,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TypeVar
 
+from tests.support.advice import suggested
 from zkprov.cli import COMMANDS
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import ZkprovError
-from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestion
+from zkprov.model.suggestion import Suggestions
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal
 from zkprov.reports.documents import ChangeDocument
@@ -95,10 +96,9 @@ class CommandOutcome:
         if self.error is not None:
             return self.error.next if isinstance(self.error, ZkprovError) else ()
         if self.refusal is not None:
-            return tuple(Suggestion(command, purpose) for command, purpose in self.refusal.next)
+            return tuple(suggested(command, purpose) for command, purpose in self.refusal.next)
         document = self.result or self.status
-        lines = document.next if document else ()
-        return tuple(parse_suggestion(line) for line in lines)
+        return document.next if document else ()
 
     @property
     def commands(self) -> tuple[str, ...]:
@@ -106,7 +106,7 @@ class CommandOutcome:
 
         They also lack the `--settle` that `with_usual_options` has typed, and that it adds again.
         """
-        commands = (suggestion.command.replace(" --settle 1s", "") for suggestion in self.suggestions)
+        commands = (suggestion.text.replace(" --settle 1s", "") for suggestion in self.suggestions)
         return tuple(command.removeprefix("zkprov ") for command in commands if command.startswith("zkprov "))
 
     def _last(self, kind: type[T]) -> T | None:

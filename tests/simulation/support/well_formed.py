@@ -8,6 +8,7 @@ import msgspec
 
 from tests.simulation.support.outcome import CommandOutcome
 from zkprov.engine.journal.result import Result
+from zkprov.stored.advice import json_with_advice, read_with_advice
 
 _LEADER = {"leader": int | None, "epoch": int | None, "config": str | None}
 KEYS: dict[str, dict[str, object]] = {
@@ -36,7 +37,7 @@ def check_well_formed(outcome: CommandOutcome) -> None:
             msgspec.convert(event.evidence[key], kind)
         assert not _MISSING_VALUE.search(msgspec.json.encode(event).decode()), event
     if outcome.result is not None:
-        document = msgspec.json.encode(outcome.result)
-        msgspec.json.decode(document, type=Result)
+        document = json_with_advice(outcome.result)
+        read_with_advice(document, Result)
         assert not _MISSING_VALUE.search(document.decode()), outcome.result
         assert outcome.result.next or outcome.exit_code == 0 or outcome.name == "abort", outcome.result

@@ -215,7 +215,7 @@ def test_no_member_restarts_alone_before_the_fifth_server_was_created():
     request = RestartRequest(PROVENANCE, Options(settle_s=0.0), ("z1",), recreates=True)
     refusal = plan_restart(check_health(site.survey(), Purpose.CHANGE, may_change=True), site.inventory, request)
     assert refusal.headline == "the new server z5 is not in sync."
-    assert "zkprov restart" in [suggestion.command for suggestion in refusal.next]
+    assert "zkprov restart" in [suggestion.text for suggestion in refusal.next]
     assert site.restart().steps[0].name == "create 5"
 
 
@@ -317,7 +317,7 @@ def test_two_new_servers_at_once_are_refused():
 def test_a_new_server_with_other_members_or_another_id_is_never_started(service, evidence):
     refusal = Site(services(4) | {"z4": service}).restart()
     assert evidence in refusal.evidence[0]
-    assert refusal.next[-1].command == "zkprov add-node z4"
+    assert refusal.next[-1].text == "zkprov add-node z4"
 
 
 def test_an_observer_is_not_added_as_a_voter():
@@ -331,7 +331,7 @@ def test_a_new_server_with_data_is_never_started():
     site.disks["z4"] = Disk(4, {}, has_data=True, active=False, recreation=recreation(site.defined, "z4", runs=True))
     refusal = site.restart()
     assert refusal.headline == "z4 is not empty."
-    assert refusal.next[0].command == "docker rm --volumes zk-z4-1"
+    assert refusal.next[0].text == "docker rm --volumes zk-z4-1"
 
 
 @pytest.mark.parametrize(("has_data", "command"), [(False, "zkprov add-node z4"), (True, "zkprov restart")])
@@ -340,7 +340,7 @@ def test_add_node_is_advised_only_for_an_empty_container(has_data, command):
     site.disks["z4"] = Disk(
         4, {}, has_data=has_data, active=False, recreation=recreation(site.defined, "z4", runs=True)
     )
-    assert check_health(site.survey()).gate(Gate.SAME_CONFIG).next[-1].command == command
+    assert check_health(site.survey()).gate(Gate.SAME_CONFIG).next[-1].text == command
 
 
 def test_a_server_that_zkprov_cannot_see_is_named_without_a_wait():

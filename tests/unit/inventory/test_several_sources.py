@@ -10,13 +10,13 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from tests.support.advice import suggested
 from tests.support.inventories import own_cache, refused, write
 from zkprov.cli import zkprov
 from zkprov.cli.options.slips import ONE_VALUE
 from zkprov.hosts.ssh.playbooks import Plays
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput
-from zkprov.model.suggestion import Suggestion
 
 __all__ = ["own_cache", "write"]
 
@@ -83,7 +83,7 @@ def test_no_repeatable_option_is_refused_as_repeated() -> None:
 @pytest.mark.parametrize("command", [["status", "--all"], ["plan", "restart"]])
 def test_the_sources_keep_their_order(command: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     def stop(path: str) -> None:
-        raise BadInput(path, remedy=Suggestion("zkprov check"))
+        raise BadInput(path, remedy=suggested("zkprov check"))
 
     monkeypatch.setattr("zkprov.inventory.read.listing", stop)
     monkeypatch.setattr("zkprov.inventory.fleet.listing", stop)

@@ -11,7 +11,6 @@ from zkprov.model.suggestion import (
     each_once,
     manual_step,
     only_if,
-    parse_suggestions,
     remedy_text,
     suggestion_lines,
     up_to_first_command,
@@ -19,6 +18,7 @@ from zkprov.model.suggestion import (
     without,
     without_commands,
 )
+from zkprov.stored.advice import read_suggestion
 
 MOUNT = manual_step("mount the disk")
 RECOVER = only_if("the disks are lost", "zkprov recover")
@@ -51,7 +51,7 @@ def test_a_condition_is_left_out_with_its_command():
 
 def test_a_stored_condition_still_belongs_to_its_command():
     stored = remedy_text((MOUNT, *RECOVER, STATUS))
-    assert with_their_conditions(parse_suggestions(stored)) == [(MOUNT,), RECOVER, (STATUS,)]
+    assert with_their_conditions(map(read_suggestion, stored.splitlines())) == [(MOUNT,), RECOVER, (STATUS,)]
 
 
 def test_short_advice_has_all_that_precedes_the_first_command():

@@ -6,12 +6,13 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from tests.support.advice import suggested
 from tests.support.receivers import MESSAGE, wait_for
 from tests.support.surveys import outage
 from zkprov.cli import zkprov
 from zkprov.cli.runs.monitoring_options import Outlets, notifying
 from zkprov.cli.runs.notified_commands import from_any_folder
-from zkprov.model.suggestion import RESUME, Suggestion, manual_step
+from zkprov.model.suggestion import RESUME, manual_step
 from zkprov.notify import lane
 from zkprov.notify.origin import this_machine
 from zkprov.notify.receiver import Receiver
@@ -85,7 +86,7 @@ def test_the_commands_for_people_work_from_any_folder(tmp_path, monkeypatch):
     told = []
     with click.Context(zkprov, obj={"journal": "j.db"}):
         Outlets(None, told.append).notify_of_change(status_document(outage().health()), 0.0, this_machine())
-        assert from_any_folder([RESUME]) == (Suggestion(f"{prefix}zkprov resume"),)
+        assert from_any_folder([RESUME]) == (suggested(f"{prefix}zkprov resume"),)
         assert from_any_folder([manual_step("zkprov follows no link")]) == (("", "zkprov follows no link"),)
     assert f"{prefix}zkprov heal --plan" in told[0].summary.lines
 

@@ -20,6 +20,7 @@ from zkprov.notify.receiver import receiver_of
 from zkprov.reports.status.changes import SHAKY_S, Changes
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.notifications import MOST_SUGGESTIONS, watch_message
+from zkprov.stored.advice import json_with_advice
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +51,7 @@ def watched(*surveys):
         document = status_document(survey.health())
         notification = changes.seen(document, 100 * number) or changes.seen(document, 100 * number + SHAKY_S)
         message = watch_message(notification, tuple, this_machine())
-        assert message.body == msgspec.json.encode(notification) + b"\n"
+        assert message.body == json_with_advice(notification) + b"\n"
         found.append(message.summary)
     return found
 

@@ -6,6 +6,7 @@ A command within a sentence would not get the options that select the ensemble, 
 from __future__ import annotations
 
 import ast
+import random
 import re
 from pathlib import Path
 
@@ -15,9 +16,10 @@ import pytest
 import zkprov
 from zkprov.cli import COMMANDS
 from zkprov.cli import zkprov as root_command
-from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Verb, inventory_edit, manual_step, parse_suggestion
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Verb, inventory_edit, manual_step, options_text
 from zkprov.model.text.shell import WITHHELD
 from zkprov.model.ways_on import ways_on
+from zkprov.stored.advice import read_suggestion
 
 COMMAND = re.compile(rf"""(?:^f?['"]|: )zkprov (?:{"|".join(COMMANDS)})\b""")
 
@@ -49,8 +51,7 @@ def test_finds_a_command_in_a_sentence(source: str) -> None:
 
 def test_no_advice_has_a_command_in_a_sentence() -> None:
     package = Path(zkprov.__file__).parent
-    # hosts send their advice as the lines of a document
-    sources = (file.read_text() for file in package.rglob("*.py") if package / "remote" not in file.parents)
+    sources = (file.read_text() for file in package.rglob("*.py"))
     assert [text for source in sources if "zkprov " in source for text in sentences_with_commands(source)] == []
 
 
@@ -65,7 +66,7 @@ def click_command(words: list[str]) -> click.Command:
 @pytest.mark.parametrize("verb", Verb)
 def test_each_verb_is_a_command_and_is_read_back(verb: Verb) -> None:
     click_command(verb.split())
-    assert parse_suggestion(verb.suggest("zk1", purpose="why").line()).verb is verb
+    assert read_suggestion(verb.suggest("zk1", purpose="why").line()).verb is verb
 
 
 def test_suggested_commands_have_their_options() -> None:
@@ -78,15 +79,40 @@ def test_suggested_commands_have_their_options() -> None:
                     continue  # its options depend on the change
                 command = click_command(Verb[name].split())
                 known = {word for param in command.get_params(click.Context(command)) for word in param.opts}
-                used = {"--" + keyword.arg.replace("_", "-") for keyword in keywords if keyword.arg != "purpose"}
+                used = {
+                    options_text({one.arg.rstrip("_"): True}) for one in keywords if one.arg not in (None, "purpose")
+                }
                 assert used <= known, ast.unparse(node)
                 calls += 1
     assert calls > 300
 
 
-def test_no_suggestion_spells_a_constant_command() -> None:
-    files = Path(zkprov.__file__).parent.rglob("*.py")
-    assert [file.name for file in files if re.search(r'Suggestion\(\s*"zkprov ', file.read_text())] == []
+def test_only_readers_of_documents_parse_advice():
+    package = Path(zkprov.__file__).parent
+    reads = re.compile(r"\bread_(suggestion|command|with_advice)\b")
+    assert {str(file.relative_to(package)) for file in package.rglob("*.py") if reads.search(file.read_text())} == {
+        "stored/advice.py",
+        "cli/runs/runs_here.py",  # the journal
+        "reports/run/reader.py",
+        "engine/child_process.py",  # the JSON of a child process
+        "operations/fleet/change.py",
+        "runbooks/commands.py",
+    }
+
+
+@pytest.mark.parametrize("seed", range(50))
+def test_a_stored_command_is_read_back_as_the_same_value(seed):
+    draw = random.Random(seed)
+    values = ["zk1", "a b", "a    b", "it's", "$(id)", "k=v", "ü", "#"]
+    options = {
+        "only": draw.choice(values),
+        "i": draw.sample(values, 2),
+        "reason": draw.choice(["-x", ...]),
+        "yes": True,
+    }
+    chosen = dict(draw.sample(sorted(options.items()), draw.randint(0, 4)))
+    made = draw.choice(list(Verb)).suggest(*draw.sample(values, draw.randint(0, 2)), purpose="why", **chosen)
+    assert read_suggestion(made.line()) == made
 
 
 @pytest.mark.parametrize(
@@ -96,12 +122,18 @@ def test_no_suggestion_spells_a_constant_command() -> None:
         (Verb.HEAL.command(fenced=["a", "b"], reason=...), "zkprov heal --fenced a --fenced b --reason …"),
         (Verb.ADD_NODE.command(["zk4", "a b"]), "zkprov add-node zk4 'a b'"),
         (Verb.PAUSE.command(reason="-x"), "zkprov pause --reason=-x"),
+        (Verb.ADD_NODE.command("zk4", wait=True).as_plan().with_options(E="a"), "zkprov plan add-node zk4 --wait -E a"),
+        (
+            Verb.STATUS.command()._replace(folder="/a b", variables=(("A", "b c"),)),
+            "cd '/a b' && A='b c' zkprov status",
+        ),
         (Verb.REMOVE_NODE.command("--yes"), WITHHELD),
+        (Verb.REMOVE_NODE.command("--yes").with_options(wait=True), WITHHELD),
         (Verb.RESTART.command(only="zk1\nzk2"), WITHHELD),
     ],
 )
-def test_verb_makes_the_text(made: str, text: str) -> None:
-    assert made == text
+def test_verb_makes_the_text(made, text) -> None:
+    assert str(made) == text
 
 
 FIX = manual_step("fix it")
@@ -122,8 +154,8 @@ RECOVER = Verb.RECOVER.suggest()
 )
 def test_ways_on_has_no_refused_command(first: list[Suggestion], is_outdated: bool, commands: list[Suggestion]) -> None:
     ways = ways_on(first, new_plan=HEAL, is_outdated=is_outdated)
-    assert [way.command for way in ways if way.command] == [wanted.command for wanted in commands]
+    assert [way.text for way in ways if way.text] == [wanted.text for wanted in commands]
 
 
 def test_a_rebuild_needs_no_abort_of_a_run_in_the_ledger() -> None:
-    assert [way.verb for way in ways_on([RECOVER]) if way.command] == [Verb.RECOVER, Verb.RESUME]
+    assert [way.verb for way in ways_on([RECOVER]) if way.text] == [Verb.RECOVER, Verb.RESUME]

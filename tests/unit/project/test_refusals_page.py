@@ -17,7 +17,10 @@ _NEXT_IS_ADDED_LATER = {"zkprov/runbooks/preview.py"}
 
 def test_each_refusal_says_what_to_do_next() -> None:
     """The manual does not list the messages."""
-    texts = {str(path.relative_to(ROOT)): path.read_text() for path in (*ROOT.glob("zkprov/plan/**/*.py"), *ROOT.glob("zkprov/operations/**/*.py"))}
+    texts = {
+        str(path.relative_to(ROOT)): path.read_text()
+        for path in (*ROOT.glob("zkprov/plan/**/*.py"), *ROOT.glob("zkprov/operations/**/*.py"))
+    }
     refusals = [
         (name, node)
         for name, text in texts.items()

@@ -25,7 +25,7 @@ def words_in_shell(command: str) -> list[str]:
 def test_shell_reads_each_value_as_one_word() -> None:
     command = shell_command("printf '%s\\n' {}", AWKWARD)
     assert words_in_shell(command) == AWKWARD
-    assert words_in_shell(commented(f"{command}  prints them")) == AWKWARD, "also as a message shows it"
+    assert words_in_shell(commented(command, "prints them")) == AWKWARD, "also as a message shows it"
 
 
 @pytest.mark.programs

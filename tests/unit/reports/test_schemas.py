@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from tests.support.surveys import healthy, outage
 from zkprov.cli.schemas import schema, schemas
 from zkprov.reports.documents import as_json
 from zkprov.reports.status.document import StatusDocument, status_document
+from zkprov.stored.advice import read_with_advice
 
 FOLDER = Path(__file__).parents[3] / "docs" / "schema"
 
@@ -29,7 +29,7 @@ def test_schema_in_docs_is_current(name: str) -> None:
 def test_what_is_printed_is_what_the_schema_describes() -> None:
     for made in (healthy(3), outage(), healthy(5).down(2)):
         printed = as_json(status_document(made.health()))
-        decoded = msgspec.json.decode(printed, type=StatusDocument)
+        decoded = read_with_advice(printed, StatusDocument)
         assert json.loads(as_json(decoded)) == json.loads(printed)
         top = json.loads(schema("status"))
         required = set(top["$defs"]["StatusDocument"]["required"]) if "$defs" in top else set()

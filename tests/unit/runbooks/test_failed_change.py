@@ -49,7 +49,7 @@ def test_an_unfinished_change_prevents_a_new_run(stand, call):
     stand.clock.at = opens(1)
     with pytest.raises(UnfinishedChange, match=rf"step 1 \(roll\), and its change {ROLL.id} is unfinished") as caught:
         stand.go(TEXT, **call)
-    _fix, retry, give_up = (suggestion.command for suggestion in caught.value.next)
+    _fix, retry, give_up = (suggestion.text for suggestion in caught.value.next)
     assert retry.endswith("runbook run r.yml -i hosts -E kafka --retry")
     assert give_up.endswith(f"abort -i hosts -E kafka --playbooks=. {ROLL.id}")
     assert len(stand.records.all()) == 1 and not stand.called

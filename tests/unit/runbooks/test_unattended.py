@@ -24,7 +24,6 @@ from zkprov.cli import zkprov as command
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.model.errors import BadInput, StaleError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import parse_suggestion
 from zkprov.notify.message import Level
 from zkprov.notify.receiver import Receiver
 from zkprov.runbooks.document import runbook
@@ -35,6 +34,7 @@ from zkprov.runbooks.record import State
 from zkprov.runbooks.sealed_receiver import key_path, seal
 from zkprov.runbooks.select_run import changed_since
 from zkprov.runbooks.yaml_reader import parse
+from zkprov.stored.advice import read_suggestion
 
 
 @pytest.fixture
@@ -326,6 +326,6 @@ def test_the_timer_notifies_by_day_once_and_does_not_fail(stand, hook, tmp_path,
     assert (first.exit_code, second.exit_code, second.output) == (0, 0, "")
     [told] = hook.heard
     assert told["why"] == "blocked" and told["runbook"]["exit_code"] == 6
-    again, advice = parse_suggestion(told["next"][-1])
+    again, advice = read_suggestion(told["next"][-1])
     assert advice in first.stderr and again.startswith(f"cd {shlex.quote(os.getcwd())} && ")
     assert again.endswith("--anew --scheduled")

@@ -28,7 +28,7 @@ from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
-from zkprov.model.text.shell import shell_command
+from zkprov.model.text.shell import ShellCommand, shell_command
 
 STARTING_S = 15.0
 """A sound server may need this long to open its ports and to find its leader."""
@@ -236,7 +236,7 @@ class _Member:
         if process.is_reading:
             return Cause(CauseKind.STARTING, "it is loading its data", Cure.NOTHING, (LOOK_AGAIN,))
         if process.waits_for_disk:
-            look = Suggestion("dmesg -T", f"on {self._name}: shows whether a disk or a mount fails")
+            look = Suggestion(ShellCommand("dmesg -T"), f"on {self._name}: shows whether a disk or a mount fails")
             return Cause(CauseKind.HANGS, f"its process {process.pid} waits for its disk", Cure.NOTHING, (look,))
         return None
 

@@ -8,7 +8,6 @@ from zkprov.model.host.backup import Backup
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import RECOVERED
-from zkprov.model.text.shell import shell_command
 
 
 def look_empty(survey: Survey) -> bool:
@@ -62,10 +61,8 @@ def _suggest_restore(survey: Survey, parts: list[Backup]) -> Suggestions:
     command = Verb.BACKUP_RESTORE.command(best.name, data_of=best.host)
     emptied = _emptied_by_last_rebuild(survey)
     for facts in survey.servers:
-        option = "--wiped" if was_read(facts) else "--dead"
-        command += shell_command(
-            " {:text} {}={}", option, facts.name, "moved-aside" if facts.name in emptied else "WHY"
-        )
+        confirmed = f"{facts.name}={'moved-aside' if facts.name in emptied else 'WHY'}"
+        command = command.with_options(wiped=confirmed) if was_read(facts) else command.with_options(dead=confirmed)
     if len(emptied) == len(survey.servers):
         return (Suggestion(command, "restores the newest backup"),)
     return only_if("the other data is lost for good, replace each WHY by how you know that", command)

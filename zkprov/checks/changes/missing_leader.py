@@ -27,7 +27,7 @@ from zkprov.checks.start.member_states import MemberState, doubts_about_data, id
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence
 from zkprov.model.host.disk_facts import Disk, Sockets
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.proof import prove
 
@@ -180,8 +180,7 @@ def _complete_quorum(voters: _Voters, startable: frozenset[int]) -> Rescue:
 
 def suggest_for_quorum(topology: Topology) -> Suggestions:
     """What the operator can do if too few voters run."""
-    commands = tuple(Suggestion(command, purpose) for command, purpose in ways_to_quorum(topology))
-    return commands or suggest_bringing_back(topology)
+    return ways_to_quorum(topology) or suggest_bringing_back(topology)
 
 
 def _end_failed_election(

@@ -18,6 +18,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.server import Server
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.text.shell import ShellCommand
 
 OLDEST = Release(3, 6, 3)
 """Before 3.6, an empty server votes. Before 3.6.3, it also does so after half a snapshot (ZOOKEEPER-3642)."""
@@ -50,8 +51,8 @@ def why_may_vote_empty(topology: Topology, server: Server, starting: Collection[
     return ""
 
 
-def suggest_stopping(name: str, command: str = "") -> Suggestion:
-    """The step before an operator moves the data of a member that is down. `command`: empty if it is not known.
+def suggest_stopping(name: str, command: ShellCommand | None = None) -> Suggestion:
+    """The step before an operator moves the data of a member that is down. `command`: None if it is not known.
 
     systemd and container runtimes repeat a start that fails. Without the data it succeeds, and the empty server may vote.
     """

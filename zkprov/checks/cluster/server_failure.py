@@ -10,7 +10,7 @@ from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, Verb, manual_step
-from zkprov.model.text.shell import shell_command
+from zkprov.model.text.shell import ShellCommand, shell_command
 
 DAMAGED = frozenset({FailureKind.LOG, FailureKind.SNAPSHOT, FailureKind.NO_SNAPSHOT, FailureKind.EPOCH})
 """Kinds after which the server cannot use its data."""
@@ -102,10 +102,10 @@ def correction_for(failure: ServerFailure, host: InventoryHost) -> Suggestion | 
             shell_command("ls -lR {}", folders), f"on {name}: the server's user must be able to write all of this"
         ),
         FailureKind.PORT: Suggestion(
-            "ss -ltnp", f"on {name}: shows what listens at the ports {ports}; stop that process"
+            ShellCommand("ss -ltnp"), f"on {name}: shows what listens at the ports {ports}; stop that process"
         ),
         FailureKind.ADDRESS: Suggestion(
-            "ip address", f"on {name}: it must show the address of its server line and clientPortAddress"
+            ShellCommand("ip address"), f"on {name}: it must show the address of its server line and clientPortAddress"
         ),
         FailureKind.LATER_EPOCH: Verb.HEAL.suggest(plan=True, purpose="shows how it can join again"),
     }
@@ -154,13 +154,13 @@ def suggest_moving_data(host: InventoryHost) -> Suggestions:
     return suggest_stopping(host.name, _stop_command(host)), move
 
 
-def _stop_command(host: InventoryHost) -> str:
+def _stop_command(host: InventoryHost) -> ShellCommand | None:
     """The command that also ends the restarts of a server that fails; empty if there is none."""
     if host.has_unit:
         return shell_command("systemctl stop {}", host.unit)
     if host.container:
         return shell_command("{} stop {}", host.container.runtime.value, host.container.name)
-    return ""
+    return None
 
 
 def log_advice(host: InventoryHost, inventory_path: str = "") -> str:
@@ -181,5 +181,5 @@ def log_advice(host: InventoryHost, inventory_path: str = "") -> str:
     return advice
 
 
-def _move_aside(folders: Sequence[str]) -> str:
-    return " && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders)
+def _move_aside(folders: Sequence[str]) -> ShellCommand:
+    return ShellCommand(" && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders))

@@ -33,7 +33,7 @@ from zkprov.checks.verdict import (
 from zkprov.model.host.disk_facts import Disk, DiskSpace, History
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.model.text.shell import is_plain_path, shell_command
+from zkprov.model.text.shell import ShellCommand, is_plain_path, shell_command
 from zkprov.model.text.sizes import short_size
 
 SOURCES = ("free space of dataDir, dataLogDir and the folder of zoo.cfg", "the server's log")
@@ -183,7 +183,7 @@ def _can_quorum_write(topology: Topology) -> bool:
     return topology.live is not None and topology.live.quorums.contains_quorum(able)
 
 
-def stop_command(disk: Disk | None) -> str:
+def stop_command(disk: Disk | None) -> ShellCommand:
     """How an operator stops a server manually.
 
     zkprov cannot, because it writes to the ledger first, and nothing is committed without a quorum.
@@ -195,7 +195,7 @@ def stop_command(disk: Disk | None) -> str:
     # zoo.cfg names the folder, and pkill reads it as a regular expression
     if is_plain_path(folder):
         return shell_command("pkill -f {}/zoo.cfg", folder.replace("+", "[+]"))
-    return "stop the server"
+    return ShellCommand("stop the server")
 
 
 def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:

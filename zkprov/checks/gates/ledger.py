@@ -9,13 +9,13 @@ from zkprov.checks.cluster.properties import of_running_voters
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult, NotOffered, OutOfReach, Purpose, Unknown, gate_result
-from zkprov.model.suggestion import Remedy, Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Remedy, Suggestion, Verb, as_super_user, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear, suggest_clearing
 
 UNREAD = OutOfReach("", "the ledger (/zkprov) could not be read on any member")
 TAKE_RIGHTS_BACK = Suggestion(
-    "ZKPROV_SUPER_PASSWORD=… zkprov unpause", "takes back the rights to /zkprov from another client"
+    as_super_user(Verb.UNPAUSE.command()), "takes back the rights to /zkprov from another client"
 )
 SHOWN_ENTRIES = 3
 """How many invalid entries of the ledger get a warning. A client can write any number."""

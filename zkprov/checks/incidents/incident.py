@@ -13,7 +13,7 @@ from zkprov.checks.incidents.lost_history import LastHealthy
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, RESTART, broker_evidence
 from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.verdict import Evidence, GateResult, Unanswered
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, suggestion_lines
+from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.znode_stats import Compared
 
@@ -71,11 +71,6 @@ class Incident(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         return f"{self.shape}: {self.sentence}"
-
-    @property
-    def next(self) -> tuple[str, ...]:
-        """The steps as documents have them."""
-        return suggestion_lines(self.steps)
 
 
 class IncidentFindings(msgspec.Struct, frozen=True):

@@ -35,7 +35,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, Signs, listed, names_in
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, only_if
 from zkprov.model.survey.znode_stats import Compared
-from zkprov.model.text.shell import shell_command
+from zkprov.model.text.shell import ShellCommand, shell_command
 
 
 class UnderOneLeader:
@@ -223,7 +223,9 @@ def _replace_leader(topology: Topology, leader: Leader) -> Suggestions:
     zkprov's own restart writes to the ledger first, which is impossible now.
     """
     line = topology.live_server(leader.id)
-    diagnose = shell_command("getent hosts {}; df -h", line.address.host) if line else "getent hosts …; df -h"
+    diagnose = (
+        shell_command("getent hosts {}; df -h", line.address.host) if line else ShellCommand("getent hosts …; df -h")
+    )
     stop = stop_command(topology.survey.disk(leader.name))
     return (
         Suggestion(diagnose, f"on {leader.name}: its own name must resolve, and its disk must have space"),

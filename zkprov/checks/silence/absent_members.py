@@ -37,7 +37,7 @@ class BringBack(Suggestion):
 
     @classmethod
     def of(cls, ids: Iterable[int], what_to_do: str) -> BringBack:
-        step = cls(command="", purpose=what_to_do)
+        step = cls(None, what_to_do)
         step.ids = frozenset(ids)
         return step
 

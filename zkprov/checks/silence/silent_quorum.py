@@ -13,7 +13,7 @@ from zkprov.checks.silence.unread_hosts import journal_agrees, silent_outsiders,
 from zkprov.checks.topology.server_reports import member_at
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 
 SILENT_HOSTS = "silent-hosts"
 """The word for `--accept` with which a quorum is started although silent hosts may have one."""
@@ -80,7 +80,7 @@ def silent_quorum(topology: Topology, live: Members) -> SilentQuorum | None:
     return SilentQuorum(names, summary, signs)
 
 
-def suggest_ending_doubt(silent: SilentQuorum, accepting: str) -> Suggestions:
+def suggest_ending_doubt(silent: SilentQuorum, accepting: Command) -> Suggestions:
     """Says how to make sure that the silent hosts have no leader.
 
     `accepting`: the command that starts the members nevertheless. It is suggested only if it would be believed.

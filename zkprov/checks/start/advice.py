@@ -134,7 +134,7 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberSt
     if blocker := data_blocker(FirstQuorum(topology, live, wanted, Occasion.ADVICE, parts)):
         return blocker.next
     if silent := [facts.name for facts in topology.members if facts.is_disk_unanswered]:
-        accepting = f"{start_command(topology, wanted)} --accept {NEXT_START}"
+        accepting = start_command(topology, wanted).with_options(accept=NEXT_START)
         return *suggest_reaching(silent), Suggestion(accepting, "instead, if the configuration there is unchanged")
     purpose = "starts it with its data" if len(wanted) == 1 else "starts them with their data"
     return (Suggestion(start_command(topology, wanted), purpose),)

@@ -7,23 +7,23 @@ from collections.abc import Iterable
 from zkprov.checks.copies.dropped import LostByElection
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.topology.topology import Topology
-from zkprov.model.suggestion import Suggestion, Verb
+from zkprov.model.suggestion import Command, Suggestion, Verb
 
 OLDER_DATA = "older-data"
 """The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
 
 
-def start_command(topology: Topology, ids: Iterable[int]) -> str:
+def start_command(topology: Topology, ids: Iterable[int]) -> Command:
     names = ",".join(map(topology.name_of, sorted(ids)))
     return Verb.RESTART.command(only=names)
 
 
-def accepting_start(topology: Topology, ids: Iterable[int], risks: Iterable[str]) -> str:
+def accepting_start(topology: Topology, ids: Iterable[int], risks: Iterable[str]) -> Command:
     """`start_command` with these words for `--accept`, and with the one that an unread disk needs."""
     words = set(risks)
     if any(facts.is_disk_unanswered for facts in topology.members):
         words.add(NEXT_START)
-    return " --accept ".join([start_command(topology, ids), *sorted(words)])
+    return start_command(topology, ids).with_options(accept=sorted(words))
 
 
 def suggest_keeping(lost: LostByElection) -> Suggestion:

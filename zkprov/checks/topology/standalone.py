@@ -35,7 +35,7 @@ def suggest_conversion(facts: ServerFacts) -> Suggestion:
     if "inventory" in facts.known_as:
         return CONVERT
     discover = suggest_discover([facts.client.host] if facts.client else [])
-    return discover._replace(purpose="writes an inventory, with which zkprov adopt converts the server")
+    return discover.with_purpose("writes an inventory, with which zkprov adopt converts the server")
 
 
 def _is_in_use(facts: ServerFacts) -> bool:

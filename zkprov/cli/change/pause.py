@@ -7,11 +7,12 @@ from typing import NamedTuple
 import click
 
 from zkprov.cli.common.arguments import pass_arguments
-from zkprov.cli.common.suggested import typed_target
+from zkprov.cli.common.suggested import with_typed_target
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.general import real_reason
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, target_options
+from zkprov.model.suggestion import Verb
 from zkprov.model.text.durations import utc
 
 
@@ -37,7 +38,9 @@ def pause(args: PauseArguments) -> None:
     with ensemble_of(args.target) as ensemble, ledger_writer(ensemble) as ledger:
         now_ms = int(surroundings().clock.now() * 1000)
         ledger.pause(f"{args.reason} (by {operator_name()}, {utc(now_ms)})")
-    click.echo(f"{ensemble.inventory.ensemble}: paused; zkprov changes nothing\nnext   zkprov unpause{typed_target()}")
+    click.echo(
+        f"{ensemble.inventory.ensemble}: paused; zkprov changes nothing\nnext   {with_typed_target(Verb.UNPAUSE.command())}"
+    )
 
 
 class UnpauseArguments(NamedTuple):
@@ -60,4 +63,4 @@ def unpause(args: UnpauseArguments) -> None:
         click.echo(f"{ensemble.inventory.ensemble}: was not paused")
         return
     click.echo(f"{ensemble.inventory.ensemble}: no longer paused")
-    click.echo(f"next   zkprov resume{typed_target()}  # if the pause stopped a run")
+    click.echo(f"next   {with_typed_target(Verb.RESUME.command())}  # if the pause stopped a run")

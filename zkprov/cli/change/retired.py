@@ -9,11 +9,11 @@ import click
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.output import print_json
-from zkprov.cli.common.suggested import completed, typed_target
+from zkprov.cli.common.suggested import completed, with_typed_target
 from zkprov.cli.options.general import output_option, real_reason
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, target_options
-from zkprov.model.suggestion import Suggestion, Verb, remedy_text
+from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.model.survey.ledger_entries import suggest_clearing
 
 if TYPE_CHECKING:
@@ -52,7 +52,8 @@ def list_retired(args: RetiredListArguments) -> None:
     for path in invalid_entries(topology_of(survey)):
         if path.startswith("/zkprov/retired/"):
             click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
-            click.echo(f"next   {commented(remedy_text(completed([suggest_clearing(path)])))}", err=True)
+            clearing = completed([suggest_clearing(path)])[0]
+            click.echo(f"next   {commented(clearing.text, clearing.purpose)}", err=True)
 
     void = void_confirmations(topology_of(survey))
     for server, why in void.items():
@@ -93,12 +94,12 @@ def _print_next_steps(servers: Sequence[Retired]) -> None:
     without_data = [server.id for server in servers if server.is_confirmed_gone]
     steps = []
     if with_data:
-        attest = Verb.RETIRED_ATTEST.command(with_data[0], wiped=True, reason=...) + typed_target()
+        attest = with_typed_target(Verb.RETIRED_ATTEST.command(with_data[0], wiped=True, reason=...))
         steps.append(Suggestion(attest, "after you have deleted its data: then the id can be used again"))
     if without_data:
-        clear = Verb.RETIRED_CLEAR.command(without_data[0]) + typed_target()
+        clear = with_typed_target(Verb.RETIRED_CLEAR.command(without_data[0]))
         steps.append(Suggestion(clear, "removes this entry; no server is changed"))
-    labelled(console(), [("next", step.line()) for step in steps])
+    labelled(console(), [("next", step) for step in steps])
 
 
 class RetiredClearArguments(NamedTuple):
@@ -154,4 +155,4 @@ def attest(args: RetiredAttestArguments) -> None:
         evidence = attest_retired(ensemble, args.server_id, args.fate, args.reason)
     click.echo(f"{ensemble.inventory.ensemble}: the disk of server {args.server_id} is recorded as {args.fate}")
     click.echo(f"  {evidence}")
-    click.echo(f"next   zkprov retired clear {args.server_id}{typed_target()}  # forgets the server")
+    click.echo(f"next   {with_typed_target(Verb.RETIRED_CLEAR.command(args.server_id))}  # forgets the server")

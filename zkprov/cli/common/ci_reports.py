@@ -17,7 +17,7 @@ import click
 from zkprov.cli.common.output import check_writable, warn
 from zkprov.cli.common.suggested import F
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Verb
+from zkprov.model.suggestion import RESUME
 from zkprov.reports.terminal import original
 from zkprov.system.whole_files import replace_file
 
@@ -113,7 +113,7 @@ class Reports:
         """Write the reports of a command that a signal ends at once (`SignalHandler`)."""
         from zkprov.reports.ci.account import CaseFailure
 
-        self.account.failure = CaseFailure("interrupted", "Interrupted by a signal.", (), (Verb.RESUME.command(),))
+        self.account.failure = CaseFailure("interrupted", "Interrupted by a signal.", (), (RESUME,))
         thread = threading.Thread(target=self.finish, args=(ExitCode.INTERRUPTED,), daemon=True)
         thread.start()
         thread.join(CUT_OFF_S)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from zkprov.cli.common.output import exit_with
-from zkprov.cli.common.suggested import typed_target
+from zkprov.cli.common.suggested import with_typed_target
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Verb
@@ -67,7 +67,7 @@ def confirm_run(run: RunDocument, why: str) -> bool:
 
     show_unconfirmed(run, why)
     if not agrees("Is this your run?", err=True):
-        end = Verb.ABORT.command(run.run, ledger_only=True) + typed_target()
+        end = with_typed_target(Verb.ABORT.command(run.run, ledger_only=True))
         click.echo(f"nothing was changed\nnext   {end}  # ends this run", err=True)
         exit_with(ExitCode.DONE)
     return True

@@ -13,6 +13,7 @@ from zkprov.cli.common.other_words import in_place_of_option
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.text.shell import ShellCommand
 
 
 def exit_code_of(error: BaseException, words: Sequence[str]) -> int:
@@ -47,7 +48,9 @@ def print_failure(error: BaseException, words: Sequence[str]) -> None:
         if ctx and (hint := in_place_of_option(option, ctx.command)):
             click.echo(hint, err=True)
         command = ctx.command_path if ctx else "zkprov"
-        print_error_document(words, error.format_message(), (Suggestion(f"{command} --help"),), error.exit_code)
+        print_error_document(
+            words, error.format_message(), (Suggestion(ShellCommand(f"{command} --help")),), error.exit_code
+        )
     else:
         from zkprov.reports.text import show_error
 
@@ -87,6 +90,6 @@ def _print_own_defect(error: BaseException, words: Sequence[str]) -> None:
             manual_step("or in its container: see `zkprov help start/install`"),
         )
     click.echo(f"error: {message}", err=True)
-    lines = ("  # ".join(filter(None, suggestion)) for suggestion in remedy)
+    lines = ("  # ".join(filter(None, (step.text, step.purpose))) for step in remedy)
     click.echo("next   " + "\n       ".join(lines), err=True)
     print_error_document(words, message, remedy, ExitCode.FAILED)

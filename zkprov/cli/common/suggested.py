@@ -7,21 +7,20 @@ environment is not repeated, because the next command gets it too.
 from __future__ import annotations
 
 import os
-import shlex
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 import click
 
 from zkprov.cli.common.arguments import arguments_from, command_path
 from zkprov.kubernetes.commands import possible_with_statefulset
-from zkprov.model.inventory.sources import ensemble_options, inventory_options, joined_sources, sources_of
-from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestion, suggestion_lines
-from zkprov.model.text.shell import option_words
+from zkprov.model.inventory.sources import joined_sources, selecting, sources_of
+from zkprov.model.suggestion import Advice, Command, Option, Suggestion, Suggestions, options_text
 
 if TYPE_CHECKING:
+    from zkprov.checks.blocker import Blocker
     from zkprov.engine.journal.result import Result
-    from zkprov.plan.refusal import Refusal
     from zkprov.reports.status.document import StatusDocument
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -29,31 +28,26 @@ T = TypeVar("T")
 _TYPED = "zkprov.target"
 _SOURCES = {"playbooks", "templates"}
 _WITHOUT_INVENTORY = {"statefulset", "connect"}
-_ANY_INVENTORY = " -i INVENTORY"
+_ANY_INVENTORY: dict[str, Option] = {"i": "INVENTORY"}
 """After `--connect`, for a command that needs hosts. Without it, that command would take a lab or the configured inventory."""
 _PACE = {
     "settle_s", "samples", "sample_interval_s", "step_timeout_s", "soak_s", "drain_s", "no_handover", "no_backup",
 }  # fmt: skip
 """The options that say how a change is made, and that fit every form of their command."""
-_TARGETS = {
-    "inventory",
-    "ensemble",
-    "statefulset",
-    "connect",
-    "ca_file",
-    "cert_file",
-    "key_file",
-    "sasl_user",
-    "sasl_password_file",
-    "kerberos_service",
-}
+_TARGETS = (
+    "i", "E", "statefulset", "connect", "ca_file", "cert_file", "key_file", "sasl_user", "sasl_password_file", "kerberos_service",
+)  # fmt: skip
+
+
+def _keyword(param: click.Parameter) -> str:
+    """The name of the option in a `Command`."""
+    return param.opts[0].lstrip("-").replace("-", "_")
 
 
 def remember(ctx: click.Context, param: click.Parameter, value: T) -> T:
     """The callback of each option that selects the ensemble. An option after the command overrides one before it."""
     if value:
-        words = param.opts[:1] if value is True else option_words(param.opts[0], str(value))
-        ctx.meta.setdefault(_TYPED, {})[param.name] = f" {shlex.join(words)}"
+        ctx.meta.setdefault(_TYPED, {})[_keyword(param)] = value is True or str(value)
     return value
 
 
@@ -76,8 +70,7 @@ def sources_option(help: str) -> Callable[[F], F]:
         if not paths:
             return None
         path = joined_sources(paths)
-        typed = ctx.meta.setdefault(_TYPED, {})
-        typed[param.name] = f"{typed.get(param.name, '')} {inventory_options(path)}"
+        ctx.meta.setdefault(_TYPED, {}).setdefault("i", []).extend(sources_of(path))
         return path
 
     return click.option("-i", "--inventory", metavar="FILE", multiple=True, callback=remember_all, help=help)
@@ -90,39 +83,38 @@ def remember_joined(ctx: click.Context, param: click.Parameter, values: tuple[st
 
 def remember_ensemble(path: str, ensemble: str) -> None:
     """For a command that shows a run of the journal: its suggestions are about the ensemble of that run."""
-    from zkprov.model.inventory.statefulset_source import statefulset_of
-
-    if statefulset_of(path):
-        options = {"statefulset": inventory_options(path)}
-    else:
-        options = {"inventory": inventory_options(path), "ensemble": ensemble_options("", ensemble)}
-    click.get_current_context().meta[_TYPED] = {name: f" {words}" for name, words in options.items()}
+    click.get_current_context().meta[_TYPED] = selecting(path, ensemble)
 
 
-def _typed() -> dict[str, str]:
-    """Name of an option that selects the ensemble → the words for a command, with a blank before them."""
+def _typed() -> dict[str, Option]:
+    """The options that select the ensemble, as they were typed."""
     ctx = click.get_current_context(silent=True)
-    typed: dict[str, str] = ctx.meta.get(_TYPED, {}) if ctx is not None else {}
+    typed: dict[str, Option] = ctx.meta.get(_TYPED, {}) if ctx is not None else {}
     return typed
 
 
+def with_typed_target(command: Command) -> Command:
+    """The command with `-i` and `-E`, or the StatefulSet with the login, as they were typed."""
+    return command.with_options(**(_ANY_INVENTORY if "connect" in _typed() else _typed_selection()))
+
+
 def typed_target() -> str:
-    """`-i` and `-E`, or the StatefulSet with the login, as they were typed, with a blank before each; empty if none was."""
-    return _ANY_INVENTORY if "connect" in _typed() else _typed_selection()
+    """The same options as text, for a command line that repeats the operator's own words."""
+    return options_text(_typed_selection())
 
 
-def _typed_selection() -> str:
+def _typed_selection() -> dict[str, Option]:
     typed = _typed()
     if typed.keys() & _WITHOUT_INVENTORY:
-        return "".join(words for name, words in typed.items() if name not in _SOURCES)
-    return "".join(typed.get(name, "") for name in ("inventory", "ensemble"))
+        return {keyword: value for keyword, value in typed.items() if keyword not in _SOURCES}
+    return {keyword: typed.get(keyword) for keyword in ("i", "E")}
 
 
 def lasting_target(path: str, ensemble: str) -> str:
     """The options that select the ensemble of this inventory in another folder and environment, as an alert needs them."""
     if _typed().keys() & _WITHOUT_INVENTORY:
-        return _typed_selection().strip()
-    return ensemble_options(absolute_sources(path) if path else "", ensemble)
+        return options_text(_typed_selection())
+    return options_text(selecting(absolute_sources(path) if path else "", ensemble))
 
 
 def absolute_sources(path: str) -> str:
@@ -132,54 +124,38 @@ def absolute_sources(path: str) -> str:
 
 def completed(suggestions: Iterable[Suggestion], ensemble: str = "") -> Suggestions:
     """The suggestions, with the typed options that each of their commands has. `ensemble`: theirs, in a fleet."""
-    typed = _typed()
-    if ensemble:
-        typed = {**typed, "ensemble": f" {ensemble_options('', ensemble)}"}
+    typed = _typed() | selecting("", ensemble)
     if "statefulset" in typed:
         suggestions = possible_with_statefulset(suggestions)
-    return tuple(step._replace(command=step.command + _missing_options(step.arguments, typed)) for step in suggestions)
+    return tuple(step.changed(partial(_with_missing, typed)) for step in suggestions)
 
 
-def completed_lines(lines: Iterable[str], ensemble: str = "") -> tuple[str, ...]:
-    """`completed` for the field `next` of a document."""
-    return suggestion_lines(completed(map(parse_suggestion, lines), ensemble))
+def _with_missing(typed: dict[str, Option], command: Command) -> Command:
+    """The command with those of the typed options that it lacks. It is unchanged if it selects an ensemble already."""
+    if not typed or command.has(*_TARGETS):
+        return command
+    absent = {keyword for keyword in _keywords_of(_find_command(command)) if not command.has(keyword)}
+    if "connect" in typed and "connect" not in absent and "i" in absent:
+        return command.with_options(**_ANY_INVENTORY)
+    return command.with_options(**{keyword: value for keyword, value in typed.items() if keyword in absent})
 
 
-def _missing_options(arguments: list[str], typed: dict[str, str]) -> str:
-    """Empty if the arguments are not valid, or select an ensemble already."""
-    if not typed:
-        return ""
-    try:
-        command, words = _find_command(arguments)
-        if command is None:
-            return ""
-        present, extra_words, _ = command.make_parser(click.Context(command)).parse_args(words)
-    except click.UsageError:
-        return ""
-    if extra_words or present.keys() & _TARGETS:
-        return ""
-
-    absent = {param.name for param in command.params} - present.keys()
-    if "connect" in typed and "connect" not in absent and "inventory" in absent:
-        return _ANY_INVENTORY
-    return "".join(option for name, option in typed.items() if name in absent)
+def _keywords_of(command: click.Command | None) -> set[str]:
+    return {_keyword(param) for param in command.params if isinstance(param, click.Option)} if command else set()
 
 
-def _find_command(words: list[str]) -> tuple[click.Command | None, list[str]]:
-    """The command that the words after `zkprov` name, and its arguments. None if they name only a group, or nothing."""
+def _find_command(suggested: Command) -> click.Command | None:
+    """None if its words name only a group."""
     ctx = click.get_current_context()
     command: click.Command | None = ctx.find_root().command
+    words = iter(suggested.words)
     while isinstance(command, click.Group):
-        if not words:
-            return None, []
-        group = command
-        command = group.get_command(ctx, words[0])
+        word = next(words, None)
+        if word is None:
+            return None
         # `zkprov salvage DIR` means `zkprov salvage from DIR`
-        if command is None and (default := getattr(group, "default", None)):
-            command = group.get_command(ctx, default)
-        else:
-            words = words[1:]
-    return command, words
+        command = command.get_command(ctx, word) or command.commands.get(getattr(command, "default", ""))
+    return command
 
 
 class _PreviewOptions(NamedTuple):
@@ -190,85 +166,56 @@ class _PreviewOptions(NamedTuple):
     out: object = None
 
 
-def as_preview(suggestion: Suggestion) -> Suggestion:
-    """The suggestion with the typed `plan` and `--out`, or `--dry-run`, if it repeats the typed change.
+def as_preview(command: Command) -> Command:
+    """The command with the typed `plan` and `--out`, or `--dry-run`, if it repeats the typed change.
 
     Otherwise an operator who asked only for a plan would paste a command that makes the change.
     """
     ctx = click.get_current_context(silent=True)
-    words = suggestion.arguments
-    if ctx is None or not words:
-        return suggestion
+    if ctx is None or not _repeats_change(ctx, command) or command.has("dry_run", "plan"):
+        return command
     options = arguments_from(_PreviewOptions, ctx.params)
     is_plan = command_path(ctx)[:1] == ("plan",)
-    if not (is_plan or options.dry_run or options.plan_flag):
-        return suggestion
-
-    if not _repeats_change(ctx, words) or "--dry-run" in words or "--plan" in words:
-        return suggestion
-
-    if not is_plan or not _accepts(ctx.command, words[len(_typed_change(ctx)) :]):
-        return suggestion._replace(command=f"{suggestion.command} --dry-run")
-    saving = f" --out {shlex.quote(str(options.out))}" if options.out else ""
-    return suggestion._replace(command=suggestion.command.replace("zkprov ", "zkprov plan ", 1) + saving)
+    if is_plan and {keyword for keyword, _ in command.options} <= _keywords_of(ctx.command):
+        return command.as_plan().with_options(out=str(options.out) if options.out else None)
+    return command.with_options(dry_run=is_plan or options.dry_run or options.plan_flag)
 
 
-def _typed_change(ctx: click.Context) -> list[str]:
-    """The name of the running command, without `plan`."""
-    path = list(command_path(ctx))
-    return path[1:] if path[:1] == ["plan"] else path
+def _repeats_change(ctx: click.Context, command: Command) -> bool:
+    path = command_path(ctx)
+    change = path[1:] if path[:1] == ("plan",) else path
+    return command.words[: len(change)] == change
 
 
-def _repeats_change(ctx: click.Context, words: list[str]) -> bool:
-    change = _typed_change(ctx)
-    return words[: len(change)] == change
-
-
-def _with_typed_pace(suggestion: Suggestion) -> Suggestion:
-    """The suggestion with the typed options of `_PACE`, if it repeats the typed change with `--accept`."""
+def _with_typed_pace(command: Command) -> Command:
+    """The command with the typed options of `_PACE`, if it repeats the typed change with `--accept`."""
     ctx = click.get_current_context(silent=True)
-    words = suggestion.arguments
-    if ctx is None or "--accept" not in words or not _repeats_change(ctx, words):
-        return suggestion
-    typed = {}
+    if ctx is None or not command.has("accept") or not _repeats_change(ctx, command):
+        return command
+    typed: dict[str, Option] = {}
     for param in ctx.command.params:
         if param.name in _PACE and ctx.get_parameter_source(param.name) is click.core.ParameterSource.COMMANDLINE:
             value = ctx.params[param.name]
-            text = f"{value:g}s" if isinstance(value, float) else value
-            typed[param.name] = f" {param.opts[0]}" if value is True else f" {param.opts[0]} {text}"
-    return suggestion._replace(command=suggestion.command + _missing_options(words, typed))
+            typed[_keyword(param)] = f"{value:g}s" if isinstance(value, float) else value
+    return _with_missing(typed, command)
 
 
-def _accepts(command: click.Command, arguments: list[str]) -> bool:
-    """Whether the command has all options among the arguments."""
-    try:
-        command.make_parser(click.Context(command)).parse_args(arguments)
-    except click.UsageError:
-        return False
-    return True
-
-
-def completed_refusal(refusal: Refusal) -> Refusal:
-    """The refusal, with suggestions that work when pasted."""
-    import msgspec
-
-    suggestions = completed(map(_with_typed_pace, refusal.next))
-    return msgspec.structs.replace(refusal, next=tuple(map(as_preview, suggestions)))
+def completed_blocker(blocker: Blocker) -> Blocker:
+    """The blocker, with suggestions that work when pasted."""
+    suggestions = completed(step.changed(_with_typed_pace) for step in blocker.next)
+    return blocker._replace(next=tuple(step.changed(as_preview) for step in suggestions))
 
 
 def completed_result(result: Result) -> Result:
     import msgspec
 
-    return msgspec.structs.replace(result, next=completed_lines(result.next))
+    return msgspec.structs.replace(result, next=completed(result.next))
 
 
 def completed_status(document: StatusDocument, ensemble: str = "") -> StatusDocument:
     """The document, with commands that work when pasted. `ensemble`: its name, in a fleet."""
     from msgspec.structs import replace
 
-    def complete(lines: Iterable[str]) -> list[str]:
-        return list(completed_lines(lines, ensemble))
-
-    gates = [replace(gate, remedy="\n".join(complete(gate.remedy.splitlines()))) for gate in document.gates]
-    incidents = [replace(row, next=complete(row.next)) for row in document.incidents]
-    return replace(document, gates=gates, incidents=incidents, next=complete(document.next))
+    gates = [replace(gate, remedy=Advice(completed(gate.remedy.steps, ensemble))) for gate in document.gates]
+    incidents = [replace(row, next=completed(row.next, ensemble)) for row in document.incidents]
+    return replace(document, gates=gates, incidents=incidents, next=completed(document.next, ensemble))

@@ -9,7 +9,7 @@ import msgspec
 
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.output import exit_with, print_document
-from zkprov.cli.common.suggested import completed_lines
+from zkprov.cli.common.suggested import completed
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.options.target import TargetOptions
@@ -38,7 +38,7 @@ def check_manifest(target: TargetOptions, path: str, output: str) -> NoReturn:
         verdict = judge_manifest(rollout_of(manifest, cluster), health)
 
     document = manifest_document(str(name), verdict)
-    document = msgspec.structs.replace(document, next=completed_lines(document.next))
+    document = msgspec.structs.replace(document, next=completed(document.next))
     _record_for_ci(document)
     print_document(document, output, _print_text)
     exit_with(verdict.exit_code)

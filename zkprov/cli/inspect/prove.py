@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.output import exit_with
-from zkprov.cli.common.suggested import completed_lines
+from zkprov.cli.common.suggested import completed
 from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.selected_ensemble import ensemble_of
@@ -97,7 +97,7 @@ def prove(args: ProveArguments) -> None:
         with working("proving"):
             document = prove_survey(survey, search_s)
 
-    shown = replace(document, next=completed_lines(document.next))
+    shown = replace(document, next=completed(document.next))
     click.echo(as_json(document) if args.output == "json" else text(shown))
     exit_with(_EXIT_CODES[str(document.verdict)])
 
@@ -163,7 +163,7 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     if any(facts.disk.outcome is not FactOutcome.NOT_ASKED for facts in topology.members):
         return document
     discover = suggest_discover(facts.client.host for facts in topology.members if facts.client)
-    return replace(document, next=(discover.line(),))
+    return replace(document, next=(discover,))
 
 
 class _Search(NamedTuple):

@@ -10,7 +10,7 @@ import click
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import print_document
-from zkprov.cli.common.suggested import completed_lines, remember_ensemble
+from zkprov.cli.common.suggested import completed, remember_ensemble
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.statefulset import ensemble_in_journal
 from zkprov.model.errors import BadInput
@@ -59,7 +59,7 @@ def report(args: ReportArguments) -> None:
         document = run_report(record, journal.events(record.id), str(journal.path))
     if record.inventory and not prints_json:
         remember_ensemble(record.inventory, record.ensemble)
-        attempts = [replace(attempt, next=list(completed_lines(attempt.next))) for attempt in document.attempts]
+        attempts = [replace(attempt, next=completed(attempt.next)) for attempt in document.attempts]
         document = replace(document, attempts=attempts)
 
     if args.html is not None:

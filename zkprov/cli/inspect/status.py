@@ -34,6 +34,7 @@ from zkprov.cli.runs.monitoring_options import (
     outlets,
 )
 from zkprov.model.exit_codes import ExitCode
+from zkprov.stored.advice import json_with_advice
 from zkprov.terminal.closed_pipe import is_output_closed
 
 if TYPE_CHECKING:
@@ -368,7 +369,7 @@ def _screen(health: Health, *, is_check: bool) -> Callable[..., None]:
 def _print_json(document: object, *, one_line: bool) -> None:
     import msgspec
 
-    encoded = msgspec.json.encode(document)
+    encoded = json_with_advice(document)
     if not one_line:
         encoded = msgspec.json.format(encoded, indent=2)
     show(document, lambda _: click.echo(encoded.decode()))

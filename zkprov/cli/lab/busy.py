@@ -8,12 +8,12 @@ import click
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.output import exit_with, print_json
-from zkprov.cli.lab.name_option import existing_lab_option, name_words
+from zkprov.cli.lab.name_option import existing_lab_option, for_this_lab
 from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.general import output_option
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.model.text.durations import duration_text
 
 if TYPE_CHECKING:
@@ -145,13 +145,12 @@ def load(args: LabLoadArguments) -> None:
     if new_load:
         traffic.start_load(lab, new_load)
 
-    named = name_words(click.get_current_context())
     status = background.status()
     if status is None:
         raise BadInput(
-            f"the lab {args.name!r} has had no load", remedy=Suggestion(f"zkprov lab load --rate 200{named}")
+            f"the lab {args.name!r} has had no load", remedy=Suggestion(for_this_lab(Verb.LAB_LOAD.command(rate=200)))
         )
-    how_to_stop = f"next   zkprov lab load --stop{named}"
+    how_to_stop = f"next   {for_this_lab(Verb.LAB_LOAD.command(stop=True))}"
     if new_load and args.output == "text":
         click.echo(f"lab {args.name}: {load_text(status)}\n{how_to_stop}")
         return

@@ -15,13 +15,14 @@ from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import print_json
 from zkprov.cli.lab import busy as lab_busy
 from zkprov.cli.lab.listing import list_
-from zkprov.cli.lab.name_option import existing_lab_option, name_option, name_words
+from zkprov.cli.lab.name_option import existing_lab_option, for_this_lab, name_option
 from zkprov.cli.lab.simulate import break_, status_words
 from zkprov.cli.options.duration_types import Milliseconds
 from zkprov.cli.options.general import duration_option, output_option
 from zkprov.lab.lab import Lab
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.sources import sources_of
+from zkprov.model.suggestion import Verb
 
 if TYPE_CHECKING:
     from zkprov.lab.busy.sizes import Load
@@ -33,7 +34,7 @@ class _LabGroup(click.Group):
         try:
             return super().invoke(ctx)
         except KeyboardInterrupt as stopped:
-            remove = f"zkprov lab down{name_words(ctx)}"
+            remove = for_this_lab(Verb.LAB_DOWN.command())
             raise KeyboardInterrupt(str(stopped) or f"stopped; the lab may be incomplete\nnext   {remove}") from None
 
 
@@ -144,7 +145,7 @@ def _print_started(the_lab: Lab, filled: str, *, started: bool) -> None:
         click.echo(f"  data       {filled}")
     if status.load:
         click.echo(f"  load       {lab_busy.load_text(status.load)}")
-    commands = [status_words(the_lab)]
+    commands = [str(status_words(the_lab))]
     if the_lab.hosts[0].kerberos_service:
         variables = [f"{name}={shlex.quote(value)}" for name, value in the_lab.realm.environment.items()]
         commands.insert(0, f"export {' '.join(variables)}")
@@ -223,7 +224,7 @@ def down(name: str, everything: bool) -> None:
     if not selected:
         names = ", ".join(one.name for one in all_labs)
         click.echo(f"there is no lab {name!r}")
-        click.echo(f"next   zkprov lab down --name {all_labs[0].name}  # labs: {names}")
+        click.echo(f"next   {all_labs[0].down_command}  # labs: {names}")
     for one in selected:
         one.down()
         _end_runs(one)

@@ -8,6 +8,7 @@ import click
 from click.core import ParameterSource
 
 from zkprov.cli.common.suggested import F
+from zkprov.model.suggestion import Command
 
 _NAME = "zkprov.lab"
 
@@ -48,10 +49,10 @@ def _only_lab() -> str:
     return names[0] if len(names) == 1 else ""
 
 
-def name_words(ctx: click.Context) -> str:
-    """` --name NAME` for a suggested command; empty for the default lab."""
-    name = str(ctx.meta.get(_NAME, DEFAULT))
-    return "" if name == DEFAULT else f" --name {name}"
+def for_this_lab(command: Command) -> Command:
+    """The command with the typed `--name`, unless that is the default one."""
+    name = str(click.get_current_context().meta.get(_NAME, DEFAULT))
+    return command.with_options(name=None if name == DEFAULT else name)
 
 
 existing_lab_option = name_option("Name of the lab.", existing=True)

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 import click
 
 from zkprov.cli.common.output import print_document
-from zkprov.cli.lab.name_option import existing_lab_option, name_option, name_words
+from zkprov.cli.lab.name_option import existing_lab_option, for_this_lab, name_option
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.selected_ensemble import has_default_target
 from zkprov.cli.options.shared import prepare
+from zkprov.model.suggestion import Command, Suggestion, Verb
+from zkprov.reports.words import commented
 from zkprov.terminal.line import working
 
 if TYPE_CHECKING:
@@ -19,7 +22,7 @@ if TYPE_CHECKING:
     from zkprov.lab.lab import Lab
 
 
-def status_words(lab: Lab) -> str:
+def status_words(lab: Lab) -> Command:
     """The shortest command that shows the health of this lab, with the operator's present settings."""
     from zkprov.lab.fleet import short_status_command
 
@@ -105,10 +108,9 @@ def _print_incident(lab: Lab, incident: Incident) -> None:
         click.echo(f"  {side.what}")
     for writer in incident.writers:
         click.echo(f"writes of a test client on side {writer.name}: {writer.record}")
-    named = name_words(click.get_current_context())
     click.echo(f"next   {status_words(lab)}")
-    click.echo(f"       zkprov lab break --stop-writers{named}  # stops the test clients")
-    click.echo(f"       zkprov lab down{named}  # removes the lab")
+    click.echo(f"       {for_this_lab(Verb.LAB_BREAK.command(stop_writers=True))}  # stops the test clients")
+    click.echo(f"       {for_this_lab(Verb.LAB_DOWN.command())}  # removes the lab")
 
 
 def _id_of(_: click.Context, __: click.Parameter, typed: str) -> int:
@@ -118,7 +120,9 @@ def _id_of(_: click.Context, __: click.Parameter, typed: str) -> int:
     return int(match[1])
 
 
-def _add_server_command(verb: str, *, summary: str, result: str, next_step: str = "") -> None:
+def _add_server_command(
+    verb: str, *, summary: str, result: str, next_step: Callable[[str], Suggestion] | None = None
+) -> None:
     """Add a command that calls the function `verb` of `lab.outage` for one server.
 
     `result` follows the server's name in the message. `next_step` may use {host} and {named}.
@@ -135,22 +139,22 @@ def _add_server_command(verb: str, *, summary: str, result: str, next_step: str 
         host = lab.host(server_id).name
         click.echo(f"{host} {result}")
         if next_step:
-            named = name_words(click.get_current_context())
-            click.echo("next   " + next_step.format(host=host, named=named))
+            step = next_step(host).changed(for_this_lab)
+            click.echo(f"next   {commented(step.text, step.purpose)}")
 
 
 _add_server_command(
     "freeze",
     summary="Freeze a server: its process stops, but does not end.",
     result="is frozen",
-    next_step="zkprov lab break thaw {host}{named}",
+    next_step=lambda host: Verb.LAB_BREAK.suggest("thaw", host),
 )
 _add_server_command("thaw", summary="Let a frozen server continue.", result="continues")
 _add_server_command(
     "kill",
     summary="Kill a server, like a power cut.",
     result="was killed",
-    next_step="zkprov lab up{named}  # starts it again",
+    next_step=lambda _: Verb.LAB_UP.suggest(purpose="starts it again"),
 )
 
 

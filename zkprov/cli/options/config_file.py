@@ -15,6 +15,7 @@ from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.shared import with_subcommands
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Suggestion
+from zkprov.model.text.shell import shell_command
 from zkprov.system.user_folders import config_home
 
 if TYPE_CHECKING:
@@ -90,8 +91,8 @@ def _check_trusted(path: Path) -> None:
     else:
         return
     remedy = (
-        Suggestion(f"export {VARIABLE}={path}", "if you trust this file"),
-        Suggestion(f"export {VARIABLE}={os.devnull}", "to use no file"),
+        Suggestion(shell_command("export {}={:text}", VARIABLE, str(path)), "if you trust this file"),
+        Suggestion(shell_command("export {}={}", VARIABLE, os.devnull), "to use no file"),
     )
     raise BadInput(f"not read, because {problem}", place=str(path), remedy=remedy)
 

@@ -22,8 +22,8 @@ from zkprov.cli.options.config_file import configured_value, path_in_use
 from zkprov.cli.options.statefulset import refuse_beside_statefulset, selected_statefulset, typed_values
 from zkprov.cli.options.target import ConnectOptions, InventoryOptions, TargetOptions
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.sources import ensemble_options, inventory_options, joined_sources, sources_of
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.inventory.sources import inventory_options, joined_sources, selecting, sources_of
+from zkprov.model.suggestion import Verb, manual_step, options_text
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -176,9 +176,9 @@ def _refuse_beside_labs(configured: str, group: str | None) -> None:
     labs = running_labs()
     if not labs or set(sources_of(configured)) <= set(labs.values()):
         return
-    configured_options = ensemble_options(configured, group) if group else inventory_options(configured)
-    remedies = [Suggestion(f"add {inventory_options(path)}", f"for the lab {name}") for name, path in labs.items()]
-    remedies.append(Suggestion(f"add {configured_options}", "for the inventory of that file"))
+    configured_options = options_text(selecting(configured, group or ""))
+    remedies = [manual_step(f"for the lab {name}, add {inventory_options(path)}") for name, path in labs.items()]
+    remedies.append(manual_step(f"for the inventory of that file, add {configured_options}"))
     raise BadInput(
         "a lab is running, but the configuration file names an inventory",
         remedy=remedies,

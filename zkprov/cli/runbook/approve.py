@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 import time
 from collections.abc import Sequence
@@ -10,7 +9,7 @@ from typing import NamedTuple
 
 from zkprov.cli.common.confirm import agrees
 from zkprov.cli.common.output import warn
-from zkprov.cli.common.suggested import typed_target
+from zkprov.cli.common.suggested import with_typed_target
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.approvals import ApprovalEntry
 from zkprov.ensemble.write.write_session import open_ledger
@@ -58,7 +57,7 @@ def answer_in_journal(
 
     Raises `BadInput` if the step does not wait or has an answer, and `StaleError` for an old request.
     """
-    status = command_to_type(["runbook", "status"], records.journal.path)
+    status = Suggestion(command_to_type(Verb.RUNBOOK_STATUS.command(), records.journal.path))
     step = wanted.step or record.steps[record.shown_position - 1].name
     first = records.approval(record.id, step)
     if not record.awaits_approval(step):
@@ -88,7 +87,7 @@ def answer_in_journal(
     say(f"{record.runbook}: {step} {approval.verdict} (run {record.id}{plans})")
 
 
-def _check_can_answer(step: StepRecord, wanted: Wanted, status: str) -> None:
+def _check_can_answer(step: StepRecord, wanted: Wanted, status: Suggestion) -> None:
     """Raises an error if the step's request is another one, has expired, or is being replaced.
 
     `status`: the command that shows the run
@@ -96,7 +95,7 @@ def _check_can_answer(step: StepRecord, wanted: Wanted, status: str) -> None:
     request = step.request
     if wanted.request and (request is None or request.id != wanted.request):
         problem = f"{wanted.request} is not the present request of {step.name}, which may have asked again"
-        raise StaleError(problem, remedy=Suggestion(status, "shows the present request"))
+        raise StaleError(problem, remedy=status.with_purpose("shows the present request"))
 
     if request is not None and time.time() > request.until:
         raise BadInput(
@@ -178,12 +177,10 @@ def _check_can_choose(waiting: Sequence[ApprovalEntry], answer: ApprovalChoice) 
 
 
 def _command(entry: ApprovalEntry, answer: ApprovalChoice) -> Suggestion:
-    options = [] if answer.yes else ["--refuse"]
-    if answer.reason:
-        options.append(f"--reason={answer.reason}")
-    return Suggestion(
-        shlex.join(["zkprov", "runbook", "approve", *options, "--request", entry.request.id]) + typed_target()
+    approve = Verb.RUNBOOK_APPROVE.command(
+        refuse=not answer.yes, reason=answer.reason or None, request=entry.request.id
     )
+    return Suggestion(with_typed_target(approve))
 
 
 def _why_none_waits(entries: Sequence[ApprovalEntry], wanted: Wanted, ensemble: str) -> str:
@@ -203,5 +200,7 @@ def _why_none_waits(entries: Sequence[ApprovalEntry], wanted: Wanted, ensemble: 
 def _none_waits_error(entries: Sequence[ApprovalEntry], wanted: Wanted, ensemble: str) -> BadInput:
     remedy = [Verb.RUNBOOK_STATUS.suggest(purpose="on the machine of the runbook")]
     if wanted != Wanted():
-        remedy.insert(0, Suggestion(f"zkprov runbook approve --dry-run{typed_target()}", "shows all requests"))
+        remedy.insert(
+            0, Suggestion(with_typed_target(Verb.RUNBOOK_APPROVE.command(dry_run=True)), "shows all requests")
+        )
     return BadInput(_why_none_waits(entries, wanted, ensemble), remedy=remedy)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -12,8 +11,9 @@ from zoneinfo import ZoneInfo
 
 import click
 
-from zkprov.cli.common.suggested import typed_target
+from zkprov.cli.common.suggested import with_typed_target
 from zkprov.model.errors import StaleError
+from zkprov.model.suggestion import Verb
 from zkprov.model.text.durations import duration_text
 from zkprov.reports.terminal import say
 from zkprov.reports.text import console, paragraph, table, table_of_names
@@ -63,18 +63,18 @@ def _headline(record: RunbookRecord) -> str:
 
 
 def _print_next_step(record: RunbookRecord, book: Runbook) -> None:
-    parameters = [f"--set={name}={value}" for name, value in book.given.items()]
-    again = shlex.join(["zkprov", "runbook", "run", book.place, *parameters]) + typed_target()
+    parameters = [f"{name}={value}" for name, value in book.given.items()]
+    again = with_typed_target(Verb.RUNBOOK_RUN.command(book.place, set=parameters))
     match record.state:
         case State.RESTING:
-            click.echo(f"next   {again}    in the next window")
+            click.echo(f"next   {again}  # in the next window")
         case State.STOPPED:
             click.echo(f"next   {again}")
         case State.FAILED if record.exit_code == StaleError.exit_code:
-            click.echo(f"next   restore what has changed since the plan, then: {again} --retry")
+            click.echo(f"next   restore what has changed since the plan, then: {again.with_options(retry=True)}")
             click.echo(f"       or end an unfinished change with zkprov abort, then: {again}")
         case State.FAILED:
-            click.echo(f"next   fix the cause, then: {again} --retry")
+            click.echo(f"next   fix the cause, then: {again.with_options(retry=True)}")
 
 
 def reboots_in(record: RunbookRecord, journal: Journal) -> str:
@@ -123,7 +123,7 @@ def _print_request(request: ApprovalRequest, journal: Path) -> None:
     click.echo()
     for line in (*request_heading(request), *request_lines(request)):
         say(line)
-    approve = command_to_type(["runbook", "approve", "--request", request.id], journal)
+    approve = command_to_type(Verb.RUNBOOK_APPROVE.command(request=request.id), journal)
     say(f"next   {approve}")
 
 

@@ -25,6 +25,7 @@ from zkprov.cli.runs.child_command_lines import ChildCommandLines
 from zkprov.cli.runs.plan_output import NOTHING_TO_DO, plan_screen
 from zkprov.cli.runs.run_command import event_lines
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import manual_step
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.events import Event
@@ -228,7 +229,7 @@ class FleetChange:
         next_steps = []
         if not_begun := [row.ensemble for row in rows if row.outcome == NOT_BEGUN_WORD]:
             pattern = ":".join(not_begun)
-            next_steps.append(f"for the {len(not_begun)} that did not start, add --limit '{pattern}'")
+            next_steps.append(manual_step(f"for the {len(not_begun)} that did not start, add --limit '{pattern}'"))
         return FleetChangeDocument(
             command=" ".join(command_path(click.get_current_context())),
             inventory=self._ensembles.path,

@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Suggestions, suggestion_lines
+from zkprov.model.suggestion import Suggestions
 from zkprov.model.survey.clients import Clients
 from zkprov.plan.run_state import State
 
@@ -30,7 +30,7 @@ class Result(msgspec.Struct, frozen=True):
     evidence: tuple[str, ...] = ()
     undone: str = ""
     stands: str = ""
-    next: tuple[str, ...] = ()
+    next: Suggestions = ()
     longest_pause_s: float = 0.0
     writes: Account | None = None
     clients: Clients | None = None
@@ -60,7 +60,7 @@ class RunOutcome(NamedTuple):
             evidence=self.evidence,
             undone=self.undone,
             stands=self.stands,
-            next=suggestion_lines(self.next),
+            next=self.next,
         )
 
 

@@ -20,7 +20,7 @@ from zkprov.engine.run.logged_causes import logged_causes, suspects_of
 from zkprov.engine.run.suggestions import RunError, suggestions_then
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import ABORT, RESUME
+from zkprov.model.suggestion import ABORT, RESUME, suggestion_lines
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
@@ -136,7 +136,7 @@ def _emit_last_events(events: Events, result: Result) -> None:
             evidence=list(result.evidence),
             undone=result.undone,
             stands=result.stands,
-            next=list(result.next),
+            next=list(suggestion_lines(result.next)),
             warnings=list(result.warnings),
             unchecked=list(result.unchecked),
             longest_pause_s=result.longest_pause_s,

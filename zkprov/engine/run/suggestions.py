@@ -1,4 +1,4 @@
-"""What a run suggests to the operator after a problem. `suggestion_lines` makes the field `next` of a `Result` from it."""
+"""What a run suggests to the operator after a problem."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from zkprov.engine.run.gates import GateFailed
 from zkprov.model.errors import InterruptedRun, StaleError, UnreachableError, ZkprovError
 from zkprov.model.suggestion import (
+    Command,
     Suggestion,
     Suggestions,
     manual_step,
@@ -46,5 +47,5 @@ def ways_on_after(error: RunError, new_plan: Suggestion) -> Suggestions:
 
 def has_command(suggestions: Iterable[Suggestion], wanted: Suggestion) -> bool:
     """Whether a suggestion has the zkprov command of `wanted`, perhaps with further arguments."""
-    words = wanted.arguments
-    return bool(words) and any(suggestion.arguments[: len(words)] == words for suggestion in suggestions)
+    commands = [suggestion.command for suggestion in suggestions if isinstance(suggestion.command, Command)]
+    return isinstance(wanted.command, Command) and any(command.begins_with(wanted.command) for command in commands)

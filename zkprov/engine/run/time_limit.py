@@ -62,11 +62,10 @@ class TimeLimit:
         return max(shortest_s, pause_s)
 
     @property
-    def longer_option(self) -> str:
-        """The option for a longer limit, such as `--step-timeout 5m`."""
+    def longer(self) -> str:
+        """A longer limit for `--step-timeout`, such as `5m`."""
         longer_s = max(self._timeout_s, 1) * LONGER
-        minutes = ceil(longer_s / 60)
-        return f"{OPTION} {minutes}m"
+        return f"{ceil(longer_s / 60)}m"
 
     def __str__(self) -> str:
         limit = f"{OPTION} is {short_duration(self._timeout_s)}"

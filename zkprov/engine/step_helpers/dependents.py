@@ -17,6 +17,7 @@ from zkprov.model.errors import BadInput, InterruptedRun
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.suggestion import RESUME, Suggestion, manual_step, without_commands
+from zkprov.model.text.shell import ShellCommand
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import ADDING, PASSIVE, STOPPING, TAKING_VOTE, StepKind
 from zkprov.plan.summary.watching import COMMAND_S
@@ -176,4 +177,6 @@ def _ask_command(run: ActiveRun, dependent: Dependent) -> None:
         why = f"exit code {ended.exit_code}: {last_line[:MOST_OUTPUT]}"
     else:
         return
-    raise InterruptedRun(f"the command of {dependent} says no ({why})", remedy=(Suggestion(dependent.command), RESUME))
+    raise InterruptedRun(
+        f"the command of {dependent} says no ({why})", remedy=(Suggestion(ShellCommand(dependent.command)), RESUME)
+    )

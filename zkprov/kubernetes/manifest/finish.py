@@ -20,7 +20,7 @@ from zkprov.kubernetes.manifest.checks.servers import Outlook
 from zkprov.kubernetes.manifest.survey_after import survey_after
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestions, Verb, manual_step, suggest_override, without_commands
+from zkprov.model.suggestion import Command, Suggestions, Verb, manual_step, suggest_override, without_commands
 from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
 from zkprov.operations.restart.request import judge_for_restart
 from zkprov.plan.plan import Options, Plan
@@ -35,7 +35,7 @@ _KEEP_PODS = manual_step("keep the present template of the pods")
 class Finish(NamedTuple):
     """`command`: the restart that finishes the change. `obstacle`: why it would be refused."""
 
-    command: str = Verb.RESTART.command()
+    command: Command = Verb.RESTART.command()
     obstacle: Blocker | None = None
 
 
@@ -75,7 +75,7 @@ class _Planner:
         hosts = tuple(InventoryHost(facts.name, facts.name) for facts in self._observation.survey.servers)
         self._inventory = Inventory(str(name), name.path, hosts, digest="")
 
-    def finish(self, overrides: dict[str, str]) -> str | Blocker:
+    def finish(self, overrides: dict[str, str]) -> Command | Blocker:
         """The command that gets a plan with these overrides, or why none does."""
         accepted: list[str] = []
         plan = self._plan(Options(overrides=overrides))

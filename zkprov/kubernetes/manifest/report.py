@@ -12,7 +12,7 @@ from zkprov.kubernetes.manifest.checks.blockers import condition_of
 from zkprov.kubernetes.manifest.checks.rollout import Basis
 from zkprov.kubernetes.manifest.judge import ManifestVerdict
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import parse_suggestion, suggestion_lines
+from zkprov.model.suggestion import Suggestions
 from zkprov.proof.witness import Witness
 from zkprov.reports.words import command_lines, wrapped
 
@@ -55,7 +55,7 @@ class ManifestDocument(msgspec.Struct, frozen=True):
     witness: Witness | None
     sequence: tuple[SequenceStep, ...]
     notes: tuple[str, ...]
-    next: tuple[str, ...]
+    next: Suggestions
     basis: tuple[Basis, ...] = ()
     format: int = 1
 
@@ -73,7 +73,7 @@ def manifest_document(statefulset: str, verdict: ManifestVerdict) -> ManifestDoc
         witness=verdict.witness,
         sequence=verdict.sequence,
         notes=verdict.notes,
-        next=suggestion_lines(verdict.next),
+        next=verdict.next,
         basis=verdict.basis,
     )
 
@@ -92,8 +92,8 @@ def manifest_lines(document: ManifestDocument) -> Iterator[str]:
     for label, entries in (("changes", document.changes), ("basis", bases), ("note", document.notes)):
         for number, entry in enumerate(entries):
             yield from wrapped(entry, WIDTH, _label("" if number else label), _label("") + "  ")
-    for number, line in enumerate(document.next):
-        yield from command_lines(*parse_suggestion(line), WIDTH, _label("" if number else "next"))
+    for number, step in enumerate(document.next):
+        yield from command_lines(step.text, step.purpose, WIDTH, _label("" if number else "next"))
 
 
 def _label(text: str) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from zkprov.lab.shapes import beside, failing, restored, rolled, wiped
 from zkprov.lab.shapes.shape import Aftermath, LabNeeds, Scenario
 from zkprov.model.errors import BadInput
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Verb
 
 _AUTOCREATE = {"db.autocreate": None}
 
@@ -144,6 +144,6 @@ def shape_of(name: str) -> Scenario:
         raise BadInput(
             f"there is no scenario {name!r}",
             place="zkprov lab break",
-            remedy=Suggestion(f"zkprov lab break {near[0]}" if near else "zkprov lab break --list"),
+            remedy=Verb.LAB_BREAK.suggest(*near, list=not near),
         )
     return SHAPES[name]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from itertools import groupby
 
-from zkprov.model.text.shell import shell_command
+from zkprov.model.suggestion import Option, options_text
 
 SEPARATOR = ","
 
@@ -23,26 +23,17 @@ def joined_sources(paths: Iterable[str]) -> str:
     return SEPARATOR.join(path for path, _ in groupby(paths))
 
 
+def selecting(path: str, ensemble: str = "") -> dict[str, Option]:
+    """The options that select an ensemble, as in `-i a.yml -E GROUP`. `path` is empty for a lab, which needs no `-i`."""
+    if path.startswith("statefulset:"):  # every command line passes here, and the import takes time
+        from zkprov.model.inventory.statefulset_source import statefulset_of
+
+        if statefulset := statefulset_of(path):
+            return {"statefulset": str(statefulset), "context": statefulset.context or None}
+    options: dict[str, Option] = {"i": list(sources_of(path))} if path else {}
+    return options | {"E": ensemble} if ensemble else options
+
+
 def inventory_options(path: str) -> str:
-    """`-i a.yml -i b.yml`, for a command of Ansible or zkprov that the operator pastes into a shell."""
-    if statefulset := _statefulset_options(path):
-        return statefulset
-    return " ".join(shell_command("-i {:text}", source) for source in sources_of(path))
-
-
-def ensemble_options(path: str, ensemble: str) -> str:
-    """`-i a.yml -E GROUP`, for a command that the operator pastes. `path` is empty for a lab, which needs no `-i`."""
-    if statefulset := _statefulset_options(path):
-        return statefulset
-    group = shell_command("-E {:text}", ensemble)
-    return f"{inventory_options(path)} {group}" if path else group
-
-
-def _statefulset_options(path: str) -> str:
-    """Empty if the inventory comes from files."""
-    if not path.startswith("statefulset:"):
-        return ""  # every command line passes here, and the import takes time
-    from zkprov.model.inventory.statefulset_source import statefulset_of
-
-    statefulset = statefulset_of(path)
-    return statefulset.options if statefulset else ""
+    """`-i a.yml -i b.yml`, for a command of Ansible that the operator pastes into a shell."""
+    return options_text(selecting(path))

@@ -10,7 +10,7 @@ import re
 import msgspec
 
 from zkprov.model.errors import BadInput
-from zkprov.model.text.shell import shell_command
+from zkprov.model.text.shell import ShellCommand, shell_command
 
 POD = "pod"
 """The `connection` of a host that is a pod."""
@@ -46,20 +46,10 @@ class StatefulSetName(msgspec.Struct, frozen=True):
     def path(self) -> str:
         return f"statefulset:{self}@{self.context}" if self.context else f"statefulset:{self}"
 
-    @property
-    def options(self) -> str:
-        """The options that select it in a command of zkprov."""
-        selection = shell_command("--statefulset {}", str(self))
-        return selection + self._context_option
-
-    def kubectl(self, words: str) -> str:
+    def kubectl(self, words: str) -> ShellCommand:
         """A command for its namespace. `words`: what follows the options; its values come from `shell_command`."""
-        start = shell_command("kubectl -n {}", self.namespace)
-        return " ".join((start + self._context_option, words))
-
-    @property
-    def _context_option(self) -> str:
-        return shell_command(" --context {:text}", self.context) if self.context else ""
+        context = shell_command(" --context {:text}", self.context) if self.context else ""
+        return ShellCommand(f"{shell_command('kubectl -n {}', self.namespace)}{context} {words}")
 
     def pod(self, ordinal: int) -> str:
         return f"{self.name}-{ordinal}"

@@ -8,7 +8,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.backup import Backup, DataExtent
 from zkprov.model.repair.backup_content import BackupContent
-from zkprov.model.suggestion import Verb
+from zkprov.model.suggestion import Command, Verb
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.durations import utc
 
@@ -147,7 +147,7 @@ class Recovery(msgspec.Struct, frozen=True):
         return "restore" if self.restore else "recovery"
 
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         """The command that continues it."""
         return Verb.BACKUP_RESTORE.command(self.restore.backup.name) if self.restore else Verb.RECOVER.command()
 

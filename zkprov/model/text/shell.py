@@ -23,8 +23,12 @@ import re
 import shlex
 import string
 from collections.abc import Sequence
+from typing import NewType
 
-WITHHELD = "# no command is shown: a name in it is not safe to paste"
+ShellCommand = NewType("ShellCommand", str)
+"""A command of another program. One of zkprov is a `Command`."""
+
+WITHHELD = ShellCommand("# no command is shown: a name in it is not safe to paste")
 """Stands for a command with a refused value. A shell ignores it, and all that follows on its line."""
 
 Value = str | int | Sequence[str]
@@ -35,7 +39,7 @@ _LAST_OPTION = re.compile(r"(?<!\S)--?\w[\w-]* $")
 _PATH = re.compile(r"(/[A-Za-z0-9._+@=~-]+)+")
 
 
-def shell_command(template: str, *values: Value) -> str:
+def shell_command(template: str, *values: Value) -> ShellCommand:
     """The constant `template` with each `{}` replaced by a quoted value. A sequence gives one word for each item.
 
     Returns `WITHHELD` if a value is empty, has control characters or would be read as an option. It raises nothing for
@@ -54,14 +58,14 @@ def shell_command(template: str, *values: Value) -> str:
         text += constant
         if field is None:
             continue
-        words = _words(next(left))
+        words = words_of(next(left))
         if not words or not all(_is_allowed(word, is_text=kind == "text") for word in words):
             return WITHHELD
         if words[0].startswith("-") and (option := _LAST_OPTION.search(text)):
             text = text[: option.start()]
             words = [*option_words(option[0].strip(), words[0]), *words[1:]]
         text += " ".join(map(_quoted, words))
-    return text
+    return ShellCommand(text)
 
 
 def option_words(option: str, value: str) -> list[str]:
@@ -71,7 +75,7 @@ def option_words(option: str, value: str) -> list[str]:
     return [f"{option}={value}" if option.startswith("--") else f"{option}{value}"]
 
 
-def _words(value: Value) -> Sequence[str]:
+def words_of(value: Value) -> Sequence[str]:
     return [str(value)] if isinstance(value, str | int) else value
 
 

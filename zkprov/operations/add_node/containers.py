@@ -13,7 +13,7 @@ from zkprov.ensemble.preflight import next_container
 from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import Verb
+from zkprov.model.suggestion import Command, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import is_plain_name
 from zkprov.operations.add_node.service_draft import ServiceDraft
@@ -79,7 +79,7 @@ def _wanted_line(topology: Topology, name: str, model: Model, role: Role) -> Ser
 
 
 def _refuse_container(  # noqa: PLR0913, PLR0917 - as `_refuse_missing_service`, with the container
-    ensemble: Ensemble, topology: Topology, new: NewContainer, model: Model, role: Role, command: str
+    ensemble: Ensemble, topology: Topology, new: NewContainer, model: Model, role: Role, command: Command
 ) -> Blocker | None:
     host, recreation = new
     if _has_members_in_definition(topology, model) and (recreation.config is None or not recreation.keeps_config):
@@ -94,7 +94,7 @@ def _refuse_container(  # noqa: PLR0913, PLR0917 - as `_refuse_missing_service`,
 
 
 def _refuse_missing_service(  # noqa: PLR0913, PLR0917 - the ensemble, and the parts of the command
-    ensemble: Ensemble, topology: Topology, name: str, model: Model, role: Role, command: str
+    ensemble: Ensemble, topology: Topology, name: str, model: Model, role: Role, command: Command
 ) -> Blocker | None:
     """None unless the members are services of one project, and no other host awaits `add-node`."""
     project = model.recreation.project

@@ -11,7 +11,7 @@ from zkprov.ensemble.surveys.host_files import installed_on
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.rules.admission import with_members_release
 from zkprov.plan.rules.refusals import AGAIN
@@ -37,7 +37,7 @@ def replace_host(ensemble: Ensemble, host: InventoryHost) -> None:
     ensemble.inventory = msgspec.structs.replace(ensemble.inventory, hosts=hosts)
 
 
-def refuse_without_archive(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Blocker | None:
+def refuse_without_archive(ensemble: Ensemble, survey: Survey, name: str, command: Command) -> Blocker | None:
     """Refuses a host that lacks its release, if the inventory has no archive of it. `command`: what to type again."""
     host = ensemble.inventory_host(name)
     # a playbook or hook of the operator may install the release

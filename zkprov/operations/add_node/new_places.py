@@ -20,7 +20,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.errors import NoAnswerError, NotHealthyError, UnreachableError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Command, Suggestion
 from zkprov.operations.add_node.from_members import (
     check_properties,
     inherit_heap_from_members,
@@ -42,7 +42,7 @@ from zkprov.plan.step_kinds import StepKind
 
 
 def check_new_places(
-    ensemble: Ensemble, topology: Topology, plan: Plan, command: str, *, changes_security: bool = False
+    ensemble: Ensemble, topology: Topology, plan: Plan, command: Command, *, changes_security: bool = False
 ) -> Plan | Blocker:
     """The plan with notes on what could not be checked, or the refusal for the first host that is not ready.
 
@@ -59,14 +59,14 @@ def check_new_places(
     return plan.with_notes(*distinct_notes)
 
 
-def refuse_future_servers(ensemble: Ensemble, expected: Topology, plan: Plan, command: str) -> Blocker | None:
+def refuse_future_servers(ensemble: Ensemble, expected: Topology, plan: Plan, command: Command) -> Blocker | None:
     """`check_new_places` for the additions of a rebuild, while all hosts still have their former servers."""
     return _BeforeRebuild(ensemble, expected, plan, command, changes_security=False).first_refusal()
 
 
 class _Checker:
     def __init__(
-        self, ensemble: Ensemble, topology: Topology, plan: Plan, command: str, *, changes_security: bool
+        self, ensemble: Ensemble, topology: Topology, plan: Plan, command: Command, *, changes_security: bool
     ) -> None:
         self._ensemble = ensemble
         self._topology = topology

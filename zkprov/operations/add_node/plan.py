@@ -47,12 +47,12 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
-from zkprov.plan.commands import joiner_names, season_words
+from zkprov.plan.commands import joiner_names, season_option
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Joiner, Plan
 from zkprov.plan.provenance import Request
@@ -85,12 +85,10 @@ class AddRequest(Request, frozen=True):
     has_wait_option: ClassVar[bool] = True
 
     @property
-    def command(self) -> str:
-        command = Verb.ADD_NODE.command([host.name for host in self.hosts])
+    def command(self) -> Command:
         role = self.options.role
-        if any(host.role is not role for host in self.hosts):
-            command += f" --role {role}"
-        return command
+        overrides_inventory = any(host.role is not role for host in self.hosts)
+        return Verb.ADD_NODE.command([host.name for host in self.hosts], role=role if overrides_inventory else None)
 
 
 def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan | Blocker:
@@ -226,12 +224,11 @@ def refuse_newcomer_period(draft: Draft, role: Role) -> Blocker | None:
     too_short = period_too_short(health, policy)
     if too_short and role is Role.PARTICIPANT:
         least_s = ceil(least_season_of(health.topology))
-        option = f"--season {least_s}s"
         again = default_period
         if not draft.request.has_season_option:
-            again = manual_step(f"give the host zkprov_role: participant, and sync with {option}")
+            again = manual_step(f"give the host zkprov_role: participant, and sync with --season {least_s}s")
         elif least_s > SEASON_S:
-            again = Suggestion(f"{draft.command} {option}", "the shortest that is allowed here")
+            again = Suggestion(draft.command.with_options(season=f"{least_s}s"), "the shortest that is allowed here")
         return with_advice(too_short._replace(next=(again,)), draft.command)
 
     if not_equal := short_period_without_digests(health, policy):
@@ -330,7 +327,7 @@ def _suggest_waiting(draft: Draft, joiner: Joiner, after: Members) -> Suggestion
         return Suggestion(draft.command, f"again, in {wait}")
     names = listed((newcomer.id for newcomer in awaited), draft.names)
     are_newcomers = "is a newcomer" if len(awaited) == 1 else "are newcomers"
-    return Suggestion(f"{draft.command} --wait", f"waits {wait}: {names} {are_newcomers}")
+    return Suggestion(draft.command.with_options(wait=True), f"waits {wait}: {names} {are_newcomers}")
 
 
 def _suggest_shorter_period(draft: Draft, joiner: Joiner, after: Members) -> Suggestion | None:
@@ -346,8 +343,7 @@ def _suggest_shorter_period(draft: Draft, joiner: Joiner, after: Members) -> Sug
     if not draft.request.allows_shorter_period(must_still_wait=must_still_wait, follows_removal=bool(draft.leavers)):
         return None
 
-    wait = " --wait" if must_still_wait else ""
-    command = f"{draft.command}{wait} --season {SHORT_PERIOD_S / 60:g}m --reason …"
+    command = draft.command.with_options(wait=must_still_wait, season=f"{SHORT_PERIOD_S / 60:g}m", reason=...)
     return Suggestion(command, "shorter newcomer period")
 
 
@@ -367,13 +363,9 @@ def _joiner_notes(draft: Draft) -> list[str]:
     return notes
 
 
-def _add_node(plan: Plan) -> list[str]:
-    words = ["add-node", *joiner_names(plan), *season_words(plan)]
-    if plan.options.wait:
-        words.append("--wait")
-    if plan.options.role is Role.OBSERVER:
-        words += ["--role", str(Role.OBSERVER)]
-    return words
+def _add_node(plan: Plan) -> Command:
+    role = Role.OBSERVER if plan.options.role is Role.OBSERVER else None
+    return Verb.ADD_NODE.command(*joiner_names(plan), season=season_option(plan), wait=plan.options.wait, role=role)
 
 
-ADD = Traits(command_words=_add_node)
+ADD = Traits(plain_command=_add_node)

@@ -152,7 +152,7 @@ def find_named_host(inventory: Inventory, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes another one."""
     host = inventory.host(name)
     if host is None:
-        remedy = (manual_step(_how_to_list(inventory, name)), Suggestion(*SHOW_SERVERS))
+        remedy = (manual_step(_how_to_list(inventory, name)), SHOW_SERVERS)
         raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
     return host
 

@@ -51,7 +51,7 @@ def join_obstacles(obstacles: Sequence[Blocker]) -> Blocker:
     """One refusal for at least one obstacle. Several obstacles are numbered."""
     if len(obstacles) == 1:
         (only,) = obstacles
-        if any(command == COMMAND for command, _ in only.next):
+        if any(step.command == COMMAND for step in only.next):
             return only
         return only._replace(next=(*only.next, ONCE_FIXED))
 
@@ -72,9 +72,9 @@ def join_obstacles(obstacles: Sequence[Blocker]) -> Blocker:
 
 def _numbered_suggestions(obstacle: Blocker, number: int) -> list[Suggestion]:
     """The suggestions without the final `zkprov adopt`. The first one names the number of the obstacle."""
-    own = [Suggestion(command, purpose) for command, purpose in obstacle.next if command != COMMAND]
+    own = [step for step in obstacle.next if step.command != COMMAND]
     if own:
-        own[0] = Suggestion(own[0].command, f"for {number}: {own[0].purpose}")
+        own[0] = own[0].with_purpose(f"for {number}: {own[0].purpose}")
     return own
 
 

@@ -27,7 +27,7 @@ from zkprov.model.inventory.hosts import SUPER_PASSWORD, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.tls_mode import mode_in
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.operations.configure.diff import (
     FLAGS,
@@ -170,9 +170,10 @@ class Drift(msgspec.Struct, frozen=True):
 _SHOW_DIFFERENCES = Verb.PLAN.suggest("configure", diff=True, purpose="shows what differs")
 
 
-def files_to_write(
-    drift: Drift, again: str = Verb.RESTART.command(config=True)
-) -> dict[str, tuple[str, ...]] | Blocker:
+RESTART_WITH_CONFIG = Verb.RESTART.command(config=True)
+
+
+def files_to_write(drift: Drift, again: Command = RESTART_WITH_CONFIG) -> dict[str, tuple[str, ...]] | Blocker:
     """Host → the files that its restart must write, or none if a restart is enough; or a refusal.
 
     `again`: what to type again after a refusal
@@ -284,7 +285,7 @@ def _restart_does_not_help(drift: Drift) -> Blocker:
     )
 
 
-def _release_command(present: str, wanted: str) -> str:
+def _release_command(present: str, wanted: str) -> Command:
     present_release = Release.read(present)
     wanted_release = Release.read(wanted)
     if present_release is not None and wanted_release is not None and wanted_release < present_release:

@@ -15,11 +15,12 @@ from zkprov.engine.child_process import GIVE_UP_S, ChildZkprov, end_all
 from zkprov.engine.journal.events import Event
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import RESUME, parse_suggestion, suggestion_lines
+from zkprov.model.suggestion import RESUME, Suggestion, Suggestions
 from zkprov.model.survey.clients import Clients
 from zkprov.operations.fleet.plan import FleetOptions, may_begin
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal
+from zkprov.stored.advice import read_command
 from zkprov.system.waiting import Deadline
 
 EVERY_S = 0.05
@@ -39,7 +40,7 @@ class Planned(msgspec.Struct, frozen=True):
     file: str = ""
     refusal: Refusal | None = None
     headline: str = ""
-    next: tuple[str, ...] = ()
+    next: Suggestions = ()
     notes: tuple[str, ...] = ()
 
     @property
@@ -59,7 +60,7 @@ class EnsembleResult(msgspec.Struct, frozen=True):
     took_s: float = 0.0
     run: str = ""
     headline: str = ""
-    next: tuple[str, ...] = ()
+    next: Suggestions = ()
     clients: Clients | None = None
     warnings: tuple[str, ...] = ()
     unchecked: tuple[str, ...] = ()
@@ -146,9 +147,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
                 try:
                     running[name] = self._start(name, arguments(name, self._next_folder() / "events"))
                 except BadInput as error:
-                    results.append(
-                        EnsembleResult(name, ExitCode.FAILED, headline=str(error), next=suggestion_lines(error.next))
-                    )
+                    results.append(EnsembleResult(name, ExitCode.FAILED, headline=str(error), next=error.next))
 
             self.on_running(tuple(running))
             if running:
@@ -189,15 +188,15 @@ def _plan_result(name: str, child: ChildZkprov, file: Path, unchanged: str) -> P
     output = child.read_document()
     code = child.code or ExitCode.DONE
     if output.refusal is not None or code != ExitCode.DONE:
-        headline, next_lines = _why_failed(child)
-        return Planned(name, code, refusal=output.refusal, headline=headline, next=next_lines)
+        headline, advice = _why_failed(child)
+        return Planned(name, code, refusal=output.refusal, headline=headline, next=advice)
     if output.plan is None or not output.plan.steps:
         return Planned(name, code, headline=unchanged, notes=output.notes)
     return Planned(name, code, plan=output.plan, file=str(file), headline=f"{len(output.plan.steps)} steps")
 
 
 def _usage_error(planned: Planned) -> BadInput:
-    remedy = tuple(map(parse_suggestion, planned.next)) or "leave it out with --limit; nothing was changed"
+    remedy = planned.next or "leave it out with --limit; nothing was changed"
     return BadInput(planned.headline, place=planned.ensemble, remedy=remedy)
 
 
@@ -211,7 +210,7 @@ def _result_of(name: str, child: ChildZkprov) -> EnsembleResult:
     took_s = round(child.took_s, 1)
     if child.killed_by:
         headline = f"ended by signal {child.killed_by}; its run is unfinished"
-        return EnsembleResult(name, ExitCode.INTERRUPTED, took_s, headline=headline, next=suggestion_lines([RESUME]))
+        return EnsembleResult(name, ExitCode.INTERRUPTED, took_s, headline=headline, next=(RESUME,))
 
     result = output.result
     if result is not None:
@@ -228,13 +227,13 @@ def _result_of(name: str, child: ChildZkprov) -> EnsembleResult:
         )
     if output.refusal is None and code == ExitCode.DONE:
         return EnsembleResult(name, code, took_s, headline="done")
-    headline, next_lines = _why_failed(child)
-    return EnsembleResult(name, code, took_s, headline=headline, next=next_lines)
+    headline, advice = _why_failed(child)
+    return EnsembleResult(name, code, took_s, headline=headline, next=advice)
 
 
-def _why_failed(child: ChildZkprov) -> tuple[str, tuple[str, ...]]:
+def _why_failed(child: ChildZkprov) -> tuple[str, Suggestions]:
     """The headline and the suggestions of its refusal. Its document has an error as a refusal too."""
     refusal = child.read_document().refusal
     if refusal is None:
         return child.read_last_message(), ()
-    return str(refusal), suggestion_lines(refusal.next)
+    return str(refusal), tuple(Suggestion(read_command(command), purpose) for command, purpose in refusal.next)

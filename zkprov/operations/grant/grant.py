@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import secrets
-import shlex
 import time
 from collections.abc import Iterator, Sequence
 from types import TracebackType
@@ -31,7 +30,7 @@ from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
-from zkprov.model.suggestion import STATUS, Suggestion, Verb
+from zkprov.model.suggestion import STATUS, Suggestion, Verb, as_super_user
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan
@@ -133,14 +132,9 @@ def _exit_code_for(error: BaseException) -> ExitCode:
 
 
 def _command_to_repeat(to: Identity | None, *, replace: bool) -> Suggestion:
-    words = [GRANT.command]
-    if to is not None:
-        # the hash of a password is never repeated
-        name = f"{to}:HASH" if to.scheme == "digest" else f"{to.scheme}:{to.id}"
-        words += ["--to", shlex.quote(name)]
-    if replace:
-        words.append("--replace")
-    return Suggestion(" ".join(words))
+    # the hash of a password is never repeated
+    name = None if to is None else f"{to}:HASH" if to.scheme == "digest" else f"{to.scheme}:{to.id}"
+    return Verb.GRANT.suggest(to=name, replace=replace)
 
 
 class GrantRun:
@@ -171,9 +165,8 @@ class GrantRun:
                 raise NotHealthyError(
                     "only the super user can grant this right, and the ensemble does not know zkprov as the super user",
                     place=self.ensemble.inventory.ensemble,
-                    remedy=Suggestion(
-                        f"ZKPROV_SUPER_PASSWORD=… {self._repeat.command}",
-                        "gives the super user's password, for this command only",
+                    remedy=self._repeat.changed(as_super_user).with_purpose(
+                        "gives the super user's password, for this command only"
                     ),
                 )
             changes = [self._config_change(who, replace=replace), *self._ledger_changes(who)]

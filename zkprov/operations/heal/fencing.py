@@ -34,7 +34,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import BY_DATA, SideSeen, SideServer, Split
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, only_if, step_then
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step, only_if, step_then
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.operations.heal.choice import keep_value, suggest_keeping
 from zkprov.operations.heal.idle_sides import copies_on, would_lose_data
@@ -468,7 +468,7 @@ class Fencing:
     def _again(self) -> Suggestion:
         return Suggestion(self._command(), AGAIN)
 
-    def _command(self, also_off: Sequence[str] = (), without: str = "") -> str:
+    def _command(self, also_off: Sequence[str] = (), without: str = "") -> Command:
         """The same request. `also_off`: other servers to confirm as off; `without`: one not to confirm."""
         fenced = [name for name in dict.fromkeys((*self.request.attested, *also_off)) if name != without]
         return Verb.HEAL.command(keep=keep_value(self.kept), fenced=fenced, reason=... if fenced else False)

@@ -31,7 +31,7 @@ from zkprov.model.errors import BadInput, BusyError, NotHealthyError, Unreachabl
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.backup import name_of
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import RESUME, Suggestion, Verb, suggestion_lines
+from zkprov.model.suggestion import RESUME, Command, Suggestion, Verb
 from zkprov.operations.heal.brokers import broker_notes
 from zkprov.operations.heal.plan import client_notes, split_of
 from zkprov.operations.heal.proposal import histories_differ
@@ -99,10 +99,8 @@ class LostSide(msgspec.Struct, frozen=True):
         return f"stranded-{self.run}" if self.alone else f"stranded-{self.run}-{self.side}"
 
     @property
-    def salvage(self) -> str:
-        if self.alone:
-            return Verb.SALVAGE_FROM.command(self.run)
-        return Verb.SALVAGE_FROM.command(self.run, side=self.side)
+    def salvage(self) -> Command:
+        return Verb.SALVAGE_FROM.command(self.run, side=None if self.alone else self.side)
 
 
 # The disks of one repair
@@ -315,7 +313,7 @@ def with_disk_notes(
     return msgspec.structs.replace(
         result,
         evidence=(*result.evidence, kept, *moved, *client_notes(split), *broker_notes(split)),
-        next=(*result.next, *suggestion_lines(salvages)),
+        next=(*result.next, *salvages),
     )
 
 

@@ -24,7 +24,7 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.errors import InterruptedRun, Unsafe
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import ADDING, ADDITIONS, UNFINISHED, Recovery
-from zkprov.model.suggestion import STATUS, Suggestion, Verb, suggestion_lines
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.request import non_member_hosts, request_add
@@ -59,11 +59,11 @@ class Rebuilt(msgspec.Struct, frozen=True):
     format: int = 1
 
 
-def closing_advice(recovery: Recovery) -> list[str]:
+def closing_advice(recovery: Recovery) -> Suggestions:
     """What the operator must do after a rebuild. A dead host that returns follows the leader, and drops its later writes."""
     dead = ", ".join(gone.host for gone in recovery.gone if gone.fate == "destroyed")
     keep_off = [f"keep {dead} off; if a disk survives, copy it before its server starts"] if dead else []
-    return [*keep_off, RESTART_CLIENTS]
+    return tuple(map(manual_step, (*keep_off, RESTART_CLIENTS)))
 
 
 def note_additions(runner: Runner, begun: UnfinishedRecovery) -> None:
@@ -160,7 +160,7 @@ def add_members(
         result = add_others(runner, joins, msgspec.structs.replace(options, accepted=accepted)) or result
     if result is not None and result.exit_code:
         advice = Verb.STATUS.suggest(purpose="the data is back; add each member that is still missing with add-node")
-        return msgspec.structs.replace(result, next=(*result.next, advice.line()))
+        return msgspec.structs.replace(result, next=(*result.next, advice))
 
     health = health_without_unrelated(recovery, ensemble.survey(clients=False))
     if health.is_split:
@@ -234,8 +234,8 @@ def _with_later_voters(runner: Runner, result: Result, later: Sequence[str], sur
     clients = clients_after(runner.ensemble, runner.journal.find_run(result.run).plan, runner.survey_after_run)
     clients = msgspec.structs.replace(clients, members_changed=False, connect_string=None)
     add = Verb.ADD_NODE.suggest(later, wait=True, purpose="waits for the newcomer period (R2)")
-    lines = suggestion_lines((*suggest_reaching(unread_hosts(survey, later)), add))
-    return msgspec.structs.replace(result, clients=clients, next=(*lines, *result.next))
+    advice = (*suggest_reaching(unread_hosts(survey, later)), add)
+    return msgspec.structs.replace(result, clients=clients, next=(*advice, *result.next))
 
 
 def _plan_to_add(runner: Runner, survey: Survey, names: Sequence[str], options: Options) -> Plan:

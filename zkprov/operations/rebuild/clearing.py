@@ -22,15 +22,15 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import ABSENT, STATE
 from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.operations.rebuild.confirmations import (
     REPLACE_WHY,
     Attested,
     confirmed_as_lost,
+    confirming,
     describe_missing,
     match_confirmations,
-    options_for,
 )
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.rules.refusals import AGAIN
@@ -90,7 +90,7 @@ def _is_absent(copy: Copy) -> bool:
 
 
 def plan_clearing(
-    copies: Copies, base: Members, attested: Attested, command: str, replaces: UnfinishedRecovery | None = None
+    copies: Copies, base: Members, attested: Attested, command: Command, replaces: UnfinishedRecovery | None = None
 ) -> Clearing | Blocker:
     """Raises BadInput if the operator confirms a server whose data is not missing.
 
@@ -107,7 +107,7 @@ def plan_clearing(
     possible_members = [] if are_members_known else copies.of_kind(CopyKind.OUTSIDE)
     unreachable = [copy for copy in (*named, *possible_members) if not copy.is_reachable]
 
-    again = Suggestion(command + attested.options, AGAIN)
+    again = Suggestion(attested.confirmed_in(command), AGAIN)
     is_agreed = replaces is not None or _has_quorum_with(base, copies.topology)
     doubtful = copies.of_kind(CopyKind.FORMER) if is_agreed else named
     refusal = (
@@ -223,7 +223,7 @@ def _refuse_wrong_files(cleared: Iterable[Copy], again: Suggestion) -> Blocker |
     )
 
 
-def refuse_alive(copies: Copies, unreachable: Iterable[Copy], command: str) -> Blocker | None:
+def refuse_alive(copies: Copies, unreachable: Iterable[Copy], command: Command) -> Blocker | None:
     """Refuse if one of these servers shows life. No confirmation helps then."""
     alive = [(copy, why) for copy in unreachable if (why := why_not_lost(copies, copy))]
     if not alive:
@@ -260,7 +260,7 @@ def _still_valid(earlier: Collection[LostVoter], needed: Sequence[Copy]) -> dict
     return {lost.host: lost.why for lost in earlier if lost in (confirmed_as_lost(copy, lost.why) for copy in needed)}
 
 
-def _refuse_unconfirmed(needed: Sequence[Copy], reasons: dict[str, str], command: str) -> Blocker:
+def _refuse_unconfirmed(needed: Sequence[Copy], reasons: dict[str, str], command: Command) -> Blocker:
     confirmed = [copy for copy in needed if copy.name in reasons]
     missing = [copy for copy in needed if copy.name not in reasons]
     outside = ", ".join(copy.name for copy in missing if copy.kind is CopyKind.OUTSIDE)
@@ -271,6 +271,6 @@ def _refuse_unconfirmed(needed: Sequence[Copy], reasons: dict[str, str], command
         next=(
             manual_step("if you can, make these hosts reachable, and mount their disks"),
             *([manual_step(f"set {STATE}: {ABSENT} for those that are unused: {outside}")] if outside else []),
-            Suggestion(command + options_for([*confirmed, *missing], reasons), f"otherwise; {REPLACE_WHY}"),
+            Suggestion(confirming(command, [*confirmed, *missing], reasons), f"otherwise; {REPLACE_WHY}"),
         ),
     )

@@ -11,8 +11,7 @@ from zkprov.checks.topology.server_reports import client_of
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import LostVoter
-from zkprov.model.suggestion import Verb
-from zkprov.model.text.shell import shell_command
+from zkprov.model.suggestion import Command, Verb
 
 DEAD = "--dead"
 WIPED = "--wiped"
@@ -28,12 +27,12 @@ class Attested(msgspec.Struct, frozen=True):
     dead: Mapping[str, str] = {}
     wiped: Mapping[str, str] = {}
 
-    @property
-    def options(self) -> str:
-        """The end of a command that confirms the same."""
-        dead = [_option(DEAD, key, why) for key, why in self.dead.items()]
-        wiped = [_option(WIPED, key, why) for key, why in self.wiped.items()]
-        return "".join(dead + wiped)
+    def confirmed_in(self, command: Command) -> Command:
+        """The command with the same confirmations."""
+        return command.with_options(
+            dead=[f"{key}={why}" for key, why in self.dead.items()],
+            wiped=[f"{key}={why}" for key, why in self.wiped.items()],
+        )
 
 
 def match_confirmations(servers: Sequence[Copy], attested: Attested, otherwise: str) -> dict[str, str]:
@@ -100,15 +99,19 @@ def describe_missing(copy: Copy) -> str:
     return f"{copy.name}: its disk was not read ({copy.facts.disk})"
 
 
-def options_for(servers: Iterable[Copy], reasons: Mapping[str, str]) -> str:
-    """The end of a command that confirms all these servers, with the placeholder WHY for a missing reason."""
-    return "".join(_option(_fitting_option(copy), _key_of(copy), reasons.get(copy.name, "WHY")) for copy in servers)
+def confirming(command: Command, servers: Iterable[Copy], reasons: Mapping[str, str]) -> Command:
+    """The command with a confirmation for all these servers, and the placeholder WHY for a missing reason."""
+    for copy in servers:
+        command = _with_one(command, _key_of(copy), reasons.get(copy.name, "WHY"), is_wiped=copy.is_empty)
+    return command
 
 
-def confirming_options(confirmed: Iterable[LostVoter]) -> str:
-    """The end of a command that repeats these confirmations."""
-    return "".join(_option(WIPED if lost.fate == "wiped" else DEAD, lost.host, lost.why) for lost in confirmed)
+def confirming_again(command: Command, confirmed: Iterable[LostVoter]) -> Command:
+    """The command with these confirmations."""
+    for lost in confirmed:
+        command = _with_one(command, lost.host, lost.why, is_wiped=lost.fate == "wiped")
+    return command
 
 
-def _option(option: str, key: str, why: str) -> str:
-    return shell_command(" {:text} {}={:text}", option, key, why)
+def _with_one(command: Command, key: str, why: str, *, is_wiped: bool) -> Command:
+    return command.with_options(wiped=f"{key}={why}") if is_wiped else command.with_options(dead=f"{key}={why}")

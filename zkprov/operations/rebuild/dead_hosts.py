@@ -15,12 +15,11 @@ from zkprov.model.repair.recovery import Recovery, Survivor
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, only_if
 from zkprov.model.survey.facts import Survey
-from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.confirmations import (
     REPLACE_WHY,
     Attested,
     confirmed_as_lost,
-    confirming_options,
+    confirming_again,
     match_confirmations,
 )
 from zkprov.operations.rebuild.progress import health_without_unrelated, is_silent, serving_elsewhere, with_stages
@@ -170,7 +169,7 @@ def new_confirmations(recovery: Recovery, reasons: Mapping[str, str], fate: str)
 def suggest_giving_up(recovery: Recovery, name: str) -> Suggestions:
     """The command that confirms this host as dead. It repeats those of other servers, which may not be recorded yet."""
     others = [gone for gone in recovery.gone if gone.host != name]
-    command = recovery.command + confirming_options(others) + shell_command(" --dead {}=WHY", name)
+    command = confirming_again(recovery.command, others).with_options(dead=f"{name}=WHY")
     return only_if(f"you give up {name} and its data, switch it off for good, then", command)
 
 
@@ -183,7 +182,7 @@ def _refuse_lost_copy(recovery: Recovery) -> Blocker:
         evidence=("the backup can be restored again; later writes are then lost",),
         next=(
             *only_if(f"the disk of {name} is only not mounted, mount it, then", recovery.command),
-            Suggestion(recovery.command + shell_command(" --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
+            Suggestion(recovery.command.with_options(wiped=f"{name}=WHY"), f"otherwise; {REPLACE_WHY}"),
         ),
     )
 

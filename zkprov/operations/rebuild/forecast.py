@@ -27,12 +27,12 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, Srvr
 from zkprov.model.survey.ledger_entries import RECOVERED, LedgerEntries, LedgerMember, Retired
 from zkprov.operations.add_node.plan import AddRequest, append_new_hosts, disks_in_the_way
 from zkprov.operations.draft import Draft
-from zkprov.operations.rebuild.confirmations import REPLACE_WHY, Attested, options_for
+from zkprov.operations.rebuild.confirmations import REPLACE_WHY, Attested, confirming
 from zkprov.operations.rebuild.joins import joins_of
 from zkprov.operations.rebuild.retired import retired_after
 from zkprov.plan.plan import Options
@@ -69,7 +69,7 @@ class Forecast:
         """The rebuild with the removed servers that the operator has confirmed as lost."""
         return replace(recovery, given_up=(*recovery.given_up, *self._given_up(recovery, attested)))
 
-    def prove_additions(self, recovery: Recovery, command: str) -> Draft | Blocker:
+    def prove_additions(self, recovery: Recovery, command: Command) -> Draft | Blocker:
         """`command`: what has asked for the rebuild."""
         planned = self._plan_additions(recovery)
         if isinstance(planned, Draft):
@@ -94,7 +94,7 @@ class Forecast:
                 if name in recovery.dead_others and named.keys() & {name, entry.host, str(entry.id)}:
                     yield replace(entry, fate=fate, reason=recovery.dead_others[name])
 
-    def _refuse_disks(self, disks: Sequence[Retired], command: str) -> Blocker:
+    def _refuse_disks(self, disks: Sequence[Retired], command: Command) -> Blocker:
         copies = [removed_copy(disk, self._topology) for disk in disks]
         steps = [
             f"delete {disk.where or 'its data'} on {disk.host}"
@@ -106,7 +106,7 @@ class Forecast:
             Rule.ONE_QUORUM,
             "a removed server and an added one could elect a second leader",
             evidence=tuple(f"{copy.name}: removed, but its disk is not confirmed as gone" for copy in copies),
-            next=(*map(manual_step, steps), Suggestion(command + options_for(copies, {}), REPLACE_WHY)),
+            next=(*map(manual_step, steps), Suggestion(confirming(command, copies, {}), REPLACE_WHY)),
         )
 
     def _plan_additions(self, recovery: Recovery) -> Draft | Blocker:
@@ -162,7 +162,7 @@ class Forecast:
         )
 
 
-def refuse_rebuild(recovery: Recovery, of_addition: Blocker, command: str) -> Blocker:
+def refuse_rebuild(recovery: Recovery, of_addition: Blocker, command: Command) -> Blocker:
     without = manual_step(f"or, to do without a host, set {STATE}: {ABSENT} there")
     return of_addition._replace(
         what=f"{', '.join(recovery.others)} could not be added afterwards",

@@ -17,6 +17,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.repair.recovery import Recovery
+from zkprov.model.suggestion import Command
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.new_places import refuse_future_servers
@@ -38,7 +39,7 @@ def check_future_servers(  # noqa: PLR0913 - each comes from another place
     earlier: Sequence[Retired],
     *,
     attested: Attested,
-    command: str,
+    command: Command,
 ) -> Recovery | Blocker:
     """The rebuild with the protection that it takes away, or why an addition would be refused. See `Forecast`."""
     survey = topology.survey

@@ -13,7 +13,6 @@ from zkprov.ensemble.surveys.election_ports import try_silent_servers
 from zkprov.hosts.backups import list_backups
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import only_if
-from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.clearing import refuse_alive
 from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.dead_hosts import is_confirmed_dead, with_new_losses
@@ -64,7 +63,7 @@ def is_stranded(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Atteste
     try:
         listed = list_backups(ensemble.host(holder))
     except NotHealthyError as error:
-        give_up = begun.recovery.command + attested.options + shell_command(" --dead {}=WHY", holder)
+        give_up = attested.confirmed_in(begun.recovery.command).with_options(dead=f"{holder}=WHY")
         error.next += suggest_reaching([holder])
         error.next += only_if(f"you give up {holder} and its backup, switch it off for good, then", give_up)
         raise

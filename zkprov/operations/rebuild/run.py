@@ -343,8 +343,8 @@ class RebuildRun(FirstServerRun):
             # the first server has all data, so it is no newcomer
             member = LedgerMember(since_ms=0, disk=mark, confirmed=live.version, seasoned=True, season_s=season_s)
             self.write_entries(session, entries, member)
-        for line in closing_advice(recovery):
-            self.say(line)
+        for step in closing_advice(recovery):
+            self.say(step.purpose)
 
     def _end(self) -> None:
         survey = self._check().topology.survey

@@ -8,8 +8,7 @@ import msgspec
 
 from zkprov.checks.start.commands import OLDER_DATA
 from zkprov.model.cluster.members import Members
-from zkprov.model.suggestion import Suggestion, Verb
-from zkprov.model.text.shell import shell_command
+from zkprov.model.suggestion import Command, Suggestion, Verb
 from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.unfit_hosts import Unfit
 from zkprov.plan.rules.refusals import AGAIN
@@ -30,18 +29,13 @@ class RecoverRequest(msgspec.Struct, frozen=True):
     unfit: Mapping[str, Unfit] = {}
 
     @property
-    def unconfirmed_command(self) -> str:
+    def unconfirmed_command(self) -> Command:
         """The command that asks for this recovery, without `--dead` and `--wiped`."""
-        command = Verb.RECOVER.command()
-        if self.data_of:
-            command += shell_command(" --data-of {}", self.data_of)
-        if self.older_data:
-            command += f" --accept {OLDER_DATA}"
-        return command
+        return Verb.RECOVER.command(data_of=self.data_of or None, accept=OLDER_DATA if self.older_data else None)
 
     @property
-    def command(self) -> str:
-        return self.unconfirmed_command + self.attested.options
+    def command(self) -> Command:
+        return self.attested.confirmed_in(self.unconfirmed_command)
 
     @property
     def again(self) -> Suggestion:

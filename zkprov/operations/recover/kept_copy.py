@@ -101,7 +101,7 @@ def _suggest_keeping(copies: Copies, kept: Copy, request: RecoverRequest) -> Sug
     purpose = f"gives up writes of {', '.join(names)}" if names else "keeps the newest data"
     if kept.backup:
         command = Verb.BACKUP_RESTORE.command(kept.backup.name, data_of=kept.name)
-        return Suggestion(command + request.attested.options, purpose)
+        return Suggestion(request.attested.confirmed_in(command), purpose)
     return Suggestion(RecoverRequest(request.attested, kept.name, older_data=bool(ahead)).command, purpose)
 
 

@@ -69,7 +69,7 @@ def plan_recovery(
     serving = [facts for facts in survey.servers if facts.serving]
     if serving and health.topology.live is not None:
         return _refuse_while_serving(health, serving)
-    if refusing_members(health.topology) and (refusal := refuse_for_state(health, RECOVER.command)):
+    if refusing_members(health.topology) and (refusal := refuse_for_state(health, Verb.RECOVER.command())):
         return refusal
 
     base = newest_configuration(survey, inventory.hosts)

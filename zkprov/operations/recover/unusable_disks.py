@@ -10,7 +10,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.repair.recovery import Survivor
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
-from zkprov.model.text.shell import shell_command
+from zkprov.model.text.shell import ShellCommand, shell_command
 from zkprov.operations.rebuild.confirmations import BACKUPS
 from zkprov.plan.rules.refusals import AGAIN
 
@@ -30,7 +30,7 @@ def refuse_damaged(all_damaged: list[Survivor], sound: list[Survivor], inventory
     steps = [manual_step(f"stop ZooKeeper on {host.name}")]
     # a disk keeps its epoch when it is cut, so it could win against one with more data
     if part and all(part.zxid > other.reached.zxid for other in sound):
-        commands = " && ".join(_cut_command(path, size) for path, size in part.cuts)
+        commands = ShellCommand(" && ".join(_cut_command(path, size) for path, size in part.cuts))
         steps.append(Suggestion(commands, f"on {host.name}; gives up the damaged part, and keeps a copy"))
     else:
         steps.append(manual_step(f"to give up its data, move {_data_folders(host)} aside"))
@@ -74,7 +74,7 @@ def _sound_zxid(damaged: Survivor) -> int:
     return part.zxid if part else 0
 
 
-def _cut_command(path: str, size: int) -> str:
+def _cut_command(path: str, size: int) -> ShellCommand:
     """The command that leaves `size` bytes of a snapshot or a log, and the original under another name."""
     folder, _, name = path.rpartition("/")
     # ZooKeeper would still read the file with a suffix

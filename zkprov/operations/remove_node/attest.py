@@ -24,7 +24,7 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NoDataError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.ledger_entries import (
     Retired,
     how_to_delete_manually,
@@ -46,7 +46,7 @@ def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -
         problem = "zkprov did not write this entry, and does not use it"
         raise BadInput(problem, place=_znode(server_id), remedy=suggest_clearing(_znode(server_id)))
 
-    again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
+    again = Verb.RETIRED_ATTEST.command(server_id, **{fate: True}, reason=printable(reason))
     finding = _look_for_data(ensemble, topology, retired, again)
     _check_no_life(ensemble, topology, retired)
     with ledger_writer(ensemble, topology.survey) as ledger:
@@ -113,7 +113,7 @@ def _retired_server(topology: Topology, server_id: int) -> Retired | None:
     )
 
 
-def _look_for_data(ensemble: Ensemble, topology: Topology, retired: Retired, again: str) -> str:
+def _look_for_data(ensemble: Ensemble, topology: Topology, retired: Retired, again: Command) -> str:
     """Look for the data of a removed server. Returns what was seen, in words. Raises `BadInput` if the data is there.
 
     `again`: the command that the operator typed
@@ -128,7 +128,7 @@ def _look_for_data(ensemble: Ensemble, topology: Topology, retired: Retired, aga
     return _look_in_moved_folders(ensemble, host, retired, again)
 
 
-def _look_in_moved_folders(ensemble: Ensemble, host: InventoryHost, retired: Retired, again: str) -> str:
+def _look_in_moved_folders(ensemble: Ensemble, host: InventoryHost, retired: Retired, again: Command) -> str:
     """Look where zkprov moves the data of this host, and where the ledger says that it is."""
     hosts = ensemble.inventory.hosts
     moved = moved_folders(host, retired, hosts)
@@ -170,7 +170,7 @@ def _data_in_other_folder(host: InventoryHost, retired: Retired) -> BadInput:
     )
 
 
-def _data_still_there(host: InventoryHost, retired: Retired, folders: Sequence[str], again: str) -> BadInput:
+def _data_still_there(host: InventoryHost, retired: Retired, folders: Sequence[str], again: Command) -> BadInput:
     purpose = "deletes it for good" if host.is_local else f"on {host.name}: deletes it for good"
     delete = Suggestion(shell_command("rm -r {}", folders), purpose)
     problem = f"the data of server {retired.id} is still at " + " and ".join(folders)

@@ -34,7 +34,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.durations import short_duration
@@ -59,7 +59,7 @@ class RemoveRequest(Request, frozen=True):
     names: tuple[str, ...]
 
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         return Verb.REMOVE_NODE.command(self.names)
 
 
@@ -170,7 +170,7 @@ def _suggest_removing_others(health: Health, request: RemoveRequest, servers: Se
     removes_only_running = all(server.up for server in servers)
     if not others_down or removes_only_running or first_stop(health.gates) != health.gate(Gate.MEMBERS_ANSWER):
         return ()
-    command = " ".join([request.command, *others_down])
+    command = request.command.with_arguments(others_down)
     return (Suggestion(command, "removes these too, if they will not come back"),)
 
 
@@ -185,7 +185,7 @@ def excused_leavers(leavers: Sequence[NamedServer]) -> frozenset[int]:
     return frozenset(leaver.id for leaver in leavers if leaver.id is not None)
 
 
-def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, command: str) -> Blocker | None:
+def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, command: Command) -> Blocker | None:
     """R7: if zkprov reaches the host of a running server, the files there must be its own."""
     topology = health.topology
     live = topology.live
@@ -211,7 +211,7 @@ def _retired_servers(topology: Topology) -> Sequence[Retired]:
     return ledger.retired if ledger else ()
 
 
-def _refuse_older_disk(retired: Retired, command: str) -> Blocker:
+def _refuse_older_disk(retired: Retired, command: Command) -> Blocker:
     evidence = f"{retired.host}: {retired.fate}"
     if retired.where:
         evidence += f", {retired.where}"
@@ -224,7 +224,7 @@ def _refuse_older_disk(retired: Retired, command: str) -> Blocker:
     )
 
 
-def _refuse_outside_inventory(name: str, inventory: Inventory, command: str) -> Blocker:
+def _refuse_outside_inventory(name: str, inventory: Inventory, command: Command) -> Blocker:
     return Blocker(
         rule=Rule.COMPLETE_REMOVAL,
         what=f"zkprov cannot stop {name}, because it is not in the inventory",
@@ -237,7 +237,7 @@ def _refuse_outside_inventory(name: str, inventory: Inventory, command: str) -> 
     )
 
 
-def _refuse_foreign_files(name: str, server: Server, topology: Topology, command: str) -> Blocker | None:
+def _refuse_foreign_files(name: str, server: Server, topology: Topology, command: Command) -> Blocker | None:
     """Refuse to move files aside unless they are known to be those of the running `server`."""
     disk = topology.survey.disk(name)
     why = why_not_its_disk(disk, server)
@@ -408,8 +408,8 @@ def _note_of_stopped(topology: Topology, leaver: Leaver) -> str:
     return f"R7: {name} is down; {condition}, its disk {danger} until you confirm it wiped or destroyed"
 
 
-def _remove_node(plan: Plan) -> list[str]:
-    return ["remove-node", *leaver_names(plan)]
+def _remove_node(plan: Plan) -> Command:
+    return Verb.REMOVE_NODE.command(*leaver_names(plan))
 
 
-REMOVE = Traits(command_words=_remove_node)
+REMOVE = Traits(plain_command=_remove_node)

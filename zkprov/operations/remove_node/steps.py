@@ -48,7 +48,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Stal
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestions, Verb, only_if
+from zkprov.model.suggestion import STATUS, Command, Suggestions, Verb, only_if
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
 from zkprov.model.text.printable import printable
@@ -289,7 +289,7 @@ def _how_to_confirm(leaver: Leaver) -> str:
     return f"its disk can vote until you confirm that it is gone: {_attest_command(leaver)}"
 
 
-def _attest_command(leaver: Leaver) -> str:
+def _attest_command(leaver: Leaver) -> Command:
     return Verb.RETIRED_ATTEST.command(leaver.server.id, destroyed=True, reason=...)
 
 

@@ -26,7 +26,7 @@ from zkprov.model.security.sasl import (
     quorum_sasl,
 )
 from zkprov.model.security.tls_mode import QUORUM_TLS
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, manual_step
 from zkprov.operations.configure.diff import JAAS, SettingDrift
 from zkprov.operations.restart.member_change import LOGIN_FLAG, MemberChange
 from zkprov.plan.rules.refusals import AGAIN
@@ -40,7 +40,7 @@ _ENABLES_BOTH_SINCE = Release(3, 9, 2)
 """From this release on, the default is TLS 1.3 together with 1.2. Older ones enable one protocol only."""
 
 
-def refuse_cut_off(members: Sequence[MemberChange], command: str) -> Blocker | None:
+def refuse_cut_off(members: Sequence[MemberChange], command: Command) -> Blocker | None:
     """`command`: the one that writes the files of all members."""
     return (
         _refuse_sasl_without_logins(members, command)
@@ -54,7 +54,7 @@ def refuse_cut_off(members: Sequence[MemberChange], command: str) -> Blocker | N
 # SASL
 
 
-def _refuse_sasl_without_logins(members: Sequence[MemberChange], command: str) -> Blocker | None:
+def _refuse_sasl_without_logins(members: Sequence[MemberChange], command: Command) -> Blocker | None:
     names = [member.name for member in members if quorum_sasl(member.wanted) and _loses_or_lacks_logins(member)]
     if not names:
         return None
@@ -78,7 +78,7 @@ def _loses_or_lacks_logins(member: MemberChange) -> bool:
     return has_no_flag and not quorum_sasl(member.present)
 
 
-def _refuse_different_levels(members: Sequence[MemberChange], command: str) -> Blocker | None:
+def _refuse_different_levels(members: Sequence[MemberChange], command: Command) -> Blocker | None:
     """The rounds lead all members to one level."""
     compared = [member for member in members if member.drift]
     levels = {member.name: quorum_level(member.wanted) for member in members if member.drift is not None}
@@ -93,7 +93,7 @@ def _refuse_different_levels(members: Sequence[MemberChange], command: str) -> B
     )
 
 
-def _refuse_other_login(members: Sequence[MemberChange], command: str) -> Blocker | None:
+def _refuse_other_login(members: Sequence[MemberChange], command: Command) -> Blocker | None:
     """A server has one login towards all others. A member may change it only to the one that the others have."""
     serving = [member for member in members if member.serves]
     changes = {member.name: list(_login_changes(member)) for member in serving if member.drift is not None}
@@ -111,7 +111,7 @@ def _refuse_other_login(members: Sequence[MemberChange], command: str) -> Blocke
         evidence=tuple(f"{name}: {', '.join(changed)}" for name, changed in changes.items() if changed),
         next=(
             manual_step("switch quorum SASL off in the inventory; until it is on again, servers do not authenticate"),
-            Suggestion(f"{command} --accept {WEAKER_SECURITY}", "makes three rolling restarts"),
+            Suggestion(command.with_options(accept=WEAKER_SECURITY), "makes three rolling restarts"),
             manual_step("switch it on with the new login, and repeat that command"),
         ),
     )
@@ -146,7 +146,7 @@ def _service_of(settings: Mapping[str, str]) -> str:
     return service.strip()
 
 
-def _refuse_small_observer(members: Sequence[MemberChange], command: str) -> Blocker | None:
+def _refuse_small_observer(members: Sequence[MemberChange], command: Command) -> Blocker | None:
     affected = [
         member for member in members if member.votes and member.release and SMALL_OBSERVER.concerns(member.release)
     ]
@@ -174,7 +174,7 @@ def _refuse_small_observer(members: Sequence[MemberChange], command: str) -> Blo
 # TLS
 
 
-def _refuse_no_common_tls(members: Sequence[MemberChange], command: str) -> Blocker | None:
+def _refuse_no_common_tls(members: Sequence[MemberChange], command: Command) -> Blocker | None:
     evidence = next(_without_common_tls(members), None)
     if evidence is None:
         return None
@@ -186,7 +186,7 @@ def _refuse_no_common_tls(members: Sequence[MemberChange], command: str) -> Bloc
     )
 
 
-def _in_two_changes(command: str) -> Suggestions:
+def _in_two_changes(command: Command) -> Suggestions:
     return (
         manual_step(f"in zkprov_settings, list both the old and the new values in {PROTOCOLS} and {CIPHERS}"),
         Suggestion(command, "lets all members accept both"),

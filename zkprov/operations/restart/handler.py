@@ -21,7 +21,7 @@ from zkprov.operations.restart.recreation import instead_of_restart, is_outdated
 from zkprov.operations.restart.static_change import after_finished_change
 from zkprov.operations.restart.steps import restart
 from zkprov.operations.restart.texts import change_text
-from zkprov.operations.restart.traits import change_options
+from zkprov.operations.restart.traits import restart_command
 from zkprov.operations.restart.turns import reorder_leader_last
 from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
 from zkprov.plan.plan import Plan
@@ -124,8 +124,9 @@ class RestartHandler(RollingHandler):
         waiting = [turn.host for turn in restart_steps(run.plan) if turn.number >= present and turn.host not in down]
         if not waiting:
             return (ABORT,)
-        restart_rest = ["zkprov", "restart", "--only", ",".join(waiting), *change_options(run.plan.options)]
-        return ABORT, Suggestion(" ".join(restart_rest), "restarts the rest, when all members serve")
+        return ABORT, Suggestion(
+            restart_command(waiting, run.plan.options), "restarts the rest, when all members serve"
+        )
 
     def _with_corrected_inventory(self, plan: Plan) -> Suggestions:
         """`resume` writes the same files again, and refuses another inventory."""

@@ -20,7 +20,7 @@ from zkprov.containers.images import has_own_versions, release_of_image
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -49,7 +49,7 @@ class ImageCheck:
     `accepted`: the words of `--accept`. `command`: the one that makes the plan.
     """
 
-    def __init__(self, topology: Topology, accepted: Set[str], command: str) -> None:
+    def __init__(self, topology: Topology, accepted: Set[str], command: Command) -> None:
         self._topology = topology
         self._running = running_releases(topology)
         self._accepted = accepted
@@ -145,7 +145,7 @@ class ImageCheck:
         )
 
     def _accepting(self, risk: str, purpose: str) -> Suggestion:
-        return Suggestion(f"{self._command} --accept {risk}", purpose)
+        return Suggestion(self._command.with_options(accept=risk), purpose)
 
 
 def _image_line(recreation: Recreation) -> str:

@@ -12,7 +12,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.draft import Draft
 from zkprov.operations.restart.images import release_in
@@ -51,7 +51,7 @@ def append_creation(draft: Draft, new: NewContainer) -> Blocker | None:
     return None
 
 
-def creation_blocker(topology: Topology, new: NewContainer, server: Server, command: str) -> Blocker | None:
+def creation_blocker(topology: Topology, new: NewContainer, server: Server, command: Command) -> Blocker | None:
     """Why the new server must not start. An empty server may vote at once, so it needs exactly the members of the others."""
     name = new.host.name
     release = release_in(new.recreation.image, topology)
@@ -73,7 +73,7 @@ def creation_blocker(topology: Topology, new: NewContainer, server: Server, comm
     return None
 
 
-def unready_definitions(name: str, source: str, missing: tuple[str, ...], command: str) -> Blocker:
+def unready_definitions(name: str, source: str, missing: tuple[str, ...], command: Command) -> Blocker:
     edit = manual_step(f"edit {source}; start no container yourself")
     what = f"the definitions of the containers are not ready for {name}"
     return Blocker(Rule.LIVE_CONFIG, what, missing, (edit, Suggestion(command, AFTER_THAT)))

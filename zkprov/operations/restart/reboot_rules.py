@@ -10,7 +10,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot, one_machine
 from zkprov.model.host.volatile import Emptied
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, manual_step, suggest_override
 from zkprov.model.text.durations import short_duration
 
 PATCH_HOOK = "before-reboot"
@@ -21,7 +21,12 @@ Boots = Mapping[str, Boot | str]
 
 
 def reboot_blocker(
-    hosts: Sequence[str], boots: Boots, *, overridden: bool, command: str = "", without_reboot: str = ""
+    hosts: Sequence[str],
+    boots: Boots,
+    *,
+    overridden: bool,
+    command: Command | None = None,
+    without_reboot: Command | None = None,
 ) -> Blocker | None:
     """Forbids reboots that would stop other servers too, or delete files of a server.
 
@@ -53,7 +58,7 @@ def lost_files_blocker(volatile: PlacesByHost) -> Blocker | None:
     )
 
 
-def _unread_host(hosts: Sequence[str], boots: Boots, command: str) -> Blocker | None:
+def _unread_host(hosts: Sequence[str], boots: Boots, command: Command | None) -> Blocker | None:
     """Forbids a reboot beside a host that was not read, because it may be the same machine as another one."""
     unread = {name: why for name, why in boots.items() if isinstance(why, str)}
     unread |= {name: "not read" for name in hosts if name not in boots}
@@ -68,7 +73,7 @@ def _unread_host(hosts: Sequence[str], boots: Boots, command: str) -> Blocker | 
     )
 
 
-def _shared_machine(hosts: Sequence[str], boots: Mapping[str, Boot], without_reboot: str) -> Blocker | None:
+def _shared_machine(hosts: Sequence[str], boots: Mapping[str, Boot], without_reboot: Command | None) -> Blocker | None:
     for name in hosts:
         if neighbours := one_machine(boots, name):
             together = (name, *neighbours)
@@ -81,7 +86,7 @@ def _shared_machine(hosts: Sequence[str], boots: Mapping[str, Boot], without_reb
     return None
 
 
-def _other_ensembles(hosts: Sequence[str], boots: Mapping[str, Boot], command: str) -> Blocker | None:
+def _other_ensembles(hosts: Sequence[str], boots: Mapping[str, Boot], command: Command | None) -> Blocker | None:
     shared = [name for name in hosts if boots[name].others]
     if not shared:
         return None
@@ -92,7 +97,7 @@ def _other_ensembles(hosts: Sequence[str], boots: Mapping[str, Boot], command: s
         next=(
             manual_step("stop these first, if `zkprov ok-to-stop` allows it in their ensembles; then:"),
             Suggestion(command),
-            suggest_override(command, "stops them with the host"),
+            *([suggest_override(command, "stops them with the host")] if command else []),
         ),
     )
 

@@ -29,7 +29,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb
+from zkprov.model.suggestion import Command, Suggestion, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import (
@@ -205,7 +205,7 @@ def _await_change(ensemble: Ensemble, survey: Survey, limit: TimeLimit) -> Surve
     return topology.survey
 
 
-def _refuse_other_manager(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Blocker | None:
+def _refuse_other_manager(ensemble: Ensemble, survey: Survey, name: str, command: Command) -> Blocker | None:
     manager = ask_host(survey, name, ensemble.host(name).service.other_manager)
     if manager is None:
         return None

@@ -28,7 +28,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, Suggestion, Verb, manual_step, suggest_override
+from zkprov.model.suggestion import ABORT, Command, Suggestion, Verb, manual_step, suggest_override
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS
@@ -85,7 +85,7 @@ def _needs_election(change: ChangeByOne) -> bool:
     return change.grows and bool(change.locked_out - change.outdated)
 
 
-def _override(change: ChangeByOne, command: str) -> Suggestion:
+def _override(change: ChangeByOne, command: Command) -> Suggestion:
     purpose = "may stop all writes meanwhile"
     if _needs_election(change):
         purpose = "causes that election and finishes the change; writes stop until all have joined"
@@ -105,7 +105,7 @@ def unexpected_members(health: Health) -> Blocker | None:
 
 
 def refuse_during_change(
-    health: Health, asked: Sequence[Leaver], overrides: Set[str], command: str, *, starts_extra: bool = False
+    health: Health, asked: Sequence[Leaver], overrides: Set[str], command: Command, *, starts_extra: bool = False
 ) -> Blocker | None:
     """Refuse the restarts unless each one is allowed in the state that those before it lead to.
 
@@ -155,7 +155,7 @@ def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequen
     )
 
 
-def with_unlisted_server(refusal: Blocker, topology: Topology, command: str) -> Blocker:
+def with_unlisted_server(refusal: Blocker, topology: Topology, command: Command) -> Blocker:
     """The refusal with its real cause, if that is a server of the change that zkprov cannot see."""
     change = topology.change
     if change is None or not change.is_extra_unlisted or refusal.rule not in (Rule.SPARE_VOTER, Rule.ASK_EVERY_SERVER):
@@ -192,7 +192,9 @@ def _refuse_removed(change: ChangeByOne, member: Leaver) -> Blocker:
     )
 
 
-def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objection: Blocker, command: str) -> Blocker:
+def _refuse_without_new_server(
+    topology: Topology, change: ChangeByOne, objection: Blocker, command: Command
+) -> Blocker:
     name = change.name_of(change.extra)
     rollback = f"restore the members {change.smaller}, and stop {name}"
     if any(facts.is_recreated for facts in topology.members):
@@ -205,7 +207,7 @@ def _refuse_without_new_server(topology: Topology, change: ChangeByOne, objectio
     return Blocker(Rule.SPARE_VOTER, f"the new server {name} is not in sync", objection.evidence, suggestions)
 
 
-def _refusal(change: ChangeByOne, member: Leaver, objection: Blocker, command: str) -> Blocker:
+def _refusal(change: ChangeByOne, member: Leaver, objection: Blocker, command: Command) -> Blocker:
     evidence = (objection.what, *objection.evidence)
     again = (SHOW_SERVERS, Suggestion(command, AFTER_THAT))
     if objection.rule is Rule.NEWCOMERS:

@@ -2,50 +2,38 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from zkprov.checks.gate_names import Gate
+from zkprov.model.suggestion import Command, Verb
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.traits import Permit, Traits
 
 
-def _restart(plan: Plan) -> list[str]:
+def _restart(plan: Plan) -> Command:
     if plan.joiners:
-        return ["add-node", *(joiner.host for joiner in plan.joiners)]
+        return Verb.ADD_NODE.command(*(joiner.host for joiner in plan.joiners))
     restarts_all = len(plan.restarted) >= len(plan.base.servers)
-    only = [] if restarts_all else _only_option(plan)
-    return ["restart", *only, *change_options(plan.options), *_accept_options(plan)]
+    only = () if restarts_all else [member.host for member in plan.restarted]
+    return restart_command(only, plan.options).with_options(accept=sorted(plan.options.accepted))
 
 
-def _start(plan: Plan) -> list[str]:
-    return ["restart", *_only_option(plan), *_accept_options(plan)]
+def _start(plan: Plan) -> Command:
+    only = ",".join(member.host for member in plan.restarted)
+    return Verb.RESTART.command(only=only, accept=sorted(plan.options.accepted))
 
 
-def _only_option(plan: Plan) -> list[str]:
-    return ["--only", ",".join(member.host for member in plan.restarted)]
-
-
-def change_options(options: Options) -> list[str]:
-    """The options of `zkprov restart` that change more than the process."""
-    words = []
-    if options.configure:
-        words.append("--config")
-    if options.reboot:
-        words.append("--reboot")
-    return words
-
-
-def _accept_options(plan: Plan) -> list[str]:
-    words = []
-    for risk in sorted(plan.options.accepted):
-        words += ["--accept", risk]
-    return words
+def restart_command(only: Sequence[str], options: Options) -> Command:
+    """`zkprov restart` with the options that change more than the process. `only`: empty for all members."""
+    return Verb.RESTART.command(only=",".join(only) or None, config=options.configure, reboot=options.reboot)
 
 
 RESTART = Traits(
-    command_words=_restart,
+    plain_command=_restart,
     permits=Permit.CHANGE_SECURITY | Permit.REBOOT | Permit.RECREATE,
     rolls=True,
     fits_later_versions=True,
     # members with a static configuration or an old release can be restarted too
     needs_only_to_reconfigure=frozenset({Gate.DYNAMIC, Gate.RELEASE}),
 )
-START = Traits(command_words=_start)
+START = Traits(plain_command=_start)

@@ -10,14 +10,14 @@ from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_its_disk
 from zkprov.checks.topology.topology import Topology, release_of
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.operations.restart.recreation import disk_at_restart
 from zkprov.plan.plan import Restarted
 from zkprov.plan.rules.refusals import AGAIN, refuse_unread_disk
 from zkprov.plan.rules.ways_out import rebuild_static_members
 
 
-def refuse_unstartable(topology: Topology, members: Sequence[Restarted], command: str) -> Blocker | None:
+def refuse_unstartable(topology: Topology, members: Sequence[Restarted], command: Command) -> Blocker | None:
     """R5: a member that is down is started with its own data only."""
     for member in members:
         if member.up:
@@ -47,7 +47,7 @@ def _refuse_before_repair(topology: Topology, name: str) -> Blocker | None:
     )
 
 
-def _refuse_unstartable_member(topology: Topology, member: Restarted, command: str) -> Blocker | None:
+def _refuse_unstartable_member(topology: Topology, member: Restarted, command: Command) -> Blocker | None:
     name = member.host
     server = member.server
     facts = topology.survey.by_name(name)

@@ -9,9 +9,8 @@ import msgspec
 from zkprov.checks.copies.all_copies import BeyondSurvey
 from zkprov.model.cluster.members import Members
 from zkprov.model.repair.backup_content import BackupContent
-from zkprov.model.suggestion import Suggestion, Verb
+from zkprov.model.suggestion import Command, Suggestion, Verb
 from zkprov.model.survey.facts import HistoryIdentity
-from zkprov.model.text.shell import shell_command
 from zkprov.operations.rebuild.confirmations import OTHER_HISTORY, Attested
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.rebuild.unfit_hosts import Unfit
@@ -46,21 +45,15 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     known: BeyondSurvey = msgspec.field(default_factory=BeyondSurvey)
 
     @property
-    def unconfirmed_command(self) -> str:
+    def unconfirmed_command(self) -> Command:
         """The command that asks for this restore, without `--dead` and `--wiped`."""
-        command = Verb.BACKUP_RESTORE.command(self.content.backup.name)
-        if self.content.folder:
-            command += shell_command(" --from {:text}", self.content.folder)
-        if self.data_of:
-            command += shell_command(" --data-of {}", self.data_of)
-        if self.other_history:
-            command += f" --accept {OTHER_HISTORY}"
-        return command
+        command = Verb.BACKUP_RESTORE.command(self.content.backup.name, from_=self.content.folder or None)
+        return command.with_options(data_of=self.data_of or None, accept=OTHER_HISTORY if self.other_history else None)
 
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         """The command that asks for this restore."""
-        return self.unconfirmed_command + self.attested.options
+        return self.attested.confirmed_in(self.unconfirmed_command)
 
     @property
     def again(self) -> Suggestion:

@@ -25,7 +25,7 @@ from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.repair.recovery import Recovery, Restore, needs_sending
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
@@ -242,14 +242,14 @@ def _restore(request: RestoreRequest, health: Health, base: Members, cleared: Se
     )
 
 
-def refuse_without_name(request_command: str, recovery: Recovery) -> Blocker:
+def refuse_without_name(request_command: Command, recovery: Recovery) -> Blocker:
     """The refusal for `--yes` without NAME while the ensemble serves, or could be started."""
     state = "the ensemble serves" if recovery.restored_from.served else "a start would lose nothing"
     return Blocker(
         Rule.NONE,
         f"{state}, so --yes needs the name of the backup",
         evidence=recovery.notes[:1],
-        next=(Suggestion(f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS, STATUS),
+        next=(Suggestion(request_command.with_options(yes=True), "restores the newest backup"), OTHER_BACKUPS, STATUS),
         code=ExitCode.WRONG_USAGE,
     )
 

@@ -14,7 +14,7 @@ from zkprov.model.host.backup import Backup
 from zkprov.model.repair.backup_content import BackupContent
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Remedy, Suggestion, Verb, manual_step
-from zkprov.model.text.shell import plain_name, shell_command
+from zkprov.model.text.shell import plain_name
 from zkprov.operations.backup.manage import find
 
 LIST_BACKUPS = Verb.BACKUP_LIST.suggest(purpose="shows the backups")
@@ -44,9 +44,7 @@ def _read_parts_on_hosts(ensemble: Ensemble, name: str | None, data_of: str) -> 
     remedy = (LIST_BACKUPS, manual_step("add --from DIR for a backup that was fetched to this machine"))
     parts = _parts_with_data(listing.backups, name, data_of, where=unread, remedy=remedy)
     if name is None and unread:
-        command = Verb.BACKUP_RESTORE.command(parts[0].name)
-        if data_of:
-            command += shell_command(" --data-of {}", data_of)
+        command = Verb.BACKUP_RESTORE.command(parts[0].name, data_of=data_of or None)
         add_name = Suggestion(command, "restores the newest backup on the other hosts")
         raise BadInput(f"cannot determine the newest backup{unread}", remedy=(add_name, LIST_BACKUPS))
     return [BackupCopy.made_on(ensemble.host(part.host), part.name).content(part) for part in parts]

@@ -33,7 +33,7 @@ from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, step_then, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step, step_then, suggest_override
 from zkprov.model.survey.listening import client_part_like, listener_at
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
@@ -64,7 +64,7 @@ class SetAddressRequest(Request, frozen=True):
     to: Server
 
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         return Verb.SET_ADDRESS.command(self.host)
 
 
@@ -195,7 +195,7 @@ def _move_notes(moved: Moved) -> tuple[str, ...]:
 
 
 def _refuse_new_line(
-    topology: Topology, live: Members, moved: Moved, host: InventoryHost | None, command: str
+    topology: Topology, live: Members, moved: Moved, host: InventoryHost | None, command: Command
 ) -> Blocker | None:
     """Refuse a line that ZooKeeper or zkprov cannot change to, whatever the state of the ensemble."""
     static_port = _static_client_port(moved.server, topology.survey.disk(moved.host))
@@ -210,7 +210,7 @@ def _refuse_new_line(
     )
 
 
-def _refuse_ambiguous_address(moved: Moved, host: InventoryHost | None, command: str) -> Blocker | None:
+def _refuse_ambiguous_address(moved: Moved, host: InventoryHost | None, command: Command) -> Blocker | None:
     """Refuse a member with several addresses, unless the inventory shows which of them changes."""
     addresses = moved.server.addresses
     if len(addresses) <= 1:
@@ -257,7 +257,7 @@ def _refuse_tls_change(moved: Moved, static_port: str) -> Blocker | None:
     )
 
 
-def _refuse_overlapping_client_address(moved: Moved, command: str) -> Blocker | None:
+def _refuse_overlapping_client_address(moved: Moved, command: Command) -> Blocker | None:
     """Refuse a running member whose new client address overlaps the present one.
 
     ZooKeeper opens the new one before it closes the other, fails, and then serves no clients (measured with 3.9.5).
@@ -373,7 +373,7 @@ def _refuse_for_now(draft: Draft, moved: Moved) -> Blocker | None:
     return with_advice(reason._replace(next=suggestions), command)
 
 
-def _how_to_hand_over(moved: Moved, command: str) -> Suggestions:
+def _how_to_hand_over(moved: Moved, command: Command) -> Suggestions:
     hand_over = Verb.RESTART.suggest(only=moved.host, purpose="hands over leadership first")
     if _new_client_endpoint(moved) is None:
         return (hand_over, Suggestion(command, AFTER_THAT))
@@ -414,7 +414,7 @@ def _variables(server: Server, host: str) -> dict[str, str | int | None]:
 # A member that is down
 
 
-def _refuse_start(topology: Topology, moved: Moved, host: InventoryHost | None, command: str) -> Blocker | None:
+def _refuse_start(topology: Topology, moved: Moved, host: InventoryHost | None, command: Command) -> Blocker | None:
     """Refuse a member that is down, if it may still run elsewhere, or cannot be started with its files."""
     if moved.up:
         return None
@@ -429,7 +429,7 @@ def _refuse_start(topology: Topology, moved: Moved, host: InventoryHost | None, 
     return _refuse_files(disk, moved, host, command)
 
 
-def _refuse_files(disk: Disk, moved: Moved, host: InventoryHost | None, command: str) -> Blocker | None:
+def _refuse_files(disk: Disk, moved: Moved, host: InventoryHost | None, command: Command) -> Blocker | None:
     name = moved.host
     if not disk.has_data:
         return Blocker(
@@ -487,8 +487,8 @@ def line_on_disk(disk: Disk | None, server_id: int) -> Server | None:
     return disk.start_config.members.get(server_id)
 
 
-def _set_address(plan: Plan) -> list[str]:
-    return ["set-address", *(member.host for member in plan.moved)]
+def _set_address(plan: Plan) -> Command:
+    return Verb.SET_ADDRESS.command(*(member.host for member in plan.moved))
 
 
-SET_ADDRESS = Traits(command_words=_set_address)
+SET_ADDRESS = Traits(plain_command=_set_address)

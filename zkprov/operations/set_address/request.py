@@ -15,7 +15,7 @@ from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
-from zkprov.model.suggestion import Suggestion, Verb, only_if, step_then
+from zkprov.model.suggestion import Verb, manual_step, only_if, step_then
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_named_host
@@ -74,7 +74,7 @@ def _member_on_disk(survey: Survey, host: InventoryHost) -> Server:
     if server is not None:
         return server
     problem = f"the data on {host.name} does not belong to a member of {live}"
-    raise BadInput(problem, place=survey.ensemble, remedy=Suggestion(*SHOW_MEMBERS))
+    raise BadInput(problem, place=survey.ensemble, remedy=SHOW_MEMBERS)
 
 
 def _unread_disk(host: InventoryHost, facts: ServerFacts | None) -> NotHealthyError:
@@ -93,7 +93,7 @@ def _check_inventory_agrees(server: Server, host: InventoryHost, hosts: Sequence
             raise BadInput(
                 f"the configuration has server {server.id} at {server.place}, which is {other.name}",
                 place=host.name,
-                remedy=f"use one host for each server in the inventory; {Suggestion(*SHOW_MEMBERS)}",
+                remedy=(manual_step("use one host for each server in the inventory"), SHOW_MEMBERS),
             )
     if host.id not in (None, server.id):
         problem = f"zkprov_id of {host.name} is {host.id}, but its server has the id {server.id}"

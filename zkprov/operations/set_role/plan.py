@@ -14,7 +14,7 @@ from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Verb
+from zkprov.model.suggestion import Command, Verb
 from zkprov.operations.add_node.plan import append_joiners, refuse_newcomer_period
 from zkprov.operations.draft import Draft
 from zkprov.operations.remove_node.plan import append_demotion
@@ -36,7 +36,7 @@ class SetRoleRequest(Request, frozen=True):
     has_season_option: ClassVar[bool] = False
 
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         return Verb.SET_ROLE.command(self.name, self.role)
 
 
@@ -96,10 +96,10 @@ def _refuse_second_voter(members: Members, name: str) -> Blocker | None:
     )
 
 
-def _set_role(plan: Plan) -> list[str]:
+def _set_role(plan: Plan) -> Command:
     role = Role.PARTICIPANT if plan.joiners else Role.OBSERVER
-    return ["set-role", *joiner_names(plan), *leaver_names(plan), str(role)]
+    return Verb.SET_ROLE.command(*joiner_names(plan), *leaver_names(plan), role)
 
 
 # an aborted upgrade can leave its former leader an observer, without whose vote no upgrade is possible
-SET_ROLE = Traits(command_words=_set_role, never_needs=frozenset({Gate.RELEASE}))
+SET_ROLE = Traits(plain_command=_set_role, never_needs=frozenset({Gate.RELEASE}))

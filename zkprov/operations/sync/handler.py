@@ -11,7 +11,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once, parse_suggestion, suggestion_lines
+from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once
 from zkprov.operations.remove_node.steps import servers_to_switch_off
 from zkprov.plan.bounds import Bounds
 from zkprov.plan.kinds import PlanKind
@@ -85,5 +85,4 @@ def with_remainder_of_sync(result: Result, plan: Plan, head: int) -> Result:
     with_new_files = [step.host for step in plan.steps_before(head) if step.files or step.settings]
     if with_new_files:
         evidence.append(f"the new settings remain on {', '.join(dict.fromkeys(with_new_files))}")
-    advice = each_once(*map(parse_suggestion, result.next), SHOW_REST)
-    return msgspec.structs.replace(result, evidence=tuple(evidence), next=suggestion_lines(advice))
+    return msgspec.structs.replace(result, evidence=tuple(evidence), next=each_once(*result.next, SHOW_REST))

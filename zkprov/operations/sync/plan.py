@@ -25,7 +25,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, suggest_override
 from zkprov.operations.configure.plan import Drift, unapplied_lines
 from zkprov.operations.restart.plan import RestartRequest
 from zkprov.operations.sync.comparison import Comparison
@@ -40,7 +40,7 @@ from zkprov.operations.sync.member_parts import (
 from zkprov.operations.sync.remaining import remaining_notes
 from zkprov.operations.sync.restart_parts import plan_restarts
 from zkprov.operations.sync.settings import NewFiles, new_files
-from zkprov.operations.sync.traits import ALLOW_DOWNGRADE, COMMAND
+from zkprov.operations.sync.traits import COMMAND
 from zkprov.operations.upgrade.release_switch import SwitchRequest, refuse_mixed, release_lines
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
@@ -63,7 +63,7 @@ class SyncRequest(Request, frozen=True, kw_only=True):
     """The request for another release, if the members need one."""
 
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         return COMMAND
 
 
@@ -209,7 +209,10 @@ def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> B
         evidence=release_lines(health, running),
         next=(
             manual_step(f"to keep {newest}, set zkprov_release: {newest} in {inventory.path}"),
-            Suggestion(f"{COMMAND} {ALLOW_DOWNGRADE} --reason …", f"returns to {target}, if that can read the data"),
+            Suggestion(
+                COMMAND.with_options(allow_downgrade=True, reason=...),
+                f"returns to {target}, if that can read the data",
+            ),
         ),
         code=ExitCode.WRONG_USAGE,
     )

@@ -9,12 +9,13 @@ import msgspec
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import MemberPart
+from zkprov.model.suggestion import Command
 from zkprov.operations.restart.plan import RestartRequest, append_restarts, in_restart_order
 from zkprov.operations.restart.security_rounds import Round
 from zkprov.operations.sync.comparison import Comparison, HostedMember
 from zkprov.operations.sync.draft import SyncDraft
 from zkprov.operations.sync.settings import NewFiles
-from zkprov.operations.sync.traits import ALLOW_DOWNGRADE, COMMAND
+from zkprov.operations.sync.traits import COMMAND
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest
 from zkprov.operations.upgrade.release_switch import SwitchRequest, append_release
 from zkprov.plan.kinds import PlanKind
@@ -24,20 +25,20 @@ from zkprov.plan.step_kinds import StepKind
 
 class SyncRestartRequest(RestartRequest, frozen=True):
     @property
-    def command(self) -> str:
+    def command(self) -> Command:
         return COMMAND
 
 
 class SyncUpgradeRequest(UpgradeRequest, frozen=True, kw_only=True):
     @property
-    def command(self) -> str:
-        return f"{COMMAND}{self.accepts}"
+    def command(self) -> Command:
+        return COMMAND.with_options(accept=self.accepts)
 
 
 class SyncDowngradeRequest(DowngradeRequest, frozen=True, kw_only=True):
     @property
-    def command(self) -> str:
-        return f"{COMMAND} {ALLOW_DOWNGRADE}{self.accepts} --reason …"
+    def command(self) -> Command:
+        return COMMAND.with_options(allow_downgrade=True, accept=self.accepts, reason=...)
 
 
 def _in_order(draft: SyncDraft, members: Sequence[HostedMember]) -> list[NamedServer]:

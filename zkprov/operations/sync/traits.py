@@ -2,28 +2,22 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import Verb
-from zkprov.plan.commands import season_words
+from zkprov.model.suggestion import Command, Verb
+from zkprov.plan.commands import season_option
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.traits import Permit, Traits
 
 COMMAND = Verb.SYNC.command()
-ALLOW_DOWNGRADE = "--allow-downgrade"
 
 
 def _downgrades(plan: Plan) -> bool:
     return any(part.kind == PlanKind.DOWNGRADE for part in plan.parts)
 
 
-def _sync(plan: Plan) -> list[str]:
-    words = ["sync"]
-    if _downgrades(plan):
-        words.append(ALLOW_DOWNGRADE)
-    words += season_words(plan)
-    for risk in sorted(plan.options.accepted):
-        words += ["--accept", risk]
-    return words
+def _sync(plan: Plan) -> Command:
+    accepted = sorted(plan.options.accepted)
+    return Verb.SYNC.command(allow_downgrade=_downgrades(plan), season=season_option(plan), accept=accepted)
 
 
-SYNC = Traits(command_words=_sync, permits=Permit.SWITCH_RELEASE | Permit.CHANGE_SECURITY)
+SYNC = Traits(plain_command=_sync, permits=Permit.SWITCH_RELEASE | Permit.CHANGE_SECURITY)

@@ -17,7 +17,7 @@ from zkprov.checks.topology.releases import needs_setting, unreadable_features
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.operations.upgrade.release_switch import (
     ReleasePath,
     SwitchRequest,
@@ -36,8 +36,8 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
     kind: ClassVar[PlanKind] = PlanKind.UPGRADE
 
     @property
-    def command(self) -> str:
-        return f"zkprov upgrade --to {self.target}{self.accepts}"
+    def command(self) -> Command:
+        return Verb.UPGRADE.command(to=str(self.target), accept=self.accepts)
 
     def notes(self, old: Release) -> Iterator[str]:
         path = upgrade_path(old, self.target, self.known)
@@ -68,7 +68,7 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
             suggestions = [manual_step(line), Suggestion(self.command, AGAIN)]
             if concern.accept:
                 suggestions.append(
-                    Suggestion(f"{self.command} --accept {concern.accept}", "if this affects none of your clients")
+                    Suggestion(self.command.with_options(accept=concern.accept), "if this affects none of your clients")
                 )
             return Blocker(
                 Rule.NONE,
@@ -128,8 +128,8 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
     kind: ClassVar[PlanKind] = PlanKind.DOWNGRADE
 
     @property
-    def command(self) -> str:
-        return f"zkprov downgrade --to {self.target}{self.accepts} --reason …"
+    def command(self) -> Command:
+        return Verb.DOWNGRADE.command(to=str(self.target), accept=self.accepts, reason=...)
 
     def notes(self, old: Release) -> Iterator[str]:
         major, minor = old.line
@@ -174,12 +174,12 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
         return (target,)
 
 
-def _switch_release(plan: Plan) -> list[str]:
-    return [plan.kind, "--to", target_release(plan)]
+def _switch_release(plan: Plan) -> Command:
+    return Verb(plan.kind).command(to=target_release(plan))
 
 
 UPGRADE = Traits(
-    command_words=_switch_release,
+    plain_command=_switch_release,
     permits=Permit.SWITCH_RELEASE,
     rolls=True,
     fits_later_versions=True,

@@ -76,9 +76,9 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     without_admin_line: frozenset[str] = frozenset()
 
     @property
-    def accepts(self) -> str:
-        """The `--accept` options of this request, each with a blank before it."""
-        return "".join(f" --accept {risk}" for risk in self.options.accepted)
+    def accepts(self) -> list[str]:
+        """The words that this request has after `--accept`."""
+        return list(self.options.accepted)
 
     def is_installed(self, release: str, host: str) -> bool:
         return release in self.installed.get(host, ())

@@ -157,17 +157,17 @@ class UpgradeHandler(RollingHandler):
         outcome = outcome._replace(stands=f"{outcome.stands}; {state}", next=(*outcome.next, *commands))
         if not commands:
             return outcome
-        outcome = with_missing_members(run, outcome, start_options=_start_options(run, releases))
+        outcome = with_missing_members(run, outcome, accept=_risks_of_start(run, releases))
         return outcome._replace(exit_code=ExitCode.NOT_HEALTHY)
 
 
-def _start_options(run: ActiveRun, releases: Iterable[Release]) -> str:
+def _risks_of_start(run: ActiveRun, releases: Iterable[Release]) -> list[str]:
     """What `zkprov restart` needs to start the members that are down. `releases`: those of all members.
 
     It refuses a release that no running member has, such as that of the first member that was upgraded.
     """
     reported = running_releases(topology_of(run.gates.take_survey())).values()
-    return "" if set(releases) <= set(reported) else f"--accept {OTHER_RELEASE}"
+    return [] if set(releases) <= set(reported) else [OTHER_RELEASE]
 
 
 def _running_releases(run: ActiveRun, step: Step) -> dict[int, str]:

@@ -27,7 +27,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
@@ -303,7 +303,7 @@ def _configurations_of(facts: ServerFacts) -> Iterator[tuple[str, Members]]:
         yield "its configuration by `conf`", facts.conf.value.members
 
 
-def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventory, command: str) -> Blocker | None:
+def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventory, command: Command) -> Blocker | None:
     """Refuse an id from the inventory that was seen on another disk or in another configuration (R5).
 
     `free_id` avoids such ids itself. Once an operator has confirmed that a retired server's disk is
@@ -341,7 +341,7 @@ def _is_confirmed_gone(server_id: int, ledger: LedgerEntries | None) -> bool:
 
 
 def _suggest_freeing_id(
-    sightings: Sequence[Sighting], command: str, topology: Topology, inventory: Inventory
+    sightings: Sequence[Sighting], command: Command, topology: Topology, inventory: Inventory
 ) -> Suggestion:
     """Which files to move aside. If a running server or a member shows the id, there is only `zkprov status`."""
     names = sorted({sighting.host for sighting in sightings})

@@ -6,17 +6,17 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.plan.plan import Plan
 from zkprov.plan.step_kinds import StepKind
 
 
-def refuse_backup(plan: Plan, topology: Topology, command: str) -> Blocker | None:
+def refuse_backup(plan: Plan, topology: Topology, command: Command) -> Blocker | None:
     """A plan names a source without a snapshot only if no other member has one."""
     step = plan.steps[0]
     if step.kind is not StepKind.BACKUP:
         return None
-    without_backup = Suggestion(f"{command} --no-backup", "makes the change without zkprov's backup")
+    without_backup = Suggestion(command.with_options(no_backup=True), "makes the change without zkprov's backup")
     # a standalone server is no member yet, so only the next step names it
     return refuse_without_snapshot(topology, step.host or plan.steps[1].host, without_backup)
 

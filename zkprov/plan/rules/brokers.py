@@ -29,7 +29,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.model.repair.split_brain import Split
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.commands import joiner_names, leaver_names
 from zkprov.plan.kinds import PlanKind
@@ -45,11 +45,11 @@ from zkprov.plan.step_kinds import StepKind
 RULE = Rule.BROKERS
 CLIENT_NOTE = "restart the client"
 """Begins the notes about clients that must restart. Saved plans have it too, and the run repeats these notes."""
-COMMANDS: dict[str, str] = {
-    PlanKind.REMOVE: "remove-node",
-    PlanKind.REPLACE: "replace-node",
-    PlanKind.SET_ADDRESS: "set-address",
-    PlanKind.SYNC: "sync",
+COMMANDS: dict[str, Verb] = {
+    PlanKind.REMOVE: Verb.REMOVE_NODE,
+    PlanKind.REPLACE: Verb.REPLACE_NODE,
+    PlanKind.SET_ADDRESS: Verb.SET_ADDRESS,
+    PlanKind.SYNC: Verb.SYNC,
 }
 """Kind of a plan that R13 applies to → its command."""
 
@@ -238,7 +238,7 @@ def _describe_known(plan: Plan, cluster: KafkaCluster, name: str, hosts: Sequenc
 
 def _suggest_override(plan: Plan) -> Suggestion:
     purpose = "in an emergency; these brokers may be lost until they are restarted"
-    return Suggestion(f"{_command(plan)} --override {RULE} --reason …", purpose)
+    return Suggestion(_command(plan).with_options(override=RULE, reason=...), purpose)
 
 
 def connect_string(plan: Plan, hosts: Sequence[InventoryHost]) -> str:
@@ -246,12 +246,12 @@ def connect_string(plan: Plan, hosts: Sequence[InventoryHost]) -> str:
     return connect_string_of(plan.final.servers, hosts)
 
 
-def _command(plan: Plan) -> str:
+def _command(plan: Plan) -> Command:
     """The command that made the plan, without its options."""
     if plan.parts:
-        return f"zkprov {COMMANDS[plan.kind]}"
+        return COMMANDS[plan.kind].command()
     moved = [member.host or str(member.server.id) for member in plan.moved]
-    return " ".join(["zkprov", COMMANDS[plan.kind], *leaver_names(plan), *joiner_names(plan), *moved])
+    return COMMANDS[plan.kind].command(*leaver_names(plan), *joiner_names(plan), *moved)
 
 
 def brokers_elsewhere(split: Split, survey: Survey) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.data_size import EMPTY_HEAP_BYTES, DataSize
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Command
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.next_start import NextStart
 from zkprov.plan.rules.space_for_data import Space
@@ -50,7 +51,7 @@ class Resources(NamedTuple):
 
 
 def with_capacity(
-    plan: Plan, size: DataSize | None, topology: Topology, resources: Resources, command: str
+    plan: Plan, size: DataSize | None, topology: Topology, resources: Resources, command: Command
 ) -> Plan | Blocker:
     """The plan with the size and with warnings in its notes, or why it is refused. `command`: what to type again."""
     plan = msgspec.structs.replace(plan, data=size)

@@ -9,14 +9,14 @@ from zkprov.checks.verdict import listed
 from zkprov.model.cluster.closed_ports import ClosedPort
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, step_then
+from zkprov.model.suggestion import Command, Suggestion, Verb, step_then
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.plan.plan import Plan
 
 NO_TLS = ClosedPort(is_secure=True, instead=None)
 
 
-def with_closed_ports(plan: Plan, clients: ClientSurvey, command: str) -> Plan | Blocker:
+def with_closed_ports(plan: Plan, clients: ClientSurvey, command: Command) -> Plan | Blocker:
     is_accepted = STRANDED_CLIENTS in plan.options.accepted
     if not is_accepted and (
         refusal := _refuse_ending_tls(plan, clients, command) or _refuse_unlisted(plan, clients, command)
@@ -30,7 +30,7 @@ def with_closed_ports(plan: Plan, clients: ClientSurvey, command: str) -> Plan |
     return plan
 
 
-def _refuse_ending_tls(plan: Plan, clients: ClientSurvey, command: str) -> Blocker | None:
+def _refuse_ending_tls(plan: Plan, clients: ClientSurvey, command: Command) -> Blocker | None:
     ending_tls = {step.server for step in plan.steps if NO_TLS in step.closes}
     all_end_tls = ending_tls and ending_tls >= plan.final.ids & plan.base.ids
     with_tls = {number: session for number, session in clients.sessions.items() if session.is_secure}
@@ -43,13 +43,13 @@ def _refuse_ending_tls(plan: Plan, clients: ClientSurvey, command: str) -> Block
         next=(
             Verb.CONNECT_STRING.suggest(purpose="names the plain ports"),
             *step_then("let these clients use them, without TLS", command),
-            Suggestion(f"{command} --accept {STRANDED_CLIENTS}", "cuts them off instead"),
+            Suggestion(command.with_options(accept=STRANDED_CLIENTS), "cuts them off instead"),
         ),
         code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _refuse_unlisted(plan: Plan, clients: ClientSurvey, command: str) -> Blocker | None:
+def _refuse_unlisted(plan: Plan, clients: ClientSurvey, command: Command) -> Blocker | None:
     """A server that has only missed an answer is asked again in the run."""
     going = {
         step.host: {port.is_secure for port in step.closes}
@@ -67,7 +67,7 @@ def _refuse_unlisted(plan: Plan, clients: ClientSurvey, command: str) -> Blocker
         evidence=tuple(f"{name}: {why}" for name, why in reasons.items()),
         next=(
             *step_then("let zkprov list them", command),
-            Suggestion(f"{command} --accept {STRANDED_CLIENTS}", "instead; cuts such a client off"),
+            Suggestion(command.with_options(accept=STRANDED_CLIENTS), "instead; cuts such a client off"),
         ),
         code=ExitCode.NOT_HEALTHY,
     )

@@ -11,7 +11,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk, Recreation, StartEvidence
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.new_service import NewContainer, misfits_of_joiner
@@ -25,7 +25,9 @@ EDIT_ONE_BY_ONE = manual_step(
 _MOVING_ASIDE = RETIRING | {StepKind.RETURN}
 
 
-def refuse_forgetful_members(topology: Topology, command: str, except_names: Collection[str] = ()) -> Blocker | None:
+def refuse_forgetful_members(
+    topology: Topology, command: Command, except_names: Collection[str] = ()
+) -> Blocker | None:
     """Refuse a `reconfig` unless each member keeps its result, and can use the lines that all members then share.
 
     A member whose next container is unknown is left to the gates.
@@ -38,9 +40,7 @@ def refuse_forgetful_members(topology: Topology, command: str, except_names: Col
     recreations = {name: disk.recreation for name, disk in disks.items() if disk.recreation and disk.recreation.config}
     renumbered = _refuse_other_port_numbers(disks, command)
     is_static = topology.live is not None and not topology.live.version
-    refusal = _refuse_forgetful(
-        recreations, command, needs_adoption=is_static and not command.startswith(ADOPT.command)
-    )
+    refusal = _refuse_forgetful(recreations, command, needs_adoption=is_static and command.verb is not Verb.ADOPT)
     if refusal is None or renumbered is None:
         return refusal or renumbered
     return refusal._replace(
@@ -49,7 +49,7 @@ def refuse_forgetful_members(topology: Topology, command: str, except_names: Col
 
 
 def _refuse_forgetful(
-    recreations: Mapping[str, Recreation], command: str, *, needs_adoption: bool = False
+    recreations: Mapping[str, Recreation], command: Command, *, needs_adoption: bool = False
 ) -> Blocker | None:
     forgetful = {name: recreation for name, recreation in recreations.items() if not recreation.keeps_config}
     if not forgetful:
@@ -102,7 +102,7 @@ def _needed_lines(forgetful: Mapping[str, Recreation]) -> Iterator[str]:
             yield f"{', '.join(hosts)}: the present container does not keep zoo.cfg where {source} has it"
 
 
-def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Blocker | None:
+def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: Command) -> Blocker | None:
     evidence = []
     for name, disk in disks.items():
         line = disk.start_config.as_written.get(disk.my_id) if disk.start_config and disk.my_id is not None else None
@@ -155,7 +155,7 @@ def refuse_static_removal(topology: Topology, name: str, server: Server) -> Bloc
     )
 
 
-def refuse_unfit_container(new: NewContainer, addresses: Collection[str], command: str) -> Blocker | None:
+def refuse_unfit_container(new: NewContainer, addresses: Collection[str], command: Command) -> Blocker | None:
     """Refuse a new server whose container would not start with the files that zkprov writes on its host.
 
     Its host must have the settings that it takes from the members. `addresses`: those of the other servers
@@ -183,7 +183,7 @@ def note_on_other_id(name: str, server: Server, recreation: Recreation) -> str:
     return f"{name} gets id {server.id}, but on an empty disk it would take {recreation.my_id}: correct {recreation.source}"
 
 
-def refuse_unremovable(plan: Plan, survey: Survey, command: str) -> Blocker | None:
+def refuse_unremovable(plan: Plan, survey: Survey, command: Command) -> Blocker | None:
     """A host that the survey has not read is left to the step."""
     names = dict.fromkeys(step.host for step in plan.steps if step.kind in _MOVING_ASIDE)
     disks = {name: survey.disk(name) for name in names}

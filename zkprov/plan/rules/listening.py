@@ -9,7 +9,7 @@ from zkprov.model.cluster.server import loopback
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import step_then
+from zkprov.model.suggestion import Command, step_then
 from zkprov.model.survey.listening import ADMIN, ALL, CLIENT, METRICS, PORTS, SECURE, Listener, usually_bound
 
 
@@ -18,7 +18,7 @@ def refuse_unknown_address(
     addresses: Mapping[str, str],
     members: Mapping[str, Listener],
     inventory: Inventory,
-    command: str,
+    command: Command,
 ) -> Blocker | None:
     """`addresses`: see `listening_addresses`, for the files that the host will get. `members`: by name."""
     is_decided = {

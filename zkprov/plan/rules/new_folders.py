@@ -6,7 +6,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.volatile_places import PlacesByHost, suggest_other_folders, volatile_evidence
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Command, Suggestion
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.step_kinds import StepKind
@@ -14,7 +14,7 @@ from zkprov.plan.step_kinds import StepKind
 FEWEST_TOLERANT_VOTERS = 3
 
 
-def with_new_folders(plan: Plan, places: PlacesByHost, command: str) -> Plan | Blocker:
+def with_new_folders(plan: Plan, places: PlacesByHost, command: Command) -> Plan | Blocker:
     """`places`: the volatile folders of the plan's new servers."""
     if may_be_repair(plan):
         return plan.with_warnings(*map(str, volatile_evidence(places)))
@@ -29,7 +29,7 @@ def may_be_repair(plan: Plan) -> bool:
     return replaces_broken or brings_back or 0 < len(plan.base.voters) < FEWEST_TOLERANT_VOTERS
 
 
-def refuse_volatile_folders(places: PlacesByHost, command: str) -> Blocker | None:
+def refuse_volatile_folders(places: PlacesByHost, command: Command) -> Blocker | None:
     if not places:
         return None
     return Blocker(

@@ -24,7 +24,7 @@ from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, step_then
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, manual_step, step_then
 from zkprov.plan.plan import Joiner
 from zkprov.plan.rules.refusals import bring_back
 from zkprov.plan.step import Step
@@ -46,7 +46,7 @@ class SeatCandidate(msgspec.Struct, frozen=True, kw_only=True):
     """The seat that it had, or that of the server that it replaces."""
 
 
-def seat_for(candidate: SeatCandidate, live: Members, command: str) -> Seat | Blocker | None:
+def seat_for(candidate: SeatCandidate, live: Members, command: Command) -> Seat | Blocker | None:
     """The server's group and weight, or a refusal.
 
     None if it needs none: without groups, or for an observer without a known group.
@@ -72,7 +72,7 @@ def seat_for(candidate: SeatCandidate, live: Members, command: str) -> Seat | Bl
     return Seat(group, weight)
 
 
-def _refuse_group_without_groups(candidate: SeatCandidate, command: str) -> Blocker | None:
+def _refuse_group_without_groups(candidate: SeatCandidate, command: Command) -> Blocker | None:
     """Refuse a voter that has a group or a weight in the inventory, although the ensemble has no groups."""
     host = candidate.host
     if host is None or not candidate.votes:
@@ -95,7 +95,7 @@ def _refuse_group_without_groups(candidate: SeatCandidate, command: str) -> Bloc
     )
 
 
-def _refuse_missing_group(name: str, live: Members, command: str) -> Blocker:
+def _refuse_missing_group(name: str, live: Members, command: Command) -> Blocker:
     return Blocker(
         rule=Rule.NONE,
         what=f"{name} has no quorum group",
@@ -151,7 +151,7 @@ def _suggest_lower_weight(seat: Seat) -> Suggestion:
     return manual_step(f"set {WEIGHT}: 1, or give it a group of its own: its weight adds {seat.weight} votes at once")
 
 
-def advice_for_early_vote(promotion: Promotion, command: str) -> Suggestions:
+def advice_for_early_vote(promotion: Promotion, command: Command) -> Suggestions:
     """What to do about `too_few_in_sync`. `command`: what to type when the missing voters are back."""
     if missing := promotion.before.voters - promotion.in_sync:
         return bring_back(missing, promotion.names, command)

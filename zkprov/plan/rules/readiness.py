@@ -25,7 +25,7 @@ from zkprov.checks.verdict import NotOffered
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.model.survey.own_line import starts_with_real_address
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
@@ -91,7 +91,7 @@ def risks_of_plan(plan: Plan, topology: Topology, readiness: Readiness) -> list[
     return risks
 
 
-def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: str) -> Plan | Blocker:
+def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: Command) -> Plan | Blocker:
     """The plan with what is waived or unchecked, or why it is refused."""
     risks = risks_of_plan(plan, topology, readiness)
     if remaining := not_waived(risks, plan):
@@ -102,7 +102,7 @@ def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command
     return msgspec.structs.replace(plan.with_notes(*waived), unchecked=unchecked)
 
 
-def refuse_silence(topology: Topology, accepted: Collection[str], command: str) -> Blocker | None:
+def refuse_silence(topology: Topology, accepted: Collection[str], command: Command) -> Blocker | None:
     """Why no decision may rely on this survey."""
     risks = risks_of_silence(topology)
     return refuse_risk(risks[0], command) if risks and NEXT_START not in accepted else None
@@ -128,7 +128,7 @@ def _starts_differently(topology: Topology, restart: Step) -> bool:
     return bool(restart.release or restart.files or (recreation and recreation.is_outdated))
 
 
-def refuse_risk(risk: Blocker, command: str) -> Blocker:
+def refuse_risk(risk: Blocker, command: Command) -> Blocker:
     endangers_quorum = risk.rule is Rule.SPARE_VOTER
     waiver = "--override R4 --reason …" if endangers_quorum else f"--accept {NEXT_START}"
     is_suggested = any(suggestion.command == command for suggestion in risk.next)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import overload
 
 from zkprov.checks.blocker import Blocker, BlockerKind
@@ -32,7 +32,7 @@ from zkprov.checks.vote.giving import vote_without_data
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once, manual_step, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, each_once, manual_step, suggest_override
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.rules.kept_config import refuse_forgetful_members
 from zkprov.plan.rules.ways_out import rebuild_static_members, replace_members, unanswered_members
@@ -48,7 +48,7 @@ SHOW_QUORUMS = Verb.PROVE.suggest(purpose="shows which servers could elect a lea
 ADD_VOTER_FIRST = Verb.ADD_NODE.suggest("HOST", purpose="adds another voter first")
 
 
-def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozenset()) -> Blocker | None:
+def refuse_for_state(health: Health, command: Command, unneeded: Set[Gate] = frozenset()) -> Blocker | None:
     """Refuse to change an ensemble that is unsafe, has a static configuration, or does not pass a gate.
 
     `unneeded`: the gates that this change does not need
@@ -69,7 +69,7 @@ def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozens
     return refuse_by_gate(stopping_gate, command, (*start_members(health), *replace_members(health)))
 
 
-def _refuse_unchangeable(topology: Topology, command: str) -> Blocker | None:
+def _refuse_unchangeable(topology: Topology, command: Command) -> Blocker | None:
     """Refuse if the members cannot do a `reconfig`, or cannot keep its result."""
     return (
         refuse_forgetful_members(topology, command, _members_that_are_down(topology))
@@ -83,7 +83,7 @@ def _members_that_are_down(topology: Topology) -> list[str]:
     return [member.name for member in topology.members if not member.up]
 
 
-def _refuse_closed_folder(topology: Topology, command: str) -> Blocker | None:
+def _refuse_closed_folder(topology: Topology, command: Command) -> Blocker | None:
     """Refuse a change of the configuration if a member could not write the new one to disk."""
     names = members_that_cannot_write_config(topology)
     if not names:
@@ -97,7 +97,7 @@ def _refuse_closed_folder(topology: Topology, command: str) -> Blocker | None:
     )
 
 
-def _refuse_blocked(blocker: Blocker, health: Health, command: str) -> Blocker:
+def _refuse_blocked(blocker: Blocker, health: Health, command: Command) -> Blocker:
     """Refuse to change an ensemble that is unsafe or has no leader. `blocker`: one of `current_blockers`."""
     refusal = with_advice(blocker, command)
     if danger := first_danger(health.gates):
@@ -111,7 +111,7 @@ def _refuse_blocked(blocker: Blocker, health: Health, command: str) -> Blocker:
 
 def _how_to_get_leader(health: Health) -> Suggestions:
     if to_quorum := ways_to_quorum(health.topology):
-        return tuple(Suggestion(command, purpose) for command, purpose in to_quorum)
+        return to_quorum
 
     gate = health.gate(Gate.ONE_LEADER)
     if gate.verdict is Verdict.FAIL and _is_quorum_down(health.topology):
@@ -129,7 +129,7 @@ def _is_quorum_down(topology: Topology) -> bool:
     return not live.quorums.contains_quorum(live.voters - down)
 
 
-def refuse_static(topology: Topology, command: str) -> Blocker | None:
+def refuse_static(topology: Topology, command: Command) -> Blocker | None:
     """Refuse to change a static configuration."""
     gate = dynamic(topology, Purpose.LOOK)
     if gate.verdict is not Verdict.FAIL:
@@ -142,7 +142,7 @@ def refuse_static(topology: Topology, command: str) -> Blocker | None:
     )
 
 
-def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> Blocker:
+def refuse_by_gate(gate: GateResult, command: Command, starts: Suggestions = ()) -> Blocker:
     """Refuse a change because `gate` stops it. `starts`: how to start the members that are down (`start_members`)."""
     suggestions = list(gate.next)
     if gate.gate == Gate.MEMBERS_ANSWER or gate.unanswered:
@@ -160,11 +160,11 @@ def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> 
     )
 
 
-def start_members(health: Health, ids: Set[int] | None = None, *, options: str = "") -> Suggestions:
+def start_members(health: Health, ids: Set[int] | None = None, *, accept: Sequence[str] = ()) -> Suggestions:
     """How to start the members that are down, each as its disk requires.
 
     `ids`: consider only these members
-    `options`: further options of `zkprov restart`
+    `accept`: words for `--accept` of `zkprov restart`
     """
     topology = health.topology
     if topology.live is None:
@@ -195,11 +195,11 @@ def start_members(health: Health, ids: Set[int] | None = None, *, options: str =
     purpose = "starts them, if their hosts run" if len(startable) > 1 else "starts it, if its host runs"
     if all(topology.survey.disk(name) for name in startable):
         purpose = "starts them" if len(startable) > 1 else "starts it"
-    command = f"{Verb.RESTART.command(only=','.join(startable))} {options}".rstrip()
+    command = Verb.RESTART.command(only=",".join(startable), accept=list(accept))
     return (Suggestion(command, purpose), *repairs)
 
 
-def with_starts(health: Health, suggestions: Iterable[Suggestion], *, options: str = "") -> Suggestions:
+def with_starts(health: Health, suggestions: Iterable[Suggestion], *, accept: Sequence[str] = ()) -> Suggestions:
     """The suggestions, with `start_members` in place of a manual step that brings the same members back.
 
     Without a leader, the advice for a quorum decides which members start.
@@ -214,7 +214,7 @@ def with_starts(health: Health, suggestions: Iterable[Suggestion], *, options: s
             continue
         if others := ids - startable:
             steps += suggest_bringing_back(health.topology, excused=live.ids - others)
-        steps += start_members(health, startable, options=options)
+        steps += start_members(health, startable, accept=accept)
     return each_once(*steps)
 
 
@@ -259,7 +259,7 @@ def _correction_before_start(topology: Topology, facts: ServerFacts, server: Ser
     return ()
 
 
-def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> Suggestions:
+def bring_back(missing: Set[int], names: Mapping[int, str], command: Command) -> Suggestions:
     """What to do if too few voters are in sync. `missing`: those that are not."""
     if not missing:
         return (ADD_VOTER_FIRST,)
@@ -268,13 +268,10 @@ def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> Sug
 
 def remove_and_add(name: str, role: Role | None, purpose: str) -> Suggestions:
     """The commands that remove a member and add its host again. `role`: None for the role in the inventory."""
-    add = Verb.ADD_NODE.command(name)
-    if role is not None:
-        add += f" --role {role}"
-    return (Verb.REMOVE_NODE.suggest(name, purpose="first"), Suggestion(add, purpose))
+    return Verb.REMOVE_NODE.suggest(name, purpose="first"), Verb.ADD_NODE.suggest(name, role=role, purpose=purpose)
 
 
-def refuse_maybe_running(name: str, why: str, command: str) -> Blocker:
+def refuse_maybe_running(name: str, why: str, command: Command) -> Blocker:
     """Refuse to treat a server as down that does not answer, but may still be running."""
     return Blocker(
         rule=Rule.ASK_EVERY_SERVER,
@@ -284,7 +281,7 @@ def refuse_maybe_running(name: str, why: str, command: str) -> Blocker:
     )
 
 
-def refuse_unread_disk(topology: Topology, name: str, command: str) -> Blocker:
+def refuse_unread_disk(topology: Topology, name: str, command: Command) -> Blocker:
     """Refuse to start a member that is down, because its disk could not be read."""
     facts = topology.survey.by_name(name)
     why_unread = (str(facts.disk),) if facts is not None else ()
@@ -297,15 +294,15 @@ def refuse_unread_disk(topology: Topology, name: str, command: str) -> Blocker:
 
 
 @overload
-def with_advice(blocker: Blocker, command: str) -> Blocker: ...
+def with_advice(blocker: Blocker, command: Command) -> Blocker: ...
 @overload
-def with_advice(blocker: Blocker | None, command: str) -> Blocker | None: ...
-def with_advice(blocker: Blocker | None, command: str) -> Blocker | None:
+def with_advice(blocker: Blocker | None, command: Command) -> Blocker | None: ...
+def with_advice(blocker: Blocker | None, command: Command) -> Blocker | None:
     """The blocker, if there is one. Without advice of its own, it gets that for its rule. `command`: the refused one."""
     return blocker and blocker._replace(next=blocker.next or _suggestions_for(blocker, command))
 
 
-def _suggestions_for(blocker: Blocker, command: str) -> Suggestions:
+def _suggestions_for(blocker: Blocker, command: Command) -> Suggestions:
     match blocker.rule:
         case Rule.SPARE_VOTER if blocker.kind is BlockerKind.LAST_VOTER:
             return (ADD_VOTER_FIRST,)

@@ -20,7 +20,7 @@ from zkprov.model.cluster.server_ids import (
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.inventory.hosts import MULTI_ADDRESS, MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, step_then
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AFTER_THAT
@@ -97,7 +97,7 @@ def with_several_addresses(members: Members) -> list[int]:
     return [server.id for server in members.servers if len(server.addresses) > 1]
 
 
-def refuse_last_known_server(plan: Plan, topology: Topology, command: str) -> Blocker | None:
+def refuse_last_known_server(plan: Plan, topology: Topology, command: Command) -> Blocker | None:
     """Refuse to remove the only servers that Curator knows. It would keep their addresses for good.
 
     While a member is down, the lines cannot be corrected, and the removal may be the repair.

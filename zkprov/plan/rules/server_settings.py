@@ -12,7 +12,7 @@ from zkprov.checks.verdict import Verdict
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan
@@ -23,7 +23,7 @@ NOTICEABLE_S = 2.0
 """A shorter delay of observers fits into every time limit."""
 
 
-def with_server_settings(plan: Plan, topology: Topology, command: str) -> Plan | Blocker:
+def with_server_settings(plan: Plan, topology: Topology, command: Command) -> Plan | Blocker:
     """The plan with a time limit that fits the members, or why it is refused. `command`: what to type again."""
     return (
         _refuse_without_lock(plan, topology, command)
@@ -32,7 +32,7 @@ def with_server_settings(plan: Plan, topology: Topology, command: str) -> Plan |
     )
 
 
-def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Blocker | None:
+def _refuse_without_lock(plan: Plan, topology: Topology, command: Command) -> Blocker | None:
     """The lock is an ephemeral znode, and may be requested at any voter. The repair of a split begins without it."""
     voters = [member for member in topology.members if topology.member_id(member) in plan.base.voters]
     names = [voter.name for voter in voters if forbids_ephemeral_znodes(voter)]
@@ -51,7 +51,7 @@ def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Blocke
     )
 
 
-def _refuse_rejected_certificates(plan: Plan, topology: Topology, command: str) -> Blocker | None:
+def _refuse_rejected_certificates(plan: Plan, topology: Topology, command: Command) -> Blocker | None:
     """The first server with the new release could then not connect to the others."""
     release = Release.read(target_release(plan))
     gate = certificates_with_release(topology, release) if release else None

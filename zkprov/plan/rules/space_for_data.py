@@ -11,7 +11,7 @@ from math import ceil
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, step_then
 from zkprov.model.text.sizes import MIB, short_size
 from zkprov.plan.commands import with_override
 from zkprov.plan.plan import Plan
@@ -44,7 +44,7 @@ class Space:
         self._size = size
         self._proven = min(proven, default=None)
 
-    def refusal(self, starts: Sequence[NextStart], plan: Plan, command: str) -> Blocker | None:
+    def refusal(self, starts: Sequence[NextStart], plan: Plan, command: Command) -> Blocker | None:
         """Why a server cannot hold the data: its memory, else its heap, else its disk. `command`: what to type again."""
         refusal = (
             self._refuse_small_memory(starts, command)
@@ -56,7 +56,7 @@ class Space:
         override = Suggestion(with_override(command, plan, RULE), "if you know that the estimate is too high")
         return refusal._replace(next=(*refusal.next, override))
 
-    def _refuse_small_memory(self, starts: Sequence[NextStart], command: str) -> Blocker | None:
+    def _refuse_small_memory(self, starts: Sequence[NextStart], command: Command) -> Blocker | None:
         small = [start for start in starts if self._lacks_memory(start)]
         if not small:
             return None
@@ -69,14 +69,14 @@ class Space:
             next=step_then(enlarge, command),
         )
 
-    def _refuse_small_heap(self, starts: Sequence[NextStart], command: str) -> Blocker | None:
+    def _refuse_small_heap(self, starts: Sequence[NextStart], command: Command) -> Blocker | None:
         small = [start for start in starts if self._lacks_heap(start)]
         if not small:
             return None
         suggestions = [manual_step(self._set_heap(start)) for start in small]
         # the files of a member change only with --config
         needs_new_files = any(not start.empty and not start.own_start for start in small)
-        if needs_new_files and "--config" not in command:
+        if needs_new_files and not command.has("config"):
             hosts = ",".join(start.host for start in small)
             suggestions.append(Verb.RESTART.suggest(config=True, only=hosts, purpose="applies that"))
         return Blocker(
@@ -86,7 +86,7 @@ class Space:
             next=(*suggestions, Suggestion(command, AFTER_THAT)),
         )
 
-    def _refuse_small_disk(self, starts: Sequence[NextStart], command: str) -> Blocker | None:
+    def _refuse_small_disk(self, starts: Sequence[NextStart], command: Command) -> Blocker | None:
         small = [start for start in starts if start.empty and self._lacks_disk(start)]
         if not small:
             return None

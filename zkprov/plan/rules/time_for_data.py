@@ -19,7 +19,7 @@ from zkprov.checks.cluster.init_limit import InitLimit, init_limit_in, present_i
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import with_override
 from zkprov.plan.plan import Plan
@@ -50,7 +50,7 @@ class Timing:
         self._present = {topology.member_id(facts): present_init_limit(facts) for facts in topology.members}
         self._new = {start.host: limit for start in starts if (limit := init_limit_in(start.settings))}
 
-    def refusal(self, command: str) -> Blocker | None:
+    def refusal(self, command: Command) -> Blocker | None:
         """Why a step could not finish within the limits. `command`: what to type again."""
         needed_s = write_s(self._size.at_least)
         for step in self._plan.steps:
@@ -60,7 +60,7 @@ class Timing:
                 return refusal
         return None
 
-    def _refuse_election(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Blocker | None:
+    def _refuse_election(self, step: Step, short: Mapping[int, InitLimit], command: Command) -> Blocker | None:
         """Refuse a change of leader unless a quorum waits long enough. `short`: the limits that are too short."""
         electorate = self._electorate(step)
         if not electorate or electorate.quorums.contains_quorum(electorate.voters - short.keys()):
@@ -73,7 +73,7 @@ class Timing:
             next=self._suggestions(of_voters, command),
         )
 
-    def _refuse_sync(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Blocker | None:
+    def _refuse_sync(self, step: Step, short: Mapping[int, InitLimit], command: Command) -> Blocker | None:
         """Refuse the start of an empty server unless the leader waits long enough."""
         leader = self._plan.leader
         if step.kind not in STARTING_EMPTY or leader not in short:
@@ -140,10 +140,13 @@ class Timing:
             ids = [server_id for server_id in short if short[server_id] == limit]
             yield f"{self._names(ids)}: {limit}"
 
-    def _suggestions(self, short: Mapping[int, InitLimit], command: str) -> Suggestions:
-        restart = Verb.RESTART.suggest(config=True, purpose="applies that to all members, the leader last")
-        suggestions = [manual_step(self._set_limit(_shortest(short))), restart]
-        if not command.startswith(restart.command):
+    def _suggestions(self, short: Mapping[int, InitLimit], command: Command) -> Suggestions:
+        restart = Verb.RESTART.command(config=True)
+        suggestions = [
+            manual_step(self._set_limit(_shortest(short))),
+            Suggestion(restart, "applies that to all members, the leader last"),
+        ]
+        if not command.begins_with(restart):
             suggestions.append(Suggestion(command, AFTER_THAT))
         override = Suggestion(with_override(command, self._plan, RULE), "if you know that the estimate is too high")
         return (*suggestions, override)

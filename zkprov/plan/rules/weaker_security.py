@@ -8,14 +8,15 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.security.weakening import WEAKER_SECURITY
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 
 
-def refuse_weakening(losses: Sequence[str], accepted: Collection[str], command: str) -> Blocker | None:
+def refuse_weakening(losses: Sequence[str], accepted: Collection[str], command: Command) -> Blocker | None:
     """`losses`: see `weakening_warnings`. `command`: the one that makes the plan."""
     if not losses or WEAKER_SECURITY in accepted:
         return None
-    accepting = " --accept ".join([command, *sorted({*accepted, WEAKER_SECURITY}.difference(command.split()))])
+    risks = sorted({*accepted, WEAKER_SECURITY})
+    accepting = command.with_options(accept=[risk for risk in risks if ("accept", risk) not in command.options])
     return Blocker(
         Rule.NONE,
         "this change would take protection away",

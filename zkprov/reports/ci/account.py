@@ -11,15 +11,16 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.event_kinds import Fixing, ProgressMade, Undoing
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.plan.plan import Plan
-from zkprov.plan.refusal import Refusal
+from zkprov.plan.refusal import refusal_of
 from zkprov.reports.run.document import Ending
 from zkprov.reports.run.reader import RunReader
 from zkprov.reports.status.document import GateRow, StatusDocument
@@ -60,12 +61,11 @@ class CaseFailure(msgspec.Struct, frozen=True):
     kind: str
     headline: str
     evidence: tuple[str, ...] = ()
-    next: tuple[str, ...] = ()
+    next: Sequence[Suggestion] = ()
 
     @property
     def lines(self) -> tuple[str, ...]:
-        steps = (line for step in self.next for line in step.splitlines())
-        return (*self.evidence, *(f"next  {commented(step)}" for step in steps))
+        return (*self.evidence, *(f"next  {commented(step.text, step.purpose)}" for step in self.next))
 
 
 class Case(msgspec.Struct, frozen=True):
@@ -160,10 +160,9 @@ class CiAccount:
         self.ensemble = ensemble
         self._unchanged = words
 
-    def refused(self, refused: Refusal) -> None:
-        following = suggestion_lines(refused.next)
+    def refused(self, refused: Blocker) -> None:
         kind = refused.rule or MEANINGS.get(refused.exit_code, "refused")
-        self.failure = CaseFailure(kind, str(refused), evidence=refused.evidence, next=following)
+        self.failure = CaseFailure(kind, str(refusal_of(refused)), evidence=refused.evidence, next=refused.next)
 
     def judged(self, document: StatusDocument) -> None:
         head = document.ensemble
@@ -172,7 +171,7 @@ class CiAccount:
         self._verdict = f"{head.overall.word}: {head.headline}"
         self.failure = CaseFailure(str(head.verdict), self._verdict, next=tuple(document.next))
 
-    def fleet(self, inventory: str, ends: Sequence[tuple[str, int, str, tuple[str, ...]]]) -> None:
+    def fleet(self, inventory: str, ends: Sequence[tuple[str, int, str, Suggestions]]) -> None:
         """Record the results of many ensembles.
 
         `ends`: name, exit code (−1: not begun), how it ended, and what to do next.
@@ -204,9 +203,9 @@ class CiAccount:
         kind = MEANINGS.get(code, "failed")
         if isinstance(error, BadInputs):
             each = tuple(f"{one}; {one.remedy}" if one.remedy else str(one) for one in error.each)
-            self.failure = CaseFailure(kind, error.problem, evidence=each, next=suggestion_lines(error.next))
+            self.failure = CaseFailure(kind, error.problem, evidence=each, next=error.next)
         elif isinstance(error, ZkprovError):
-            self.failure = CaseFailure(kind, str(error), next=suggestion_lines(error.next))
+            self.failure = CaseFailure(kind, str(error), next=error.next)
         else:
             message = str(getattr(error, "message", "") or error)
             self.failure = CaseFailure(kind, message or type(error).__name__)
@@ -289,5 +288,6 @@ def _gate_case(gate: GateRow) -> Case:
 
 def _of_gate(gate: GateRow) -> CaseFailure:
     kind = "unsafe" if gate.unsafe and gate.verdict is Verdict.FAIL else str(gate.verdict)
-    remedies = tuple(gate.remedy.splitlines())
-    return CaseFailure(kind, f"gate `{gate.gate}`: {gate.summary}", evidence=tuple(gate.evidence), next=remedies)
+    return CaseFailure(
+        kind, f"gate `{gate.gate}`: {gate.summary}", evidence=tuple(gate.evidence), next=gate.remedy.steps
+    )

@@ -30,7 +30,7 @@ def annotated(account: CiAccount) -> list[str]:
     bad = account.bad_gates
     for gate in bad[:MOST_GATES]:
         level = "error" if gate.verdict is Verdict.FAIL else "warning"
-        lines = [*(gate.evidence or [gate.summary]), *([f"next  {gate.remedy}"] if gate.remedy else [])]
+        lines = [*(gate.evidence or [gate.summary]), *([f"next  {gate.remedy}"] if gate.remedy.steps else [])]
         annotations.append(_command(level, f"{title}: gate {gate.gate}", lines))
     if (failed := account.failed) is None:
         annotations.append(_command("notice", title, [account.headline, *_pause(account)]))

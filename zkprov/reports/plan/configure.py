@@ -10,7 +10,7 @@ import msgspec
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.health import Condition
 from zkprov.checks.security.weakening import WEAKER_SECURITY
-from zkprov.model.suggestion import Verb
+from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.operations.configure.diff import RELEASE
 from zkprov.operations.configure.plan import (
     Drift,
@@ -33,7 +33,7 @@ class DriftDocument(msgspec.Struct, frozen=True):
     """
 
     drift: Drift
-    next: tuple[str, ...]
+    next: Suggestions
     format: int = 1
     data: DataSize | None = None
     warnings: tuple[str, ...] = ()
@@ -99,31 +99,35 @@ def _diffs(out: Console, drift: Drift) -> None:
                 out.print(line, soft_wrap=True)
 
 
-def _next(drift: Drift, *, weakens: bool) -> Iterator[str]:
+def _next(drift: Drift, *, weakens: bool) -> Iterator[Suggestion]:
     if drift.refused:
-        yield "correct the templates or variables that a rule forbids, then repeat this command"
+        yield manual_step("correct the templates or variables that a rule forbids, then repeat this command")
     if drift.unread:
-        yield "make the files readable that were not read, then repeat this command: they may differ too"
+        yield manual_step("make the files readable that were not read, then repeat this command: they may differ too")
     quiet = [h.host for h in drift.hosts if h.files and not h.restart and h.place is not Place.NO_MEMBER]
     if quiet:
-        yield f"no restart needed on {', '.join(quiet)}: correct the files manually; for a unit: systemctl daemon-reload"
-    yield from (step.line() for step in suggest_applying(drift.hosts))
+        yield manual_step(
+            f"no restart needed on {', '.join(quiet)}: correct the files manually; for a unit: systemctl daemon-reload"
+        )
+    yield from suggest_applying(drift.hosts)
     if not drift.restarts:
         return
     if drift.condition is not Condition.SAFE:
-        yield "do not restart any member until `zkprov check` exits with 0"
+        yield manual_step("do not restart any member until `zkprov check` exits with 0")
     elif drift.spare < 1 and any(h.place is not Place.OBSERVER for h in drift.restarts):
-        yield "the ensemble tolerates no failure: while a voter restarts, clients cannot connect"
+        yield manual_step("the ensemble tolerates no failure: while a voter restarts, clients cannot connect")
     helped = [h for h in drift.restarts if h.helped]
     if helped:
         last = ", the leader last" if helped[-1].place is Place.LEADER else ""
         writes = "writes the files and restarts" if any(h.written_files for h in helped) else "restarts"
         hosts = ", ".join(host.host for host in helped)
         if weakens:
-            yield "if you mean to weaken security:"
+            yield manual_step("if you mean to weaken security:")
         accept = [WEAKER_SECURITY] if weakens else []
-        yield Verb.RESTART.suggest(config=True, accept=accept, purpose=f"{writes}, one at a time{last}: {hosts}").line()
+        yield Verb.RESTART.suggest(config=True, accept=accept, purpose=f"{writes}, one at a time{last}: {hosts}")
     releases = [h.host for h in drift.restarts if any(f.file == RELEASE for f in h.remaining)]
     if releases:
-        yield f"a restart does not change the release on {', '.join(releases)}"
-        yield "after an upgrade, set zkprov_release in the inventory; for a new one, see zkprov upgrade --help"
+        yield manual_step(f"a restart does not change the release on {', '.join(releases)}")
+        yield manual_step(
+            "after an upgrade, set zkprov_release in the inventory; for a new one, see zkprov upgrade --help"
+        )

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import suggestion_lines
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal
 from zkprov.reports.markdown import fenced, inline, table
@@ -65,7 +64,7 @@ def refusal_markdown(refusal: Refusal) -> str:
     outcome = "Refused" if refusal.rule or refusal.exit_code == ExitCode.UNSAFE else "No plan"
     rule = f" ({refusal.rule})" if refusal.rule else ""
     parts = [_heading(f"{outcome}{rule}: {refusal.headline}", LONGEST_LINE)]
-    following = [f"next  {commented(line)}" for line in suggestion_lines(refusal.next)]
+    following = [f"next  {commented(command, purpose)}" for command, purpose in refusal.next]
     for lines in (refusal.evidence, following):
         shown = _fitting([_cut(line, LONGEST_LINE) for line in lines], ROOM_FOR_DETAILS)
         if len(shown) < len(lines):

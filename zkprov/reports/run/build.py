@@ -194,14 +194,14 @@ def _verdict_without_steps(run: Run, attempts: Sequence[Attempt]) -> str:
 
 def _artifacts(run: Run, reader: RunReader, journal: str) -> list[Artifact]:
     artifacts = [
-        Artifact(what="journal, with every event", where=journal, command=Verb.HISTORY.command(run.id)),
-        Artifact(what="this report as JSON", where="", command=Verb.REPORT.command(run.id, output="json")),
+        Artifact(what="journal, with every event", where=journal, command=str(Verb.HISTORY.command(run.id))),
+        Artifact(what="this report as JSON", where="", command=str(Verb.REPORT.command(run.id, output="json"))),
     ]
     if run.plan.steps:
         artifacts.append(Artifact("plan and progress, in the ensemble until the next run", "/zkprov/run"))
     artifacts.append(Artifact("inventory", run.inventory))
     artifacts += [
-        Artifact("backup", name, Verb.BACKUP_LIST.command()) for name in dict.fromkeys(reader.backups) if name
+        Artifact("backup", name, str(Verb.BACKUP_LIST.command())) for name in dict.fromkeys(reader.backups) if name
     ]
     moves = [happening.what for happening in reader.happenings if _is_move(happening)]
     artifacts += [Artifact("moved, not deleted", move) for move in dict.fromkeys(moves)]

@@ -7,6 +7,7 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.ensemble.canary.numbers import Account
+from zkprov.model.suggestion import Suggestions
 from zkprov.plan.plan import Options
 
 
@@ -83,7 +84,7 @@ class Attempt(msgspec.Struct, frozen=True):
     evidence: list[str] = []
     undone: str = ""
     stands: str = ""
-    next: list[str] = []
+    next: Suggestions = ()
     writes: Account | None = None
 
 

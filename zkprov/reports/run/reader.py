@@ -44,6 +44,7 @@ from zkprov.engine.journal.events import Event
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.plan.plan import Plan
 from zkprov.reports.run.document import Attempt, Ending, GateCounts, GateStop, Happening, Moment, Pause, Try
+from zkprov.stored.advice import read_suggestion
 
 SAME_S = 0.005
 """Two events with a pause that began within this time are about the same pause.
@@ -122,7 +123,7 @@ class AttemptBuilder:
             evidence=end.evidence or [],
             undone=end.undone or "",
             stands=end.stands or "",
-            next=end.next,
+            next=tuple(map(read_suggestion, end.next)),
             writes=self.writes,
         )
 

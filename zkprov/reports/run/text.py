@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.checks.gate_names import label_of
 from zkprov.engine.journal.event_kinds import Acting, ClientWarning
+from zkprov.model.suggestion import Suggestion
 from zkprov.reports.markdown import fenced, inline
 from zkprov.reports.markdown import table as markdown_table
 from zkprov.reports.run.document import Attempt, Ending, RunReport, StepRow, Tone
@@ -20,7 +21,7 @@ from zkprov.reports.writes import account_text, milliseconds
 if TYPE_CHECKING:
     from rich.console import Console
 
-LabelledText = tuple[str, str]
+LabelledText = tuple[str, str | Suggestion]
 """A label, such as `next`, and its text."""
 
 STYLES = {Tone.GOOD: "green", Tone.WARNING: "yellow", Tone.BAD: "bold red", Tone.OPEN: "yellow"}
@@ -132,7 +133,7 @@ def _result_rows(last: Attempt) -> Iterator[LabelledText]:
         yield "undone", last.undone
     if last.stands:
         yield "now", last.stands
-    yield from (("next", line) for line in last.next)
+    yield from (("next", step) for step in last.next)
 
 
 def markdown(report: RunReport) -> str:
@@ -150,7 +151,9 @@ def markdown(report: RunReport) -> str:
     if len(steps) < len(report.steps):
         parts.append(f"{len(report.steps) - len(steps)} more steps are not shown.")
     lines = list(extra_rows(report))
-    parts.append("\n".join(f"- {name}: {inline(line)}" for name, line in lines if name not in ("evidence", "next")))
+    parts.append(
+        "\n".join(f"- {name}: {inline(str(line))}" for name, line in lines if name not in ("evidence", "next"))
+    )
     if commands := [f"{name}  {line}" for name, line in lines if name in ("evidence", "next")]:
         parts.append(fenced(commands))
     if report.gates:

@@ -15,6 +15,7 @@ from zkprov.checks.topology.releases import with_counted_vulnerabilities
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import ServerStanding
 from zkprov.checks.verdict import Evidence, GateResult, Lasting, Verdict, listed
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.reports.status.cause_advice import is_explained
 from zkprov.reports.status.changing import change_in_progress, explained_by_change
@@ -256,14 +257,16 @@ def _is_in_table(gate: GateResult, health: Health) -> bool:
 def _warnings(document: StatusDocument, health: Health) -> list[Evidence]:
     """The warnings that the document has under `next`. An upgrade must wait until the ensemble is healthy."""
     gates = [gate for gate in health.gates if gate.gate is not Gate.RELEASE or health.condition is Condition.SAFE]
-    return [warning for gate in gates for warning in gate.warnings if str(warning) in document.next]
+    return [warning for gate in gates for warning in gate.warnings if manual_step(str(warning)) in document.next]
 
 
-def _advice_rows(document: StatusDocument, health: Health, warnings: list[Evidence], counts: str = "") -> Iterator[Row]:
+def _advice_rows(
+    document: StatusDocument, health: Health, warnings: list[Evidence], counts: str = ""
+) -> Iterator[tuple[str, str | Suggestion]]:
     """The systems of the inventory, the warnings, and what to do. `counts`: the line about what is only counted."""
     yield from (("clients", dependent_text(row)) for row in document.dependents)
     yield from (("warning", with_counted_vulnerabilities(str(about_all(warning, health)))) for warning in warnings)
     yield from (("note", note) for note in (*document.notes, counts) if note)
     if not explained_by_change(document):
         all_warnings = {str(warning) for gate in health.gates for warning in gate.warnings}
-        yield from (("next", line) for line in document.next if line not in all_warnings)
+        yield from (("next", step) for step in document.next if step.purpose not in all_warnings)

@@ -19,7 +19,7 @@ from zkprov.checks.topology.shared_addresses import shared_address_notes
 from zkprov.checks.topology.topology import ServerStanding
 from zkprov.checks.verdict import GateResult, Hazard, Verdict
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.suggestion import Advice, Suggestions
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.survey.znode_stats import Compared
@@ -104,7 +104,7 @@ class IncidentRow(msgspec.Struct, frozen=True):
     sentence: str
     sides: list[SideRow]
     evidence: list[str]
-    next: list[str]
+    next: Suggestions
     foreign: bool
     weak: bool
 
@@ -117,7 +117,7 @@ class GateRow(msgspec.Struct, frozen=True):
     summary: str
     evidence: list[str]
     sources: list[str]
-    remedy: str
+    remedy: Advice
     warnings: list[str] = []
     hazards: list[str] = []
     """The kind of each warning that will become an outage or lose data."""
@@ -150,7 +150,7 @@ class StatusDocument(msgspec.Struct, frozen=True):
     servers: list[ServerRow]
     gates: list[GateRow]
     retired: list[RetiredRow]
-    next: list[str]
+    next: Suggestions
     incidents: list[IncidentRow] = []
     time: str = ""
     trees: Compared | None = None
@@ -183,7 +183,7 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
         servers=sorted(rows, key=lambda r: (r.id is None, r.id or 0, r.name)),
         gates=[gate_row(gate) for gate in gates],
         retired=[_retired_row(entry) for entry in retired],
-        next=list(suggestion_lines(advice)),
+        next=tuple(advice),
         incidents=[_incident(i) for i in health.incidents],
         time=rfc3339(survey.began),
         trees=trees,
@@ -244,7 +244,7 @@ def _incident(incident: Incident) -> IncidentRow:
         sentence=incident.sentence,
         sides=[_side(side) for side in incident.sides],
         evidence=[str(line) for line in incident.evidence],
-        next=list(incident.next),
+        next=incident.steps,
         foreign=incident.foreign,
         weak=incident.weak,
     )
@@ -290,7 +290,7 @@ def gate_row(gate: GateResult) -> GateRow:
         summary=gate.summary,
         evidence=[str(line) for line in (*gate.evidence, *gate.warnings)],
         sources=list(gate.sources),
-        remedy=gate.remedy,
+        remedy=Advice(gate.next),
         warnings=[str(warning) for warning in gate.warnings],
         hazards=[warning.kind.value for warning in gate.warnings if isinstance(warning, Hazard)],
     )

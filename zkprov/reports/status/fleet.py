@@ -11,8 +11,8 @@ import msgspec
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.overall import Condition, Overall, Severity
 from zkprov.model.errors import ZkprovError
-from zkprov.model.inventory.sources import ensemble_options
-from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.inventory.sources import selecting
+from zkprov.model.suggestion import Suggestions, Verb, manual_step, suggestion_lines
 from zkprov.model.text.printable import printable
 from zkprov.operations.fleet.plan import worst_exit_code
 from zkprov.reports.status.document import GateRow, StatusDocument
@@ -49,7 +49,7 @@ class SeenRow(msgspec.Struct, frozen=True):
     newcomers: int = 0
     members_answered: int = 0
     gates: list[GateRow] = []
-    next: list[str] = []
+    next: Suggestions = ()
     quorum: QuorumState = QuorumState.UNKNOWN
     severity: Severity = Severity.UNKNOWN
 
@@ -97,7 +97,7 @@ def seen_row(status: StatusDocument, *, strict: bool) -> SeenRow:
 
 def error_row(name: str, error: ZkprovError) -> SeenRow:
     """The row of an ensemble that could not be surveyed."""
-    following = ["; ".join(suggestion_lines(error.next))] if error.next else []
+    following = (manual_step("; ".join(suggestion_lines(error.next))),) if error.next else ()
     return SeenRow(name, ERROR, error.exit_code, str(error), next=following)
 
 
@@ -133,11 +133,11 @@ def show_seen(document: FleetDocument, *, own_labs: bool = False, out: Console |
         out.print()
     for number, row in enumerate(ill[:MOST_NEXT]):
         first = "next  " if number == 0 else "      "
-        step = row.next[0] if row.next else ""
+        step = row.next[0].line() if row.next else ""
         if row.verdict == ERROR:
             paragraph(out, step or "see the error", f"{first}{printable(row.ensemble)}: ", " " * 8)
             continue
-        command = f"zkprov check {ensemble_options(inventory, row.ensemble)}"
+        command = str(Verb.CHECK.command(**selecting(inventory, row.ensemble)))
         print_lines(out, command_lines(command, step, out.width, first))
     if len(ill) > MOST_NEXT:
         out.print(f"      and {len(ill) - MOST_NEXT} more")

@@ -13,8 +13,8 @@ from typing import NamedTuple
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.topology.releases import with_counted_vulnerabilities
 from zkprov.checks.verdict import Verdict
-from zkprov.model.inventory.sources import ensemble_options
-from zkprov.model.suggestion import Verb, parse_suggestion
+from zkprov.model.inventory.sources import selecting
+from zkprov.model.suggestion import Suggestion, Verb, options_text
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.reports.run.document import Ending
 from zkprov.reports.run.html import first_and_last, templates
@@ -56,7 +56,7 @@ class _Ensemble(NamedTuple):
     figures: dict[str, str]
     gates: list[GateRow]
     has_incident: bool
-    next: list[str]
+    next: list[Suggestion]
 
 
 def live_page(update: WatchUpdate | None, selected: str, age_s: float, *, is_stale: bool) -> str:
@@ -74,12 +74,11 @@ def live_page(update: WatchUpdate | None, selected: str, age_s: float, *, is_sta
         fleet=fleet,
         ensembles=ensembles,
         shown=shown,
-        options=ensemble_options(inventory, selected) if fleet and shown else "",
+        options=options_text(selecting(inventory, selected)) if fleet and shown else "",
         time=min((one.status.time for one in surveyed), default=""),
         age_s=age_s,
         is_stale=is_stale,
         script=_script(),
-        suggestion=parse_suggestion,
         first_and_last=first_and_last,
         steps=_steps,
         counted=counted,
@@ -115,10 +114,10 @@ def _ensemble(surveyed: Surveyed) -> _Ensemble:
     change = change_in_progress(status) if explained_by_change(status) else None
     problems = [] if change else [gate for gate in status.gates if gate.is_problem]
     warning = [gate for gate in status.gates if gate.verdict is Verdict.PASS and gate.warnings]
-    advice = [line for line in status.next if not any(line in gate.warnings for gate in warning)]
+    advice = [step for step in status.next if not any(step.purpose in gate.warnings for gate in warning)]
     if status.open_run and status.open_run.running:
         # the page asks again by itself
-        advice = [line for line in advice if parse_suggestion(line).verb is not Verb.STATUS]
+        advice = [step for step in advice if step.verb is not Verb.STATUS]
     return _Ensemble(
         status=status,
         verdict="changing" if change else status.ensemble.overall.word,

@@ -6,11 +6,12 @@ import msgspec
 
 from zkprov.checks.overall import Condition, Severity
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.suggestion import Completion, Suggestion, parse_suggestion, with_their_conditions
+from zkprov.model.suggestion import Completion, Suggestion, with_their_conditions
 from zkprov.model.text.printable import printable
 from zkprov.notify.message import Level, Message, NotificationText
 from zkprov.notify.origin import Origin
 from zkprov.reports.status.changes import Notification
+from zkprov.stored.advice import json_with_advice
 
 LEVELS = {
     Severity.OK: Level.SUCCESS,
@@ -32,7 +33,7 @@ def watch_message(notification: Notification, complete: Completion, origin: Orig
     lines = [f"{status.time}: {verdict}{before}, quorum {notification.quorum}"]
     evidence = [line for incident in status.incidents for line in (incident.sentence, *incident.evidence)]
     lines += list(dict.fromkeys([*evidence, *status.cause_lines]))[:MOST_EVIDENCE]
-    shown = with_their_conditions(map(parse_suggestion, status.next))[:MOST_SUGGESTIONS]
+    shown = with_their_conditions(status.next)[:MOST_SUGGESTIONS]
     for suggestion in complete(step for group in shown for step in group):
         lines += _suggestion_lines(suggestion)
 
@@ -47,15 +48,14 @@ def watch_message(notification: Notification, complete: Completion, origin: Orig
         closes=PROBLEMS if is_clear else (),
         origin=origin.identity,
     )
-    return Message(msgspec.json.encode(notification) + b"\n", summary)
+    return Message(json_with_advice(notification) + b"\n", summary)
 
 
 def _suggestion_lines(suggestion: Suggestion) -> list[str]:
     """A command gets a line of its own, so that it can be copied."""
-    command, purpose = suggestion
-    if not command:
-        return ["next:", purpose]
-    return [f"next: {purpose}".strip(), command]
+    if not suggestion.command:
+        return ["next:", suggestion.purpose]
+    return [f"next: {suggestion.purpose}".strip(), suggestion.text]
 
 
 def trial_message(who: str, now: float) -> Message:

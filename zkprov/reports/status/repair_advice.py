@@ -14,7 +14,7 @@ from zkprov.checks.silence.absent_members import suggest_bringing_back
 from zkprov.checks.silence.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.start.member_states import not_serving
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.ways_on import ways_on
 
@@ -31,7 +31,7 @@ class UnfinishedRepair(NamedTuple):
     """
 
     name: str
-    command: str
+    command: Command | None
     hosts: tuple[str, ...]
     needs_leader: bool = False
     awaited: frozenset[int] = frozenset()

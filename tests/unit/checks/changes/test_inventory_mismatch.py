@@ -11,6 +11,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Fact, FactOutcome
 
 RUNS = "/etc/zookeeper/zoo.cfg: missing, and a ZooKeeper server runs there on /srv/zk/zoo.cfg (zk.service)"
@@ -108,7 +109,7 @@ def test_members_that_run_on_other_files_are_unknown_and_not_called_static() -> 
     for gate in ("same config", "dynamic"):
         found = health.gate(gate)
         assert found.verdict is Verdict.UNKNOWN and all(RUNS in str(e) for e in found.evidence), found
-    assert "zkprov_config_dir" in health.gate("same config").remedy
+    assert "zkprov_config_dir" in remedy_text(health.gate("same config").next)
 
 
 def test_a_client_port_that_is_not_the_line_s_is_told() -> None:

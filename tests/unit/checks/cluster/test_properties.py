@@ -14,6 +14,7 @@ from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.system_properties import common_properties
 from zkprov.model.host.jvm import Jvm
+from zkprov.model.suggestion import remedy_text
 
 TTL = "zookeeper.extendedTypesEnabled"
 TTL_FLAG = f"-D{TTL}=true"
@@ -105,13 +106,17 @@ def test_a_joiner_needs_what_the_voters_share() -> None:
     made = voters_with(*[[TTL_FLAG, "-Djute.maxbuffer=1048575"]] * 3)
     assert not judged(made, TTL_FLAG).is_applicable
     assert judged(made).stops and judged(made).lines == (f"zk4: {TTL} is not set, but true on the members",)
-    assert "zkprov_settings or zkprov_jvm_flags" in judged(made, f"-D{TTL}=false").remedy
+    assert "zkprov_settings or zkprov_jvm_flags" in remedy_text(judged(made, f"-D{TTL}=false").next)
     assert not judged(made, changing=[TTL]).stops
 
 
 def test_a_password_of_the_voters_is_named_but_not_shown() -> None:
     gate = judged(voters_with(*[["plugin.password=c4nary"]] * 3))
-    assert gate.stops and "plugin.password in zkprov_settings, vaulted" in gate.remedy and "c4nary" not in repr(gate)
+    assert (
+        gate.stops
+        and "plugin.password in zkprov_settings, vaulted" in remedy_text(gate.next)
+        and "c4nary" not in repr(gate)
+    )
 
 
 def test_what_cannot_be_read_is_unknown() -> None:

@@ -39,8 +39,8 @@ def test_the_service_is_stopped_before_data_is_moved(layout, command):
     failure = ServerFailure("CRC", FailureKind.LOG)
     after_start = [suggest_for_failure(failure, host, has_quorum=has_quorum) for has_quorum in (False, True)]
     for steps in (*after_start, suggest_moving_data(host)):
-        (stop,) = (before for before, step in pairwise(steps) if step.command.startswith("mv "))
-        assert stop.command == command and "nothing starts it" in stop.purpose
+        (stop,) = (before for before, step in pairwise(steps) if step.text.startswith("mv "))
+        assert stop.text == command and "nothing starts it" in stop.purpose
 
 
 def test_without_a_quorum_nothing_is_advised_that_needs_one():

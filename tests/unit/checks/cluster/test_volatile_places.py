@@ -12,6 +12,7 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.host.volatile import Content, Emptied, VolatilePlace
+from zkprov.model.suggestion import remedy_text
 
 
 def gate_of(made: FakeSurvey, content: Content = Content.DATA, when: Emptied = Emptied.AT_BOOT) -> GateResult:
@@ -33,14 +34,14 @@ def test_it_warns_once_and_advises_the_move_of_one_member(content: Content, comm
     gate = gate_of(healthy(3), content)
     assert not gate.stops
     assert list(map(str, gate.warnings)) == [f"zk1, zk2: a boot empties /tmp/z k, with its {content} (a rule)"]
-    assert gate.next[0].command == command and "zk2" not in gate.remedy
+    assert gate.next[0].text == command and "zk2" not in remedy_text(gate.next)
 
 
 def test_no_stop_is_advised_while_a_member_is_down() -> None:
     gate = gate_of(healthy(3).down(3))
-    assert gate.warnings and "ok-to-stop" not in gate.remedy
+    assert gate.warnings and "ok-to-stop" not in remedy_text(gate.next)
 
 
 def test_data_that_a_stop_deletes_fails_the_gate() -> None:
     gate = gate_of(healthy(3), when=Emptied.AT_STOP)
-    assert gate.verdict is Verdict.FAIL and "ok-to-stop" not in gate.remedy
+    assert gate.verdict is Verdict.FAIL and "ok-to-stop" not in remedy_text(gate.next)

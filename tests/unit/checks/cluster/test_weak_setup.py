@@ -14,6 +14,7 @@ from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.start_facts import JavaLimits, Obstacle, StartFacts, StartPart, Supervision
 from zkprov.model.host.volatile import Content, Emptied, VolatilePlace
 from zkprov.model.release.release import TABLE
+from zkprov.model.suggestion import remedy_text
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.monitoring import metrics
 
@@ -88,7 +89,7 @@ def test_a_disk_without_space_for_a_file_stops_only_the_changes_that_need_it(fre
     made = THREE.having(3, disk=disk)
     assert (made.health().condition, made.health().incidents) == ("degraded", ())
     [gate] = [gate for gate in made.health(Purpose.CHANGE).gates if gate.stops]
-    assert gate.gate is stopping and gate.remedy.startswith("free that disk on zk3")
+    assert gate.gate is stopping and remedy_text(gate.next).startswith("free that disk on zk3")
     assert not made.health(Purpose.CHANGE, leaving={3}).gate(stopping).stops
 
 

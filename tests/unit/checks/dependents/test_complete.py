@@ -9,9 +9,11 @@ from tests.support.surveys import FakeSurvey, healthy
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.text import show_status
+from zkprov.stored.advice import json_with_advice
 
 KAFKA = Dependent("kafka", PRESETS["kafka"], "/kafka", expected=("k1:9092", "k2:9092"))
 COMPLETE = DependentState(
@@ -110,7 +112,7 @@ def test_brokers_that_have_moved_to_kraft_are_not_missing():
 def test_a_member_that_cannot_be_read_is_unknown_and_not_missing():
     state = msgspec.structs.replace(ONE_LEFT, unread={"/brokers/ids/2": "not allowed to read it"})
     gate = judged(state, state, state).gate("dependents")
-    assert gate.verdict is Verdict.UNKNOWN and "watch: warn" in gate.remedy
+    assert gate.verdict is Verdict.UNKNOWN and "watch: warn" in remedy_text(gate.next)
 
 
 def test_a_member_outside_the_sample_of_a_large_system_is_only_a_warning():
@@ -142,7 +144,7 @@ def test_replicas_are_named_by_their_folders():
 
 def test_status_lists_the_members_as_text_and_as_json(capsys):
     document = status_document(judged(ONE_LEFT, ONE_LEFT, ONE_LEFT))
-    [row] = msgspec.to_builtins(document)["dependents"]
+    [row] = msgspec.json.decode(json_with_advice(document))["dependents"]
     assert (row["name"], row["verdict"], row["members"], row["missing"]) == ("kafka", "fail", ["k1:9092"], ["k2:9092"])
     show_status(document)
     assert "clients  kafka at /kafka: k1:9092; missing: k2:9092" in capsys.readouterr().out

@@ -28,6 +28,7 @@ from zkprov.checks.gates import configuration as configuration_gates
 from zkprov.checks.gates import membership as gates
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.members import Members
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import FactOutcome
 
 
@@ -85,7 +86,7 @@ class TestSameConfig:
         result = of(configuration_gates.same_config, made)
         assert result.verdict is FAIL and "zkprov adopt" in result.remedy
         other = made.having(2, disk=disk_of(2, made.live.without(3)))
-        assert "write the correct server lines" in of(configuration_gates.same_config, other).remedy
+        assert "write the correct server lines" in remedy_text(of(configuration_gates.same_config, other).next)
 
     def test_another_configuration_on_disk_fails(self) -> None:
         made = healthy(3).having(2, disk=disk_of(2, self.other))

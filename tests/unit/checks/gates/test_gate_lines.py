@@ -2,10 +2,12 @@
 
 import msgspec
 
+from tests.support.advice import suggested
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate, gate_result, unknown_gate
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step, parse_suggestion
+from zkprov.model.suggestion import STATUS, manual_step, remedy_text
+from zkprov.stored.advice import read_suggestion
 
 
 def test_the_lines_of_a_gate_have_its_evidence_once() -> None:
@@ -23,14 +25,14 @@ def test_the_name_of_a_result_begins_with_its_rule() -> None:
 
 
 def test_the_remedy_is_the_text_of_the_suggestions() -> None:
-    repeat = Suggestion("zkprov check", "repeat it")
+    repeat = suggested("zkprov check", "repeat it")
     result = failed_gate(Gate.FILES, "they differ", remedy=[repeat, manual_step("ask")])
     assert result.remedy == "zkprov check    repeat it\nask"
     assert result.with_next(STATUS).next == (STATUS,)
-    assert result.with_next(()).remedy == ""
+    assert remedy_text(result.with_next(()).next) == ""
 
 
 def test_a_stored_line_may_have_two_blanks() -> None:
-    suggestion = parse_suggestion("zkprov abort  ends the run")
-    assert suggestion == Suggestion("zkprov abort", "ends the run")
+    suggestion = read_suggestion("zkprov abort    ends the run")
+    assert suggestion == suggested("zkprov abort", "ends the run")
     assert suggestion.line() == "zkprov abort    ends the run"

@@ -20,6 +20,7 @@ from tests.support.surveys import (
 from zkprov.checks.gates.ledger import ledger_read, ledger_rights
 from zkprov.checks.verdict import Verdict
 from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.observe.znodes import EnsembleDocument, decode
@@ -97,7 +98,7 @@ class TestLedger:
         detail = "/zkprov/ensemble: not allowed to read it"
         ledger = Fact("/zkprov", FactOutcome.OK, LedgerEntries(uuid="6f1d"), detail=detail, has_forbidden_part=True)
         made = healthy(3).having(1, ledger=ledger)
-        assert "zkprov unpause" in of(ledger_read, made).remedy
+        assert "zkprov unpause" in remedy_text(of(ledger_read, made).next)
 
     def test_invalid_entry_stops_changes_and_names_the_way_out(self) -> None:
         entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/retired/6",))
@@ -105,7 +106,7 @@ class TestLedger:
             1, ledger=Fact("/zkprov", FactOutcome.OK, entries, detail="/zkprov/retired/6: invalid entry")
         )
         gate = of(ledger_read, made)
-        assert gate.stops and gate.remedy.startswith("zkprov retired clear 6    ")
+        assert gate.stops and remedy_text(gate.next).startswith("zkprov retired clear 6    ")
 
     def test_check_warns_of_an_invalid_entry(self) -> None:
         entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/members/6",), open=())
@@ -120,7 +121,7 @@ class TestLedger:
         for member in (1, 2, 3):
             made = made.having(member, ledger=Fact("/zkprov", FactOutcome.OK, entries))
         gate = of(ledger_read, made)
-        command, path, data = shlex.split(gate.remedy.partition("zkCli.sh: ")[2])
+        command, path, data = shlex.split(remedy_text(gate.next).partition("zkCli.sh: ")[2])
         assert gate.stops
         assert (command, path) == (verb, "/zkprov/ensemble")
         assert decode(data.encode(), EnsembleDocument, path).uuid

@@ -25,6 +25,7 @@ from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.cli.inspect.prove import prove_survey
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import FactOutcome, Mode
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
@@ -98,7 +99,7 @@ def test_unseen_disks_are_assumed_and_named() -> None:
     made = healthy(5).down(3, 4).having(1, disk=disk_of(1, old))
     gate = one_quorum(made.topology, Purpose.LOOK)
     assert gate.verdict is Verdict.UNKNOWN
-    assert "zk3" in gate.summary and "zk3" in gate.remedy
+    assert "zk3" in gate.summary and "zk3" in remedy_text(gate.next)
 
 
 def test_a_proof_that_has_seen_no_server_is_unknown() -> None:
@@ -121,7 +122,7 @@ def test_a_server_that_seeks_a_leader_under_a_list_that_nobody_saw_is_not_passed
     made = seeking(made, "zk5", "zk6", "zk7", word=word)
     gate = one_quorum(made.topology, Purpose.CHANGE)
     assert (gate.verdict, gate.stops, gate.unsafe) == (Verdict.UNKNOWN, True, False)
-    assert "zk6" in gate.summary and "zk6" in gate.remedy
+    assert "zk6" in gate.summary and "zk6" in remedy_text(gate.next)
     assert made.health(Purpose.CHANGE).condition is Condition.UNKNOWN
     for i in (5, 6, 7):
         made = made.having(f"zk{i}", disk=disk_of(i, members((1, 2, 3), (i,), version=0)))

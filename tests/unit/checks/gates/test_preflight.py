@@ -19,6 +19,7 @@ from zkprov.ensemble.surveys.reachability import members_on_hosts
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Reach
 from zkprov.operations.add_node.request import non_member_hosts
 from zkprov.resources import program
@@ -46,7 +47,7 @@ def test_hosts_that_agree_pass() -> None:
 @pytest.mark.parametrize("what", ["no answer", "no route to host", "network is unreachable"])
 def test_a_blocked_port_stops_the_change(what: str) -> None:
     gate = of(zk1=Reach("zk1", NAMES, ports={("zk4", 2888): "refused", ("zk4", 3888): what}))
-    assert gate.stops and gate.summary == f"zk1: does not reach zk4:3888 ({what})" and gate.remedy
+    assert gate.stops and gate.summary == f"zk1: does not reach zk4:3888 ({what})" and remedy_text(gate.next)
 
 
 def test_a_name_with_different_addresses_stops_the_change() -> None:

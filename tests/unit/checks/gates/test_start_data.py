@@ -55,7 +55,7 @@ def test_trust_in_an_empty_snapshot_does_not_excuse_a_gap() -> None:
 
 def test_a_running_member_is_stopped_and_gets_new_data() -> None:
     damaged = verdict(with_disk(with_fault(DataFaultKind.DAMAGED), 2, unit="zookeeper.service"))
-    assert [suggestion.command for suggestion in damaged.next] == [
+    assert [suggestion.text for suggestion in damaged.next] == [
         "systemctl stop zookeeper.service",
         "mv /d/version-2 /d/version-2.damaged && mv /l/version-2 /l/version-2.damaged",
         "zkprov replace-node zk2 --same-host",
@@ -67,7 +67,7 @@ def test_the_service_of_a_member_that_is_down_is_stopped_before_its_data_is_move
     made = with_fault(DataFaultKind.GAP)
     leaderless = made.down(1, disk=True).down(2, disk=True).down(3, disk=True)
     stop, move, _ = judge_start(leaderless.topology, "zk2", made.starts["zk2"]).next
-    assert stop.purpose.startswith("stop the service of zk2") and move.command.startswith("mv ")
+    assert stop.purpose.startswith("stop the service of zk2") and move.text.startswith("mv ")
 
 
 def test_misplaced_data_is_kept() -> None:
@@ -113,7 +113,7 @@ def advice_with_damage(made: FakeSurvey, *numbers: int) -> list[str]:
     data = DataFacts((DataFault(DataFaultKind.DAMAGED, "why"),), FOLDERS)
     for number in numbers:
         made = made.starting(number, StartFacts(data=data))
-    commands = [suggestion.command for suggestion in made.health().gate("next start").next]
+    commands = [suggestion.text for suggestion in made.health().gate("next start").next]
     return [command for command in commands if command.startswith("zkprov ")]
 
 
@@ -142,7 +142,7 @@ def two_damaged() -> FakeSurvey:
 
 
 def commands_in(advice) -> list[str]:
-    return [step.command for step in advice.next if step.command.startswith("zkprov ")]
+    return [step.text for step in advice.next if step.text.startswith("zkprov ")]
 
 
 def test_a_refused_restart_advises_one_repair() -> None:

@@ -11,6 +11,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
 from zkprov.model.inventory.kafka import RegisteredBroker
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import ClientSession, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, MovedBrokers
 
@@ -103,7 +104,7 @@ def repaired(*czxids: int, days: float = 0.1) -> FakeSurvey:
 def listed(made: FakeSurvey) -> list[str]:
     health = check_health(msgspec.structs.replace(made.survey, dependents=(KAFKA,)))
     gate = health.gate("dependents")
-    assert bool(gate.evidence) == (KEEP_PROPERTIES in gate.remedy)
+    assert bool(gate.evidence) == (KEEP_PROPERTIES in remedy_text(gate.next))
     return [e.what.partition(" ")[0] for e in gate.evidence]
 
 

@@ -16,6 +16,7 @@ from zkprov.model.host.logins import AcceptedLogins, LoginFiles, Mechanism
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.sasl import PROVIDER
 from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.add_node.member_defaults import member_logins, with_defaults
 from zkprov.remote.read.jvm import describe_flags
@@ -53,7 +54,7 @@ def test_a_flag_in_which_the_members_differ_must_be_set() -> None:
     jvms = [running(JAAS), running(JAAS + "2")]
     host, _ = with_defaults(zk4(), {}, [], jvms, Jvm())
     gate = planned(host, *jvms)
-    assert gate.stops and "add -Djava.security.auth.login.config to zkprov_jvm_flags of zk4" in gate.remedy
+    assert gate.stops and "add -Djava.security.auth.login.config to zkprov_jvm_flags of zk4" in remedy_text(gate.next)
     by_own_unit = planned(host, *jvms, has_own_start=True)
     assert by_own_unit.verdict is Verdict.UNKNOWN and not by_own_unit.stops
 
@@ -62,7 +63,10 @@ def test_a_password_in_a_flag_is_named_but_neither_taken_nor_shown() -> None:
     jvm = running("-Dzookeeper.ssl.keyStore.password=c4nary")
     host, _ = with_defaults(zk4(posture=TlsMode.QUORUM), {}, [], [jvm], Jvm())
     gate = planned(host, jvm)
-    assert "set ssl.keyStore.password in zkprov_settings" in gate.remedy and "c4nary" not in f"{gate} {jvm} {host}"
+    assert (
+        "set ssl.keyStore.password in zkprov_settings" in remedy_text(gate.next)
+        and "c4nary" not in f"{gate} {jvm} {host}"
+    )
     assert not planned(zk4(posture=TlsMode.QUORUM, settings={"ssl.keyStore.password": "x"}), jvm).is_applicable
     assert not planned(zk4(), jvm).is_applicable, "without TLS, the flag has no effect"
 
@@ -98,7 +102,7 @@ def test_the_name_of_a_store_replaces_the_flag_for_its_type() -> None:
 
 def test_a_missing_user_must_be_created_first() -> None:
     gate = planned(zk4(), trial=LoginFiles(unreadable=("/k does not exist",), has_user=False))
-    assert gate.stops and "create the user zookeeper" in gate.remedy
+    assert gate.stops and "create the user zookeeper" in remedy_text(gate.next)
 
 
 def test_a_new_disk_must_not_move_a_keytab_aside() -> None:

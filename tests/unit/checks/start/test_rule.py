@@ -107,7 +107,7 @@ def test_the_first_quorum_has_every_write(made: FakeSurvey, for_command: str, fo
 def test_a_run_says_what_to_do_without_a_command_that_starts_its_own_member(made: FakeSurvey) -> None:
     blocker = start_of_zk2(made, Occasion.RUN)
     assert blocker is not None and blocker.next
-    assert not any("zk2" in suggestion.command for suggestion in blocker.next)
+    assert not any("zk2" in suggestion.text for suggestion in blocker.next)
 
 
 @pytest.mark.parametrize("occasion", [Occasion.COMMAND, Occasion.RUN])

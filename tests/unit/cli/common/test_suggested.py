@@ -9,31 +9,35 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from tests.support.advice import suggested
 from tests.support.plans import plan
 from tests.support.surveys import healthy
+from zkprov.checks.blocker import Blocker
 from zkprov.cli import zkprov
-from zkprov.cli.common.suggested import as_preview, completed_lines, completed_refusal, remember, typed_target
+from zkprov.cli.common import suggested as completion
+from zkprov.cli.common.suggested import as_preview, completed_blocker, remember, typed_target
 from zkprov.cli.inspect.status import status
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.lock import busy_with
 from zkprov.hosts.transport import problem_of
 from zkprov.model.errors import BadInput
-from zkprov.model.suggestion import Suggestion, manual_step, step_then
+from zkprov.model.suggestion import Verb, manual_step, step_then
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
-from zkprov.plan.refusal import Refusal
+from zkprov.plan.refusal import refusal_of
 from zkprov.plan.run_state import State
 from zkprov.remote.problem import Problem
 from zkprov.remote.process.fence import check_free
 from zkprov.reports.status.document import status_document
+from zkprov.stored.advice import read_suggestion
 
 TARGET = {"inventory": "my hosts.yml", "ensemble": "kafka"}
 ADDED = " -i 'my hosts.yml' -E kafka"
 
 
 def completed(line: str) -> str:
-    (shown,) = completed_lines([line])
-    return shown
+    (shown,) = completion.completed([read_suggestion(line)])
+    return shown.line()
 
 
 def context(**typed: str) -> click.Context:
@@ -57,7 +61,6 @@ def context(**typed: str) -> click.Context:
         ("zkprov history", "zkprov history -E kafka"),
         ("zkprov lab up", "zkprov lab up"),
         ("zkprov status -i other.yml", "zkprov status -i other.yml"),
-        ("zkprov status shows what each server says", "zkprov status shows what each server says"),
         ("zkprov status, then zkprov resume", "zkprov status, then zkprov resume"),
         ("zkprov heal --nothing", "zkprov heal --nothing"),
         ("start the server", "start the server"),
@@ -70,9 +73,9 @@ def test_commands_get_the_typed_inventory(text: str, shown: str) -> None:
 
 
 def test_commands_of_a_refusal_get_the_typed_options() -> None:
-    ways = (Suggestion("zkprov status", "shows all servers"), *step_then("stop Puppet there", "zkprov adopt"))
+    ways = (suggested("zkprov status", "shows all servers"), *step_then("stop Puppet there", Verb.ADOPT.command()))
     with context(**TARGET):
-        shown = completed_refusal(Refusal("R8", "no", next=ways)).next
+        shown = refusal_of(completed_blocker(Blocker("R8", "no", next=ways))).next
     assert shown == (
         (f"zkprov status{ADDED}", "shows all servers"),
         ("", "stop Puppet there"),
@@ -96,7 +99,7 @@ def test_the_remedy_of_an_error_gets_the_typed_options(tmp_path: Path, monkeypat
     """`-i` after the command adds to the one before it."""
 
     def fail(*_: object, **__: object) -> None:
-        raise BadInput("wrong", remedy=(Suggestion("zkprov check"), manual_step("or ask")))
+        raise BadInput("wrong", remedy=(suggested("zkprov check"), manual_step("or ask")))
 
     monkeypatch.setattr("zkprov.cli.inspect.status._watcher", fail)
     done = CliRunner().invoke(zkprov, ["-i", "a.yml", "-E", "b", "status", "-i", "c.yml"])
@@ -117,7 +120,7 @@ def test_commands_for_an_unfinished_run_get_the_typed_options(tmp_path: Path) ->
         for remedy in remedies:
             lines = [completed(line) for line in remedy.splitlines()]
             assert f"zkprov resume{ADDED}" in lines[0] and lines[1] == f"zkprov abort{ADDED}    ends it instead"
-        assert completed(busy_with("bob", "/zkprov/lock").next[-1].command) == f"zkprov pause --reason …{ADDED}"
+        assert completed(busy_with("bob", "/zkprov/lock").next[-1].text) == f"zkprov pause --reason …{ADDED}"
 
 
 def test_a_held_lock_names_the_option_that_waits() -> None:
@@ -133,7 +136,7 @@ def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None
 
 
 @pytest.mark.parametrize(
-    ("typed", "suggested", "shown"),
+    ("typed", "command", "shown"),
     [
         ("plan upgrade --to 3.9.4 --out p", "upgrade --to 3.9.4", "plan upgrade --to 3.9.4 --out p"),
         ("plan add-node zk4 -E kafka", "add-node zk4", "plan add-node zk4 -E kafka"),
@@ -146,16 +149,16 @@ def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None
         ("add-node zk4", "add-node zk4", "add-node zk4"),
     ],
 )
-def test_a_refused_preview_suggests_a_preview(typed: str, suggested: str, shown: str) -> None:
+def test_a_refused_preview_suggests_a_preview(typed: str, command: str, shown: str) -> None:
     with typed_context(typed):
-        refused = completed_refusal(Refusal("R8", "no", next=(Suggestion(f"zkprov {suggested}", "again"),)))
+        refused = refusal_of(completed_blocker(Blocker("R8", "no", next=(suggested(f"zkprov {command}", "again"),))))
     assert refused.next == ((f"zkprov {shown}", "again"),)
     typed_context(shown)  # raises for an option that the command lacks
 
 
 def test_heal_with_plan_is_a_preview(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "zkprov.cli.repair.heal.plan_and_run", lambda *_: click.echo(as_preview(Suggestion("zkprov heal --keep A")))
+        "zkprov.cli.repair.heal.plan_and_run", lambda *_: click.echo(as_preview(Verb.HEAL.command(keep="A")))
     )
     assert CliRunner().invoke(zkprov, ["heal", "--plan"]).output == "zkprov heal --keep A --dry-run\n"
 

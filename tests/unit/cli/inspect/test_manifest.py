@@ -8,7 +8,6 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
-import msgspec
 import pytest
 
 from tests.support.fake_kubernetes import Document, FakeKubernetes, cluster, forget_clusters  # noqa: F401
@@ -17,6 +16,7 @@ from tests.support.peers import Stubs, stubs  # noqa: F401
 from zkprov.cli import run_command_line
 from zkprov.cli.common.surroundings import Surroundings
 from zkprov.kubernetes.manifest.report import ManifestDocument
+from zkprov.stored.advice import read_with_advice
 
 pytestmark = pytest.mark.programs
 
@@ -65,7 +65,7 @@ def manifest(replicas: int) -> Document:
 def test_refuses_3_to_7_in_json_and_junit(zk: FakeStatefulSet, check: Check, tmp_path: Path) -> None:
     result = check([manifest(7)], "-o", "json", "--junit", str(tmp_path / "junit.xml"))
     assert result.code == 3, result
-    document = msgspec.json.decode(result.out, type=ManifestDocument)
+    document = read_with_advice(result.out, ManifestDocument)
     assert [finding.rule for finding in document.findings] == ["R1", "R2"]
     assert [step.replicas for step in document.sequence] == [4, 5, 6, 7]
     assert any(line.startswith("zkprov restart --statefulset ns/zk") for line in document.next)

@@ -109,4 +109,4 @@ def test_suggested_commands_attach_a_value_that_looks_like_an_option() -> None:
     assert suggested == "restart -E-y --reason=--dry-run"
     assert slip(shlex.split(suggested)) == ""
     with zkprov.make_context("zkprov", ["--ensemble=-y", "status"]):
-        assert typed_target() == " -E-y"
+        assert typed_target() == "-E-y"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from tests.support.advice import pairs_of, suggested
 from tests.support.surveys import FakeSurvey, disk_of, ensemble, facts, found, healthy, host, inventory, members
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Purpose
@@ -12,7 +13,6 @@ from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
@@ -38,7 +38,7 @@ def stage(made: FakeSurvey, holder: str | None = None) -> Stage:
 def refused(made: FakeSurvey, holder: str | None, rule: str, code: int) -> str:
     plan = of(made, holder)
     assert isinstance(plan, Blocker) and (plan.rule, plan.exit_code) == (rule, code), plan
-    assert plan.evidence and any(command or what for command, what in plan.next)
+    assert plan.evidence and any(command or what for command, what in pairs_of(plan.next))
     return "\n".join((plan.headline, *plan.evidence))
 
 
@@ -58,7 +58,7 @@ def founded(founding: bool) -> FakeSurvey:
     ],
 )
 def test_the_advice_after_a_refusal_leaves_out_add_node(ways: tuple[tuple[str, str], ...], said: str) -> None:
-    assert with_bootstrap(Suggestion(*way) for way in ways)[0].line() == said
+    assert with_bootstrap(suggested(*way) for way in ways)[0].line() == said
 
 
 def test_empty_hosts_begin_with_the_first_one() -> None:
@@ -154,7 +154,10 @@ def test_continues_with_a_first_server_that_leads() -> None:
 def test_missing_hosts_are_added_by_one_command_for_each_role() -> None:
     hosts = {n: host(n, release="3.9.5", role=Role.OBSERVER if n == 2 else Role.PARTICIPANT) for n in (1, 2, 3)}
     plan = of(founded(False), None, inventory(3, **{f"zk{n}": h for n, h in hosts.items()}))
-    assert isinstance(plan, Blocker) and [c for c, _ in plan.next] == ["zkprov add-node zk3", "zkprov add-node zk2"]
+    assert isinstance(plan, Blocker) and [c for c, _ in pairs_of(plan.next)] == [
+        "zkprov add-node zk3",
+        "zkprov add-node zk2",
+    ]
 
 
 def test_tells_an_unfinished_bootstrap_from_a_finished_one() -> None:

@@ -11,7 +11,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import ClassVar
 
-import msgspec
 import pytest
 from click.testing import CliRunner
 
@@ -32,6 +31,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.refusal import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.fleet_change import FleetChangeDocument, rows_of, show_planned
+from zkprov.stored.advice import read_with_advice
 from zkprov.system import this_zkprov
 
 pytestmark = pytest.mark.programs
@@ -145,7 +145,7 @@ def test_ensembles_run_in_order_and_their_results_form_a_table(fakes: type[Fake]
     fakes.ends |= {"test": ended(0, "done: {1,2}"), "beta": ended(7, "Stopped", "zkprov resume    goes on")}
     command = ["-i", write(FLEET), "restart", "--all", "--yes", "--output", "json"]
     done = CliRunner().invoke(zkprov, command)
-    document = msgspec.json.decode(done.stdout, type=FleetChangeDocument)
+    document = read_with_advice(done.stdout, FleetChangeDocument)
     assert done.exit_code == document.exit_code == 7 and document.command == "restart"
     assert [(r.ensemble, r.outcome, r.exit_code, r.run) for r in document.ensembles] == [
         ("test", "done", 0, "4f1c00"), ("beta", "interrupted", 7, "4f1c00"), ("alpha", "not begun", None, ""),
@@ -173,7 +173,7 @@ def test_until_is_one_time_for_all_and_no_ensemble_starts_after_it(
     )
     done = CliRunner().invoke(zkprov, [*base, "--until", "2h"])
     assert done.exit_code == 7
-    assert {r.outcome for r in msgspec.json.decode(done.stdout, type=FleetChangeDocument).ensembles} == {"not begun"}
+    assert {r.outcome for r in read_with_advice(done.stdout, FleetChangeDocument).ensembles} == {"not begun"}
 
 
 IN_SYNC = (0, ChangeOutput(notes=("zk9 is switched off",)))
@@ -198,7 +198,7 @@ def test_a_search_for_drift_changes_nothing(fakes: type[Fake], write, alpha, bet
     done = CliRunner().invoke(
         zkprov, ["-i", write(FLEET), "sync", "--all", "--detailed-exitcode", "--yes", "-o", "json"]
     )
-    document = msgspec.json.decode(done.stdout, type=FleetChangeDocument)
+    document = read_with_advice(done.stdout, FleetChangeDocument)
     assert done.exit_code == document.exit_code == code and not applied(fakes)
     first = document.ensembles[0]
     assert (first.outcome, first.headline, first.notes) == ("nothing to do", "in sync", ("zk9 is switched off",))

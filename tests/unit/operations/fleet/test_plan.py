@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
-import msgspec
 import pytest
 import yaml
 from click import Context
@@ -26,6 +25,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.operations.fleet.plan import FleetOptions, exit_code, is_over, may_begin, ordered, outlook, worst_exit_code
 from zkprov.operations.fleet.status import waves
 from zkprov.reports.fleet_change import FleetChangeDocument
+from zkprov.stored.advice import read_with_advice
 
 pytestmark = [pytest.mark.matrix(keep=46, of="fleet"), pytest.mark.slow, pytest.mark.programs]
 
@@ -359,7 +359,7 @@ def test_ensembles_that_are_not_there(write, tmp_path: Path) -> None:
         zkprov, [*base, "restart", "--all", "--output", "json", "--reason", "-x ü", "--junit", str(junit)]
     )
     assert done.exit_code == 4, done.output
-    document = msgspec.json.decode(done.stdout, type=FleetChangeDocument)
+    document = read_with_advice(done.stdout, FleetChangeDocument)
     first, second = document.ensembles
     assert (first.ensemble, first.outcome, first.exit_code) == (
         "beta",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from tests.support.advice import pairs_of
 from tests.support.plans import PROVENANCE
 from tests.support.plans import plan as adding
 from tests.support.surveys import facts, healthy, host, inventory
@@ -66,13 +67,13 @@ def test_a_removal_that_strands_brokers_is_refused() -> None:
     assert isinstance(refused, Blocker)
     assert (refused.rule, refused.exit_code) == ("R13", 3)
     assert refused.evidence == ("k2:9092, k1:9092 (knows zk1, zk2, zk3; afterwards zk3)",)
-    todo = [text for command, text in refused.next if not command]
+    todo = [text for command, text in pairs_of(refused.next) if not command]
     assert todo == [
         "set zookeeper.connect=10.0.0.3:2181,10.0.0.4:2181,10.0.0.5:2181/kafka on these brokers",
         "restart first, one at a time: k2:9092, k1:9092",
         "or let the hook before-remove do that during the run; see `zkprov help change/sync move-to-new-hosts`",
     ]
-    commands = [command for command, _ in refused.next if command]
+    commands = [command for command, _ in pairs_of(refused.next) if command]
     assert commands == ["zkprov remove-node zk1 zk2", "zkprov remove-node zk1 zk2 --override R13 --reason …"]
 
 

@@ -13,13 +13,13 @@ from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.support.advice import suggested
 from tests.support.plans import plan
 from tests.support.surveys import healthy, outage
 from zkprov.cli.common.ci_reports import Reports, report_options
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInput, BadInputs, StaleError
-from zkprov.model.suggestion import Suggestion
 from zkprov.plan.refusal import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.ci.account import CaseOutcome, CiAccount
@@ -146,7 +146,7 @@ def test_refusal_or_exception_is_one_failed_case() -> None:
             "R2",
             "the newest voters could elect a leader on their own",
             ("4 and 5",),
-            (Suggestion("zkprov add-node zk7 --wait", "goes on"),),
+            (suggested("zkprov add-node zk7 --wait", "goes on"),),
         )
     )
     failure = next(parsed(refused).iter("failure"))

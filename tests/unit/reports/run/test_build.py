@@ -24,6 +24,7 @@ from zkprov.reports.run.reader import timestamp_of
 from zkprov.reports.run.text import markdown
 from zkprov.reports.run.time_axis import Axis
 from zkprov.reports.run.timeline import timeline
+from zkprov.stored.advice import read_with_advice
 
 
 def report(told: RunStory, state: State = State.DONE, **changed: Any) -> RunReport:
@@ -272,7 +273,7 @@ EVENTS = st.builds(
 def test_any_events_give_a_report(events: list[Event], state: State) -> None:
     """Those of a newer release, or of a damaged file: nothing of them ends in a traceback."""
     made = run_report(RunStory().record(state), events, "journal.db")
-    decoded = msgspec.json.decode(as_json(made), type=RunReport)
+    decoded = read_with_advice(as_json(made), RunReport)
     assert len(decoded.steps) == 4 and decoded.events == len(events) and markdown(made)
 
 

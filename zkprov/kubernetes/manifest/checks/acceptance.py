@@ -14,7 +14,7 @@ from zkprov.kubernetes.model.documents import Document
 from zkprov.kubernetes.model.statefulset import ON_DELETE, UpdateStrategy
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.text.shell import shell_command
+from zkprov.model.text.shell import ShellCommand, shell_command
 
 _RETAIN = {"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}
 
@@ -89,6 +89,6 @@ def _applied_in_part(outlook: Outlook, what: str, reasons: Sequence[str], remedi
     return weakness(what, reasons, *remedies)
 
 
-def _patch(rollout: Rollout, patch: Document) -> str:
+def _patch(rollout: Rollout, patch: Document) -> ShellCommand:
     text = json.dumps(patch, separators=(",", ":"))
     return rollout.name.kubectl(shell_command("patch statefulset {} -p {:text}", rollout.name.name, text))

@@ -13,7 +13,7 @@ from zkprov.kubernetes.manifest.checks.blockers import condition_of, is_about_me
 from zkprov.kubernetes.manifest.checks.servers import Outlook, PodServer
 from zkprov.kubernetes.manifest.checks.starts import USE_ON_DELETE
 from zkprov.kubernetes.model.statefulset import UpdateStrategy
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.text.shell import shell_command
 
 
@@ -144,7 +144,7 @@ def _advice_on_failed_joiner(outlook: Outlook) -> Iterator[Suggestion]:
             yield manual_step(f"first apply the former manifest, which removes {server.name}; then add that pod again")
 
 
-def advice_on_safe(outlook: Outlook, restart: str) -> Iterator[Suggestion]:
+def advice_on_safe(outlook: Outlook, restart: Command) -> Iterator[Suggestion]:
     """How to finish the change. `restart`: the command that replaces the pods."""
     rollout = outlook.rollout
     pods = rollout.pods

@@ -339,9 +339,7 @@ def test_one_edit(manifest: Documents, condition: Condition, words: str) -> None
 
 def test_the_restart_after_a_weaker_manifest_has_the_word_that_it_needs() -> None:
     verdict = running(Chart()).check(with_variables(Chart(), ZOO_CFG_EXTRA="skipACL=yes"))
-    assert any(step.command.startswith("zkprov restart --accept weaker-security") for step in verdict.next), (
-        verdict.next
-    )
+    assert any(step.text.startswith("zkprov restart --accept weaker-security") for step in verdict.next), verdict.next
 
 
 def test_a_rolling_update_erases_data_that_is_on_no_claim() -> None:

@@ -106,3 +106,11 @@ def test_the_notes_of_an_ensemble_in_sync_are_in_its_document() -> None:
     )
     assert outcome.plan is None
     assert "did you mean maxClientCnxns?" in outcome.shown[-1].notes[0]
+
+
+def test_a_sync_has_the_warning_about_a_setting_once() -> None:
+    plan = Scene("healthy 3", "edit all settings.maxClientCnxn=7").play("zkprov plan sync").plan
+    about_it = [text for text in (*plan.notes, *plan.warnings) if "maxClientCnxn" in text]
+    assert (
+        about_it == list(plan.warnings[:1]) == ["ZooKeeper has no setting maxClientCnxn; did you mean maxClientCnxns?"]
+    )

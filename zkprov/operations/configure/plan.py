@@ -50,7 +50,6 @@ from zkprov.operations.configure.unapplied import (
     unapplied_settings,
     unapplied_start,
 )
-from zkprov.plan.plan import warning_note
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -98,6 +97,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     `compares_unit`: whether zkprov writes its unit, and so decides its heap
     `tls_mode`: the TLS mode of its zoo.cfg, and that of the new one; None if they are the same
     `unapplied`: the variables that its running server does not follow, and that no new file would apply
+    `warnings`: about settings of the inventory that ZooKeeper would ignore
     """
 
     host: str
@@ -113,6 +113,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     tls_mode: SettingDrift | None = None
     compares_unit: bool = False
     unapplied: tuple[Unapplied, ...] = ()
+    warnings: tuple[str, ...] = ()
 
     @property
     def restart(self) -> bool:
@@ -357,8 +358,10 @@ def _host_drift(seen: ComparedHost) -> HostDrift:
 
     files: tuple[FileDrift, ...] = ()
     notes = list(seen.notes)
+    warnings: tuple[str, ...] = ()
     if there is not None and not is_bare:
         notes += _notes(seen, there)
+        warnings = _warnings(seen)
         if seen.wanted is not None:
             running = seen.facts.srvr.value.release if seen.facts and seen.facts.srvr.value else ""
             files = drift_of(seen.wanted, there, running=running)
@@ -382,6 +385,7 @@ def _host_drift(seen: ComparedHost) -> HostDrift:
         refused=(*seen.refused, *_heap_without_effect(seen)),
         unread=tuple(_why_unread(seen)),
         notes=tuple(notes),
+        warnings=warnings,
         digest_unknown=seen.digest_unknown,
         compares_unit=compares_unit,
         unapplied=tuple(unapplied),
@@ -439,10 +443,12 @@ def _notes(seen: ComparedHost, there: Installed) -> list[str]:
         notes.append("systemd has not read the changed unit yet: systemctl daemon-reload")
     if seen.facts is not None and seen.member is not None and not seen.facts.serving:
         notes.append("its server does not answer")
-    release = reported_release(seen.facts) if seen.facts else None
-    notes += map(warning_note, setting_warnings(seen.host.settings, [release] if release else []))
-    notes += map(warning_note, set_twice_warnings(seen.host))
     return notes
+
+
+def _warnings(seen: ComparedHost) -> tuple[str, ...]:
+    release = reported_release(seen.facts) if seen.facts else None
+    return (*setting_warnings(seen.host.settings, [release] if release else []), *set_twice_warnings(seen.host))
 
 
 def _heap_without_effect(seen: ComparedHost) -> tuple[str, ...]:

@@ -37,7 +37,7 @@ from zkprov.operations.sync.member_parts import (
     plan_removal_of_stopped,
     plan_shrinking,
 )
-from zkprov.operations.sync.remaining import remaining_notes
+from zkprov.operations.sync.remaining import remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import plan_restarts
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import COMMAND
@@ -87,6 +87,7 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
 
     draft.notes += remaining_notes(health.topology, inventory, comparison, request.drift)
     draft.warnings += unapplied_lines(request.drift.hosts)
+    draft.warnings += remaining_warnings(comparison, request.drift)
     draft.differences += files.differences
     draft.protections |= files.protections
     plan = draft.as_plan(PlanKind.SYNC)

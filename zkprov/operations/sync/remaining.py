@@ -27,6 +27,12 @@ def remaining_notes(topology: Topology, inventory: Inventory, comparison: Compar
     return map(str, merged(Evidence(name, note) for name, note in notes))
 
 
+def remaining_warnings(comparison: Comparison, drift: Drift) -> list[str]:
+    """The warnings about the settings of the members that stay, each once."""
+    staying = {member.host.name for member in comparison.staying}
+    return list(dict.fromkeys(warning for host in drift.hosts if host.host in staying for warning in host.warnings))
+
+
 def _of_members(comparison: Comparison, drift: Drift) -> Iterator[tuple[str, str]]:
     """Pairs of a host and a note."""
     drifts = {host.host: host for host in drift.hosts}

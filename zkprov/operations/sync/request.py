@@ -40,7 +40,7 @@ from zkprov.operations.restart.request import with_missing_rights
 from zkprov.operations.sync.comparison import Comparison, compare, hosted_members
 from zkprov.operations.sync.creation_plan import needs_first_server, plan_creation
 from zkprov.operations.sync.plan import SyncRequest, plan_sync, refuse_downgrade, refuse_unmanageable
-from zkprov.operations.sync.remaining import refuse_running_absent_host, remaining_notes
+from zkprov.operations.sync.remaining import refuse_running_absent_host, remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import SyncDowngradeRequest, SyncRestartRequest, SyncUpgradeRequest
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import COMMAND
@@ -53,7 +53,7 @@ from zkprov.operations.sync.wrong_inventory import (
     refuse_tls_too_early,
 )
 from zkprov.operations.upgrade.request import switch_request
-from zkprov.plan.plan import Options, Plan, Unchanged
+from zkprov.plan.plan import Options, Plan, Unchanged, warning_note
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.admission import mention_removed_hosts
 from zkprov.plan.rules.readiness import refuse_silence
@@ -181,11 +181,12 @@ def _request_changes(
     is_founding = ledger is not None and ledger.founding
     if files == NewFiles() and not comparison.differs and not is_founding:
         remaining = remaining_notes(health.topology, ensemble.inventory, comparison, drift)
+        warnings = map(warning_note, remaining_warnings(comparison, drift))
         silence = refuse_silence(health.topology, request.options.accepted, COMMAND)
         return (
             silence
             or refuse_unapplied(drift.hosts)
-            or Unchanged((*unapplied_lines(drift.hosts), *remaining, *_note_on_health(health)))
+            or Unchanged((*unapplied_lines(drift.hosts), *remaining, *warnings, *_note_on_health(health)))
         )
 
     for host in (*comparison.new_hosts, *(ensemble.inventory_host(moved.host) for moved in comparison.moved)):

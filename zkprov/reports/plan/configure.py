@@ -18,6 +18,7 @@ from zkprov.operations.configure.plan import (
     Place,
     suggest_applying,
 )
+from zkprov.plan.plan import warning_note
 from zkprov.reports.plan.text import data_text
 from zkprov.reports.text import console, labelled, paragraph, table
 
@@ -86,7 +87,8 @@ def _lines(host: HostDrift) -> Iterator[str]:
     yield from (f"REFUSED {why}" for why in host.refused)
     yield from (f"not read: {why}" for why in host.unread)
     yield from host.notes
-    if not (host.files or host.unapplied or host.refused or host.unread or host.notes):
+    yield from map(warning_note, host.warnings)
+    if not (host.files or host.unapplied or host.refused or host.unread or host.notes or host.warnings):
         yield "none"
 
 

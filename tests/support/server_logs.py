@@ -10,6 +10,8 @@ from pathlib import Path
 
 from zkprov.system.user_folders import cache_home
 
+FAILED = cache_home().parent / "zkprov-tests" / "failed"
+"""Found once, because a test may fail while it hides the home folder."""
 _running: dict[Path, str] = {}
 """The folder with a server's logs → the name of its host."""
 
@@ -28,7 +30,7 @@ def servers_logging_to(folders: Iterable[tuple[str, Path]]) -> Iterator[None]:
 
 def keep_logs(test: str) -> Path | None:
     """Copies the logs in place of those of the test's last failure. Returns their folder; None without any."""
-    kept = cache_home().parent / "zkprov-tests" / "failed" / re.sub(r"[^\w.-]+", "_", test)[-200:]
+    kept = FAILED / re.sub(r"[^\w.-]+", "_", test)[-200:]
     shutil.rmtree(kept, ignore_errors=True)
     for number, (folder, name) in enumerate(_running.items(), 1):
         with suppress(OSError):  # a host may have no server, and a server may rotate its log meanwhile

@@ -12,7 +12,7 @@ from zkprov.checks.stop.rule import quorum_blockers
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, Verb, step_then
+from zkprov.model.suggestion import Verb, step_then
 from zkprov.model.survey.facts import Survey
 
 
@@ -37,7 +37,7 @@ def lost_config_blocker(survey: Survey, config: Members, hosts: Sequence[str]) -
     disks = {facts.name: facts.disk.value for facts in survey.servers if facts.disk.value is not None}
     if lost := [name for name in hosts if name in disks and lacks_config(disks[name], config)]:
         what = f"the zoo.cfg of {', '.join(lost)} has lost config {config.version_hex} again"
-        remedy = (*step_then("stop the program that writes zoo.cfg", ABORT.command), Verb.ADOPT.suggest())
+        remedy = (*step_then("stop the program that writes zoo.cfg", Verb.ABORT.command()), Verb.ADOPT.suggest())
         return Blocker(Rule.LIVE_CONFIG, what, next=remedy, gate=Gate.ZOO_CFG)
     if unread := [name for name in hosts if name not in disks]:
         what = f"the zoo.cfg of {', '.join(unread)} cannot be read"

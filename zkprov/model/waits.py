@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 
 class Wait(msgspec.Struct, frozen=True):
@@ -16,5 +16,5 @@ class Wait(msgspec.Struct, frozen=True):
     is_fixed: bool = False
 
     def __str__(self) -> str:
-        length = short_duration(self.limit_s) if self.is_fixed else f"up to {short_duration(self.limit_s)}"
+        length = duration_text(self.limit_s) if self.is_fixed else f"up to {duration_text(self.limit_s)}"
         return f"{length} {self.when}, {self.reason}"

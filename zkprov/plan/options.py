@@ -9,7 +9,7 @@ from zkprov.checks.cluster.newcomers import SEASON_S, longest_join_s
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Options
 
 NEVER_OVERRIDDEN: dict[str, str] = {
@@ -51,14 +51,14 @@ def _check_overrides(options: Options) -> None:
 def _check_short_newcomer_period(options: Options, inventory: Inventory) -> None:
     if not options.reason.strip():
         raise BadInput(
-            f"a newcomer period shorter than {short_duration(SEASON_S)} needs a reason",
+            f"a newcomer period shorter than {duration_text(SEASON_S)} needs a reason",
             place="--season",
             remedy='add --reason "…"; the plan shows it',
         )
     least_s = least_season_s(inventory)
     if not inventory.lab and options.season_s < least_s:
         raise BadInput(
-            f"{short_duration(options.season_s)} is less than 2 × initLimit × tickTime = {short_duration(least_s)}",
+            f"{duration_text(options.season_s)} is less than 2 × initLimit × tickTime = {duration_text(least_s)}",
             place="--season",
             remedy=f"--season {least_s:.0f}s or more",
         )

@@ -7,7 +7,7 @@ import msgspec
 from zkprov.model.cluster.closed_ports import ClosedPort
 from zkprov.model.cluster.members import Members
 from zkprov.model.security import sasl, tls_mode
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.step_kinds import ABOUT_ALL_SERVERS, LEAVING, PASSIVE, TITLES, StepKind
 
 # The values of `Step.layout`: how the systemd unit starts the server after a restart
@@ -117,7 +117,7 @@ class Step(msgspec.Struct, frozen=True):
 
     def season_title(self, newcomer: str) -> str:
         """The title of a wait for the newcomer with this name."""
-        return f"wait {short_duration(self.wait_s)}: {newcomer} is a newcomer"
+        return f"wait {duration_text(self.wait_s)}: {newcomer} is a newcomer"
 
     @property
     def writes_drop_in(self) -> bool:
@@ -170,7 +170,7 @@ def _name_hosts(step: Step, *, most: int, noun: str) -> str:
 
 
 def _settle_title(step: Step) -> str:
-    return f"wait until stable for {short_duration(step.wait_s)}"
+    return f"wait until stable for {duration_text(step.wait_s)}"
 
 
 def _season_title(step: Step) -> str:

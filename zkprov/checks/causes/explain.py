@@ -27,7 +27,7 @@ from zkprov.model.host.start_facts import DataFaultKind, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.model.text.shell import ShellCommand, shell_command
 
 STARTING_S = 15.0
@@ -193,7 +193,7 @@ class _Member:
     def _ending(self) -> Cause:
         """For a server without a process, against whose start nothing is known."""
         service = self._state.service
-        ago = "" if service.ended_s is None else f" {short_duration(service.ended_s)} ago"
+        ago = "" if service.ended_s is None else f" {duration_text(service.ended_s)} ago"
         if service.is_out_of_memory:
             more = manual_step(f"give {self._name} more memory, or a heap that fits the limit of {self._service}")
             return Cause(CauseKind.CRASHED, f"the kernel killed it{ago} for lack of memory", Cure.START, (more,))
@@ -228,7 +228,7 @@ class _Member:
 
     def _busy(self, process: ProcessState) -> Cause | None:
         if process.age_s < STARTING_S:
-            text = f"it was started only {short_duration(process.age_s)} ago"
+            text = f"it was started only {duration_text(process.age_s)} ago"
             return Cause(CauseKind.STARTING, text, Cure.NOTHING, (LOOK_AGAIN,))
         if process.is_reading and (self._facts.up or process.answers):
             text = self._with_log("it reads data, but has not joined: its sync is slow, or fails repeatedly")

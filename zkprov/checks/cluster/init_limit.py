@@ -7,7 +7,7 @@ from collections.abc import Mapping
 import msgspec
 
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 
 class InitLimit(msgspec.Struct, frozen=True):
@@ -21,7 +21,7 @@ class InitLimit(msgspec.Struct, frozen=True):
         return self.ticks * self.tick_ms / 1000
 
     def __str__(self) -> str:
-        return f"initLimit {self.ticks} × tickTime {self.tick_ms} ms = {short_duration(self.seconds)}"
+        return f"initLimit {self.ticks} × tickTime {self.tick_ms} ms = {duration_text(self.seconds)}"
 
 
 def init_limit_in(settings: Mapping[str, str]) -> InitLimit | None:

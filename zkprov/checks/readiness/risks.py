@@ -51,7 +51,7 @@ from zkprov.model.host.start_facts import StartPart
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, Verb, manual_step
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 IN_ELECTIONS = (StartPart.DATA, StartPart.HISTORY, StartPart.PORT, StartPart.UNANSWERED)
 """These obstacles also strike a running server in an election: it stores the epoch, may load its data again, or listens."""
@@ -241,7 +241,7 @@ def _risks_of_slow_election(topology: Topology, snapshot_s: float, voting: Membe
     limits = {topology.member_id(facts): present_init_limit(facts) for facts in topology.members}
     short = shorter_than(snapshot_s, limits)
     if len(voting.voters) > 1 and not voting.quorums.contains_quorum(voting.voters - short.keys()):
-        needed = f"a snapshot takes about {short_duration(snapshot_s)}"
+        needed = f"a snapshot takes about {duration_text(snapshot_s)}"
         evidence = tuple(
             f"{topology.name_of(server_id)} has {limit}, but {needed}" for server_id, limit in short.items()
         )

@@ -35,7 +35,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 NEW_MAJORITY = "the newest voters could elect a leader on their own"
 
@@ -108,7 +108,7 @@ def newcomers_form_quorum(promotion: Promotion, season_s: float) -> Blocker | No
         return None
     name = promotion.name
     others = listed(majority.unseasoned - {promotion.server_id}, promotion.names)
-    period = short_duration(season_s)
+    period = duration_text(season_s)
     evidence = [
         f"with {name} {quorum_size(promotion.after)}",
         f"{len(majority.unseasoned)} are newcomers (voters for less than {period}): {others} and {name}",
@@ -143,7 +143,7 @@ def short_period_without_digests(health: Health, policy: PromotionPolicy) -> Blo
 
 
 def describe_short_period(season_s: float) -> str:
-    return f"newcomer period {short_duration(season_s)} instead of {short_duration(SEASON_S)}"
+    return f"newcomer period {duration_text(season_s)} instead of {duration_text(SEASON_S)}"
 
 
 def too_few_in_sync(promotion: Promotion, *, needs_spare_voter: bool) -> Blocker | None:

@@ -22,7 +22,7 @@ from zkprov.checks.topology.server_reports import is_static
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.model.text.sizes import short_size
 
 NEEDED = (Gate.DYNAMIC, Gate.RELEASE)
@@ -97,7 +97,7 @@ def why_election_is_better(size: DataSize | None) -> str:
     """
     if size is None or sync_s(size) <= LONGEST_SYNC_S:
         return ""
-    return f"with this much data, it would need a sync of about {short_duration(round(sync_s(size)))} afterwards"
+    return f"with this much data, it would need a sync of about {duration_text(round(sync_s(size)))} afterwards"
 
 
 def why_may_stall(topology: Topology, members: Members, leader: int, restarted: Set[int] = frozenset()) -> str:

@@ -195,8 +195,8 @@ def _checked(key: str, value: str, option: click.Parameter, path: str) -> str:
 
 def _check_season(season_s: float, path: str) -> None:
     from zkprov.checks.cluster.newcomers import SEASON_S
-    from zkprov.model.text.durations import short_duration
+    from zkprov.model.text.durations import duration_text
 
     if season_s < SEASON_S:
-        problem = f"season: a newcomer period shorter than {short_duration(SEASON_S)} cannot be a default"
+        problem = f"season: a newcomer period shorter than {duration_text(SEASON_S)} cannot be a default"
         raise BadInput(problem, place=path, remedy="remove it, and type --season with --reason where you need it")

@@ -26,7 +26,7 @@ from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.suggestion import RESUME, STATUS, Suggestions
 from zkprov.model.survey.facts import Survey
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan, Restarted
 from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step
@@ -185,6 +185,6 @@ class _Starter:
 
 
 def _announce_wait(run: PlanRun) -> None:
-    limit = short_duration(time_limit(run).seconds)
+    limit = duration_text(time_limit(run).seconds)
     state = "no member serves, although the servers of this run are running"
     run.events.emit(Fixing(what=f"{state}: waiting up to {limit} for an election (--step-timeout)"))

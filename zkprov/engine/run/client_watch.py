@@ -29,7 +29,7 @@ from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.suggestion import Verb, manual_step, step_then
 from zkprov.model.survey.client_look import ClientSurvey, LeaverClients
 from zkprov.model.survey.facts import Survey
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.summary.watching import unchecked_clients, unlisted_clients
 from zkprov.system.clock import Clock
@@ -280,7 +280,7 @@ class ClientWatch:
         self.evidence += [str(loss) for loss in others[:MOST_LINES]]
         if len(others) > MOST_LINES:
             self.evidence.append(f"and {len(others) - MOST_LINES} more")
-        waited = short_duration(self._run.plan.options.step_timeout_s)
+        waited = duration_text(self._run.plan.options.step_timeout_s)
         self.evidence.append(f"zkprov waited for {waited} ({OPTION})")
         return InterruptedRun(first.what, remedy=AFTER_LOSS)
 

@@ -30,7 +30,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.surveys.readiness import judge_starts
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.suggestion import STATUS
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import TAKING_VOTE, StepKind
 
@@ -298,7 +298,7 @@ class LeaderWatch:
                 start_at_once(run.ensemble, hosts[server.id], Start(names[server.id], server, live))
 
     def _lasted(self, watched: _Watched) -> str:
-        return short_duration(round(self._run.clock.monotonic() - watched.served_at))
+        return duration_text(round(self._run.clock.monotonic() - watched.served_at))
 
     def _outage(self, watched: _Watched, rescue: Rescue, topology: Topology) -> Outage:
         """Ends the watch. `rescue`: the one that names the cause."""

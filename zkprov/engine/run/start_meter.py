@@ -8,7 +8,7 @@ from zkprov.checks.changes.start_progress import Backlog, StartProgress, quorum_
 from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.events import Events
@@ -79,7 +79,7 @@ class StartMeter:
 
     def why_not_serving(self, facts: ServerFacts) -> str:
         """The summary for a server that does not serve when the time is over."""
-        waited = short_duration(round(self._limit.elapsed_s))
+        waited = duration_text(round(self._limit.elapsed_s))
         summary = f"{self._name} does not serve after {waited}"
         if facts.srvr.outcome in (FactOutcome.NOT_SERVING, FactOutcome.TIMEOUT):
             return f"{summary}: it is {self._progress.phase}"

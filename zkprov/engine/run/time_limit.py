@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 import msgspec
 
 from zkprov.checks.changes.data_size import DataSize, time_for_data_s
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -68,9 +68,9 @@ class TimeLimit:
         return f"{ceil(longer_s / 60)}m"
 
     def __str__(self) -> str:
-        limit = f"{OPTION} is {short_duration(self._timeout_s)}"
+        limit = f"{OPTION} is {duration_text(self._timeout_s)}"
         if self._for_data_s:
-            limit += f", plus {short_duration(self._for_data_s)} for the size of the data"
+            limit += f", plus {duration_text(self._for_data_s)} for the size of the data"
         return f"the time limit ended this step: {limit}"
 
 

@@ -15,7 +15,7 @@ from zkprov.engine.run.doors.start import AfterOwnStop, start_at_once
 from zkprov.engine.run.gates import GateFailed
 from zkprov.hosts.host import Host
 from zkprov.model.suggestion import STATUS, manual_step
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.step import Step
 from zkprov.system.waiting import Deadline
 
@@ -68,7 +68,7 @@ class Downtime:
         name = self._step.host
         run.events.try_emit(Acting(what=f"{name}: start, because the others do not serve"))
         start_at_once(run.ensemble, self._host, Start(name, run.plan.server(self._step.server), self._live))
-        limit = short_duration(round(self._limit_s))
+        limit = duration_text(round(self._limit_s))
         summary = f"{', '.join(self._others.ids)} did not serve within {limit} after the stop of {name}"
         skipped = Evidence(name, f"started again at once, without {', '.join(self._waiting)}")
         raise GateFailed(failed_gate(Gate.QUORUM, summary, evidence=[skipped], remedy=(STATUS, CHECK_ELECTIONS)))

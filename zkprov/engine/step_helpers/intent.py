@@ -12,7 +12,7 @@ from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.gates import GateFailed
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.suggestion import STATUS
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.step import Step
 
 if TYPE_CHECKING:
@@ -84,4 +84,4 @@ def _is_undecided_quorum_gate(gate: GateResult) -> bool:
 
 def _tenths(seconds: float) -> str:
     """The duration in words, to a tenth of a second."""
-    return short_duration(round(seconds, 1))
+    return duration_text(round(seconds, 1))

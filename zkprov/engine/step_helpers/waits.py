@@ -20,7 +20,7 @@ from zkprov.engine.step_helpers.member_records import promoted_recently
 from zkprov.engine.step_helpers.server_start import ExitWatch
 from zkprov.ensemble.ledger.members import ensure_ledger, has_unrecorded_voter
 from zkprov.model.rules import Rule
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step
 from zkprov.plan.step import Step
@@ -75,8 +75,8 @@ def settle(run: ActiveRun, step: Step) -> str:
 
 
 def _unstable_error(last_failure: GateResult, unhealthy_s: float, limit_s: float) -> GateFailed:
-    unhealthy = short_duration(round(unhealthy_s, 1))
-    limit = short_duration(limit_s)
+    unhealthy = duration_text(round(unhealthy_s, 1))
+    limit = duration_text(limit_s)
     summary = f"{last_failure.summary}: not healthy for {unhealthy} of this wait; the limit is {limit} (--step-timeout)"
     return GateFailed(msgspec.structs.replace(last_failure, summary=summary), is_explained=False)
 

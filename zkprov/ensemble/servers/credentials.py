@@ -18,7 +18,7 @@ from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHos
 from zkprov.model.security.acls import Identity
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.system.tasks import Tasks
 
 
@@ -69,7 +69,7 @@ class OwnCredentials:
             return
         problem = "the Kerberos ticket has expired"
         if left_s:
-            problem = f"the Kerberos ticket expires in {short_duration(left_s)}, and the step may take longer"
+            problem = f"the Kerberos ticket expires in {duration_text(left_s)}, and the step may take longer"
         raise InterruptedRun(problem, remedy=(*GET_TICKET, again))
 
     def read_ahead(self, tasks: Tasks) -> None:

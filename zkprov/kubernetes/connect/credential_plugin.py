@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from typing import IO, Any
 
 from zkprov.debug_log import Exchange, exit_text
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.system.environment import for_others
 from zkprov.terminal.area import AREA
 
@@ -67,7 +67,7 @@ class CredentialPlugin:
                 )
                 logged.answer(exit_text(done.returncode))
         except subprocess.TimeoutExpired:
-            raise PluginFailed(f"{self._name} did not end within {short_duration(limit_s)}") from None
+            raise PluginFailed(f"{self._name} did not end within {duration_text(limit_s)}") from None
         except OSError as error:
             raise PluginFailed(f"{self._name} cannot be started: {error.strerror}") from None
         if done.returncode:

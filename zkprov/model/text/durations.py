@@ -71,14 +71,6 @@ def duration_text(seconds: float) -> str:
     return f"{text} {rest_s:02} s" if rest_s else text
 
 
-def short_duration(value: float) -> str:
-    """`30 s`, `12 min`, `1 h 5 min`: how durations are written everywhere."""
-    if value < 100:
-        return f"{value:.0f} s" if value == int(value) or value >= 10 else f"{value:.1f} s"
-    minutes = round(value / 60)
-    return f"{minutes} min" if minutes < 120 else f"{minutes // 60} h {minutes % 60} min"
-
-
 @lru_cache(maxsize=256)
 def utc(ms: int) -> str:
     """A time in milliseconds since 1970, such as `2026-12-21 15:25:35 UTC`."""

@@ -49,7 +49,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.commands import joiner_names, season_option
@@ -322,7 +322,7 @@ def _wait_until_vote_is_safe(draft: Draft, joiner: Joiner) -> Blocker | None:
 
 def _suggest_waiting(draft: Draft, joiner: Joiner, after: Members) -> Suggestion:
     awaited = newcomers_to_await(after, draft.newcomers_before, joiner.server.id)
-    wait = short_duration(awaited[-1].left_s)
+    wait = duration_text(awaited[-1].left_s)
     if not draft.request.has_wait_option:
         return Suggestion(draft.command, f"again, in {wait}")
     names = listed((newcomer.id for newcomer in awaited), draft.names)

@@ -26,7 +26,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import ADDING, ADDITIONS, UNFINISHED, Recovery
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Survey
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
@@ -194,7 +194,7 @@ def _with_allowed_period(options: Options, survey: Survey, say: Callable[[str], 
     why = next(filter(None, reasons), "")
     if options.season_s >= SEASON_S or not why:
         return options
-    say(f"the newcomer period is {short_duration(SEASON_S)}: a shorter one needs digests, but {why}")
+    say(f"the newcomer period is {duration_text(SEASON_S)}: a shorter one needs digests, but {why}")
     return msgspec.structs.replace(options, season_s=SEASON_S)
 
 

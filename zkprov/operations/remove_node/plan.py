@@ -37,7 +37,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.commands import leaver_names
@@ -285,7 +285,7 @@ def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after:
         name=named.name,
     )
     ageing = sorted(periods.keys() - draft.never_ageing)
-    times = [f"{draft.names.get(one, one)} is a newcomer for another {short_duration(periods[one])}" for one in ageing]
+    times = [f"{draft.names.get(one, one)} is a newcomer for another {duration_text(periods[one])}" for one in ageing]
     reasons = [one._replace(evidence=(*one.evidence, *times)) if one.rule == Rule.NEWCOMERS else one for one in reasons]
     only_demoted = {leaver.server.id for leaver in draft.leavers} & draft.members.ids
     leaving = [step for step in draft.steps if step.kind in LEAVING and step.server not in only_demoted]

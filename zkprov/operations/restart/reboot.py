@@ -31,7 +31,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.boot import Boot
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Verb, step_then
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots, lost_files_blocker, reboot_blocker
 from zkprov.plan.step import Step
 from zkprov.system.tasks import at_once
@@ -286,7 +286,7 @@ def _await_boot(
                 ask_at = run.clock.monotonic() + LIMITED_POLL_S
         now = run.clock.monotonic()
         if now - began > limit_s:
-            what = f"{step.host} is not back after {short_duration(limit_s)}: {why} (the limit is --reboot-timeout)"
+            what = f"{step.host} is not back after {duration_text(limit_s)}: {why} (the limit is --reboot-timeout)"
             remedy = step_then(f"bring {step.host} back", Verb.RESUME.command())
             raise GateFailed(failed_gate(Gate.REBOOT, what, remedy=remedy))
         if now - reported_at >= REPORT_S:

@@ -11,7 +11,7 @@ from zkprov.model.host.boot import Boot, one_machine
 from zkprov.model.host.volatile import Emptied
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, manual_step, suggest_override
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 PATCH_HOOK = "before-reboot"
 """The operator's hook that patches a host while its server is stopped."""
@@ -111,7 +111,7 @@ def reboot_notes(hosts: Sequence[str], boots: Boots, *, patched: bool, limit_s: 
     hook = f"there is no hook {PATCH_HOOK}, so nothing is patched"
     if patched:
         hook = f"the hook {PATCH_HOOK} runs while its server is stopped"
-    yield f"each host must be back within {short_duration(limit_s)}; {hook}"
+    yield f"each host must be back within {duration_text(limit_s)}; {hook}"
 
     for name in hosts:
         boot = boots.get(name)

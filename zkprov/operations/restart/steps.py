@@ -63,7 +63,7 @@ from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Fact, Survey
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.configure.request import unit_of
 from zkprov.operations.restart import reboot as reboot_steps
@@ -484,7 +484,7 @@ class _Restart:
         if outage.began_at is None:
             return "was restarted before"
         down_s = round(run.clock.monotonic() - outage.began_at, 1)
-        return f"serves again after {short_duration(down_s)}"
+        return f"serves again after {duration_text(down_s)}"
 
     def _is_locked_out(self) -> bool:
         change = topology_of(self._run.gates.take_survey()).change

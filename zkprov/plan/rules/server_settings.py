@@ -14,7 +14,7 @@ from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import switches_sasl, target_release
 from zkprov.plan.rules.refusals import AGAIN
@@ -79,8 +79,8 @@ def _with_time_for_sasl(plan: Plan, topology: Topology) -> Plan:
     delay_s = 3 * timeout_s
     limit_s = plan.options.step_timeout_s + delay_s
     note = (
-        f"while quorum SASL changes, a member may need {short_duration(delay_s)} more to join; "
-        f"the time limit of a step is therefore {short_duration(limit_s)}"
+        f"while quorum SASL changes, a member may need {duration_text(delay_s)} more to join; "
+        f"the time limit of a step is therefore {duration_text(limit_s)}"
     )
     options = msgspec.structs.replace(plan.options, step_timeout_s=limit_s)
     return msgspec.structs.replace(plan, options=options).with_notes(note)
@@ -97,8 +97,8 @@ def _with_time_for_observers(plan: Plan, topology: Topology) -> Plan:
     # a joiner connects once before it is a member, and again afterwards
     limit_s = plan.options.step_timeout_s + 2 * delay_s
     note = (
-        f"an observer waits up to {short_duration(delay_s)} before it joins ({', '.join(OBSERVER_DELAYS)}); "
-        f"the time limit of a step is therefore {short_duration(limit_s)}"
+        f"an observer waits up to {duration_text(delay_s)} before it joins ({', '.join(OBSERVER_DELAYS)}); "
+        f"the time limit of a step is therefore {duration_text(limit_s)}"
     )
     options = msgspec.structs.replace(plan.options, step_timeout_s=limit_s)
     return msgspec.structs.replace(plan, options=options).with_notes(note)

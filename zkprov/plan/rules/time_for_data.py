@@ -20,7 +20,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.commands import with_override
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.next_start import NextStart
@@ -97,16 +97,16 @@ class Timing:
         at_once_s = sync_s(self._size, self._receivers)
         measured_s = self._size.written_in_s or 0.0
         if short := shorter_than(needed_s, limits):
-            yield self._too_short(short, f"a sync by snapshot takes about {short_duration(needed_s)}")
+            yield self._too_short(short, f"a sync by snapshot takes about {duration_text(needed_s)}")
         elif short := shorter_than(at_once_s, limits):
             syncs = f"{self._receivers} syncs by snapshot at once, as a new leader may need them,"
-            yield self._too_short(short, f"{syncs} take about {short_duration(at_once_s)}")
+            yield self._too_short(short, f"{syncs} take about {duration_text(at_once_s)}")
         elif short := shorter_than(MARGIN * measured_s, limits):
-            yield self._too_short(short, f"snapshots already take {short_duration(measured_s)}, and more under load")
+            yield self._too_short(short, f"snapshots already take {duration_text(measured_s)}, and more under load")
 
         unknown = [server_id for server_id, limit in limits.items() if limit is None]
         if unknown and needed_s >= SHORTEST_S:
-            wanted = short_duration(self._ample_s)
+            wanted = duration_text(self._ample_s)
             yield f"initLimit × tickTime of {self._names(unknown)} is unknown: it should be at least {wanted}"
 
     def _too_short(self, short: Mapping[int, InitLimit], need: str) -> str:
@@ -135,7 +135,7 @@ class Timing:
         return voting if len(voting.voters) > 1 else None
 
     def _evidence(self, short: Mapping[int, InitLimit]) -> Iterator[str]:
-        yield f"a snapshot of the data ({self._size}) takes about {short_duration(write_s(self._size))} to write"
+        yield f"a snapshot of the data ({self._size}) takes about {duration_text(write_s(self._size))} to write"
         for limit in dict.fromkeys(short.values()):
             ids = [server_id for server_id in short if short[server_id] == limit]
             yield f"{self._names(ids)}: {limit}"

@@ -6,7 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.model.text.printable import printable
 from zkprov.plan.bounds import LONGEST_S
 from zkprov.plan.difference import Difference
@@ -69,7 +69,7 @@ def forecast_rows(plan: Plan) -> list[tuple[str, str]]:
 
 def about(forecast: Forecast) -> str:
     """The expected duration, such as `about 3 min`."""
-    return f"about {short_duration(math.ceil(_bounded_s(forecast) / ROUNDED_TO_S) * ROUNDED_TO_S)}"
+    return f"about {duration_text(math.ceil(_bounded_s(forecast) / ROUNDED_TO_S) * ROUNDED_TO_S)}"
 
 
 def _bounded_s(forecast: Forecast) -> float:
@@ -79,7 +79,7 @@ def _bounded_s(forecast: Forecast) -> float:
 def _duration_text(plan: Plan, forecast: Forecast) -> str:
     text = about(forecast)
     if forecast.waits_s > 0:
-        text += f", with {short_duration(min(forecast.waits_s, _bounded_s(forecast)))} of waits"
+        text += f", with {duration_text(min(forecast.waits_s, _bounded_s(forecast)))} of waits"
 
     working_steps = sum(step.kind not in WAITS for step in plan.steps)
     if not forecast.measured_steps:
@@ -93,12 +93,12 @@ def _waits(plan: Plan) -> Iterator[str]:
     """The steps that wait, then the waits within other steps."""
     lengths = Counter(step.wait_s for step in plan.steps if step.kind is StepKind.SETTLE)
     if lengths:
-        each = [_repeated(short_duration(wait_s), times) for wait_s, times in lengths.items()]
+        each = [_repeated(duration_text(wait_s), times) for wait_s, times in lengths.items()]
         yield f"{' and '.join(each)} to see that the ensemble is stable"
     for step in plan.steps:
         if step.kind is StepKind.SEASON:
             newcomer = plan.name_of(step.server)
-            yield f"{short_duration(step.wait_s)} in step {step.number}, while {newcomer} is a newcomer"
+            yield f"{duration_text(step.wait_s)} in step {step.number}, while {newcomer} is a newcomer"
     yield from map(str, plan.waits)
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
 from zkprov.checks.dependents.kafka import grouped
 from zkprov.model.repair.split_brain import SideSeen
-from zkprov.model.text.durations import short_duration, utc
+from zkprov.model.text.durations import duration_text, utc
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.brokers import ASKED_AGAIN, HOOK
@@ -163,8 +163,8 @@ def data_text(size: DataSize) -> str:
     """The size of the data, and the estimated times if they matter."""
     if sync_s(size) < NOTICEABLE_S:
         return str(size)
-    write = short_duration(write_s(size))
-    sync = short_duration(sync_s(size))
+    write = duration_text(write_s(size))
+    sync = duration_text(sync_s(size))
     return f"{size}; a snapshot takes about {write} to write, and {sync} to copy to another server"
 
 

@@ -10,7 +10,7 @@ from zkprov.engine.journal.events import Event, longest_write_pause_s, rfc3339
 from zkprov.engine.journal.store import Run
 from zkprov.model.repair.recovery import ADDING
 from zkprov.model.suggestion import Verb
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.reports.plan.summary import difference_lines, weakest_text
@@ -150,7 +150,7 @@ def _verdict(run: Run, attempts: Sequence[Attempt], steps: Sequence[StepRow], pa
 
     match run.state:
         case State.DONE:
-            took = short_duration(round(sum(attempt.took_s for attempt in attempts), 1))
+            took = duration_text(round(sum(attempt.took_s for attempt in attempts), 1))
             pause = f"; longest write pause {milliseconds(pause_s)}" if pause_s else ""
             scope = "; in this journal:" if _lacks_attempt(attempts, steps) else ","
             count = "its only step" if done == 1 else f"all {done} steps"

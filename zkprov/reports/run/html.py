@@ -8,7 +8,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from zkprov.checks.gate_names import label_of
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.model.text.printable import printable
 from zkprov.plan.kinds import PlanKind
 from zkprov.reports.run.document import RunReport
@@ -49,7 +49,7 @@ def templates() -> Environment:
         "ending": ending_text,
         "took": took,
         "tolerated": tolerated,
-        "long": lambda value: short_duration(round(value, 1)),
+        "long": lambda value: duration_text(round(value, 1)),
         "time_of_day": lambda time: time[11:].removesuffix("Z"),
         "date_and_time": date_and_time,
         "date_only": lambda time: time[:10],
@@ -89,7 +89,7 @@ def first_and_last(rows: Sequence[T], most: int = MOST_ROWS) -> Sequence[T]:
 
 def took(value: float) -> str:
     """`2.61 s`, `12 min`."""
-    return f"{value:.2f} s" if value < 100 else short_duration(value)
+    return f"{value:.2f} s" if value < 100 else duration_text(value)
 
 
 def date_and_time(time: str) -> str:
@@ -104,16 +104,16 @@ def options(report: RunReport) -> list[tuple[str, str]]:
     """The options of the run in words. Options without a meaning for its kind are left out."""
     chosen = report.options
     shown = [
-        ("healthy checks before a change", f"{chosen.samples}, {short_duration(chosen.interval_s)} apart"),
-        ("wait after a change", short_duration(chosen.settle_s)),
-        ("time limit for a gate", short_duration(chosen.step_timeout_s)),
+        ("healthy checks before a change", f"{chosen.samples}, {duration_text(chosen.interval_s)} apart"),
+        ("wait after a change", duration_text(chosen.settle_s)),
+        ("time limit for a gate", duration_text(chosen.step_timeout_s)),
     ]
     if report.kind in KINDS_WITH_JOINERS:
-        shown.append(("newcomer period", short_duration(chosen.season_s)))
+        shown.append(("newcomer period", duration_text(chosen.season_s)))
     if report.kind in KINDS_WITH_LEAVERS:
-        shown.append(("time for clients to disconnect", short_duration(chosen.drain_s)))
+        shown.append(("time for clients to disconnect", duration_text(chosen.drain_s)))
     if report.kind in (PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT, PlanKind.SYNC):
-        shown.append(("test time of the first server", short_duration(chosen.soak_s)))
+        shown.append(("test time of the first server", duration_text(chosen.soak_s)))
     shown.append(("hand over leadership", "yes" if chosen.handover else "no"))
     shown.append(("backup first", "yes" if chosen.backup else "no"))
     if chosen.configure:

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 
 from zkprov.engine.journal.event_kinds import Acting, HostRebooted, StepDone
 from zkprov.engine.journal.events import Event, rfc3339
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.reports.run.document import Reboot
 
 LONGEST_S = 1e6
@@ -56,4 +56,4 @@ def reboots_text(reboots: Sequence[Reboot]) -> str:
 
 
 def _host_and_time(reboot: Reboot) -> str:
-    return f"{reboot.host} in {short_duration(reboot.took_s)}" if reboot.took_s else reboot.host
+    return f"{reboot.host} in {duration_text(reboot.took_s)}" if reboot.took_s else reboot.host

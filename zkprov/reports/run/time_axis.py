@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import NamedTuple
 
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 
 STEPS_S = (0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 43200, 86400, 604800)
 """Possible distances between two ticks."""
@@ -44,7 +44,7 @@ class Axis:
         for begin, end in self._spans:
             if self._places:
                 width = active * SHORT
-                self.gaps.append(Gap(place, place + width, short_duration(round(begin - before, 1))))
+                self.gaps.append(Gap(place, place + width, duration_text(round(begin - before, 1))))
                 place += width
             self._places.append(place)
             place += end - begin

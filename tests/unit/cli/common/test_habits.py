@@ -16,7 +16,7 @@ from zkprov.cli.options.duration_types import Duration, Milliseconds
 from zkprov.cli.options.shared import with_subcommands
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.engine.journal.search import parse_time
-from zkprov.model.text.durations import duration_s, duration_text, short_duration
+from zkprov.model.text.durations import duration_s
 
 
 def every_option() -> Iterator[tuple[str, click.Option]]:
@@ -134,11 +134,6 @@ def test_each_form_of_a_duration_is_accepted(text: str, seconds: float) -> None:
 def test_other_text_is_refused_as_a_duration(text: str) -> None:
     with pytest.raises(ValueError, match=r"not a duration|not between"):
         duration_s(text)
-
-
-@pytest.mark.parametrize("seconds", [45, 900, 7800])
-def test_a_duration_that_zkprov_prints_can_be_typed(seconds: int) -> None:
-    assert duration_s(duration_text(seconds)) == duration_s(short_duration(seconds)) == seconds
 
 
 def test_timeout_and_tick_take_units_and_plain_numbers() -> None:

@@ -29,7 +29,6 @@ from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
 from zkprov.model.survey.facts import Conf, FactOutcome, Mode, Srvr
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
-from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.options import check_options, least_season_s
 from zkprov.plan.plan import Joiner, Options, Plan
@@ -342,11 +341,3 @@ class TestEntry:
     def test_an_unfit_second_host_refuses_the_whole_plan(self) -> None:
         made = healthy(3).spare("zk4").also(serving(5, members((5,), version=5), 5, identity=FactOutcome.ABSENT))
         refused(add(made, 4, 5), "R6", 3)
-
-
-@pytest.mark.parametrize(
-    ("value", "text"),
-    [(0, "0 s"), (0.5, "0.5 s"), (12.4, "12 s"), (99.0, "99 s"), (120, "2 min"), (899, "15 min"), (7200, "2 h 0 min")],
-)
-def test_durations_are_written_in_short_form(value: float, text: str) -> None:
-    assert short_duration(value) == text

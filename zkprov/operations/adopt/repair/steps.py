@@ -45,7 +45,7 @@ from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Verb, each_once, manual_step
 from zkprov.model.survey.facts import Survey
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import duration_text
 from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.operations.adopt.repair.findings import (
     gets_data_of_leader,
@@ -234,7 +234,7 @@ class RepairSteps(QuorumlessRun):
         self._start(first, stopped, is_first_quorum=True)
         self._pause_s = self.clock.monotonic() - stopped_at
         self._start([name for name in step.hosts if name not in first], self.ensemble.survey(clients=False))
-        return f"a quorum serves again after {short_duration(round(self._pause_s, 1))}"
+        return f"a quorum serves again after {duration_text(round(self._pause_s, 1))}"
 
     def _first_quorum(self, step: Step, survey: Survey) -> list[str]:
         """The stopped voters that start first. Raises `NotHealthyError` if a disk cannot be read."""

@@ -14,7 +14,7 @@ from zkprov.inventory.ansible import Listing, listing
 from zkprov.inventory.ansible_messages import failure, skipped_findings
 from zkprov.inventory.cache import CacheEntry
 from zkprov.inventory.file_faults import check_sizes, fault_of, ignored_variables, slips_in
-from zkprov.inventory.findings import Finding, concerning
+from zkprov.inventory.findings import FileFault, concerning
 from zkprov.inventory.fleet import fleet_of
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.source_files import source_files
@@ -28,11 +28,11 @@ CERTIFICATE = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
 GROUPS = {"all": ("zk1", "web1"), "zk": ("zk1",), "dc1": ("zk1",), "web": ("web1",)}
 
 
-def with_findings(findings: list[Finding]) -> Listing:
+def with_findings(findings: list[FileFault]) -> Listing:
     return Listing(GROUPS, {"zk1": {"zkprov_id": 1}}, {"zk": ("dc1",)}, findings=tuple(findings))
 
 
-def is_refused(findings: list[Finding]) -> bool:
+def is_refused(findings: list[FileFault]) -> bool:
     try:
         inventory_of(with_findings(findings), "inv", "zk")
     except BadInput:
@@ -83,14 +83,14 @@ def test_a_skipped_source_that_is_named_is_refused(write) -> None:
 
 
 def test_a_skipped_file_is_named_if_the_ensemble_is_missing() -> None:
-    found = with_findings([Finding("broken", "cloud.yml", "", skipped="cloud.yml")])
+    found = with_findings([FileFault("broken", "cloud.yml", "", skipped="cloud.yml")])
     assert str(refused(found, "kafka")) == "cloud.yml: broken"
     assert "several groups" in str(refused(found))
 
 
 def test_a_fleet_does_not_lose_an_ensemble() -> None:
     with pytest.raises(BadInput, match=r"solr\.yml"):
-        fleet_of(with_findings([Finding("broken", "solr.yml", "", is_ours=True, skipped="solr.yml")]), "inv")
+        fleet_of(with_findings([FileFault("broken", "solr.yml", "", is_ours=True, skipped="solr.yml")]), "inv")
 
 
 def test_a_skipped_file_does_not_hide_another_error(write) -> None:

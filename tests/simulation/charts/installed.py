@@ -52,7 +52,7 @@ class InstalledChart(Cluster):
     def zkprov(self, line: str) -> CommandOutcome:
         pods = _Pods(self)
         with patch("zkprov.kubernetes.ensemble.pods.pods_of", lambda _: pods):
-            return _Command(pods, self._journal, f"{line} {TARGET.options}").run()
+            return _Command(pods, self._journal, f"{line} --statefulset {TARGET}").run()
 
     def check(self, values: Values) -> ManifestVerdict:
         pods = _Pods(self)

@@ -1,7 +1,7 @@
 """What zkprov says while a host stays broken, where `scenarios/broken_hosts.txt` cannot show it."""
 
 from tests.simulation.support.scene import Scene
-from zkprov.model.suggestion import ABORT, RESUME, inventory_edit, manual_step, only_if, step_then
+from zkprov.model.suggestion import ABORT, RESUME, inventory_edit, manual_step, only_if, step_then, suggestion_lines
 from zkprov.model.ways_on import ways_on
 
 REMOVE_LEADER = "remove zk3 --override R4 --reason x"
@@ -28,17 +28,17 @@ def test_a_run_whose_host_has_died_advises_abort_before_the_replacement():
 
 def test_a_new_obstacle_needs_a_new_plan():
     stopped = Scene("healthy 3", "restart", "after step 1: withhold next-start of zk2 lost").last
-    assert "abort, and repeat the change with --accept next-start" in stopped.result.next[-1]
+    assert "abort, and repeat the change with --accept next-start" in suggestion_lines(stopped.result.next)[-1]
 
 
 def test_a_run_says_why_its_accept_does_not_cover_a_new_obstacle():
     stopped = Scene("healthy 3", "restart --accept next-start", "after step 1: lose java zk2").last
-    assert "--accept covers only what the plan has shown" in stopped.result.next[-1]
+    assert "--accept covers only what the plan has shown" in suggestion_lines(stopped.result.next)[-1]
 
 
 def test_an_edit_of_the_inventory_is_not_followed_by_resume():
     edit = inventory_edit("correct zkprov_data_dir")
-    assert [step.text for step in ways_on((edit, RESUME, ABORT))] == [ABORT.command, ""]
+    assert [step.text for step in ways_on((edit, RESUME, ABORT))] == ["zkprov abort", ""]
     assert RESUME in ways_on((manual_step("mount it"), RESUME))
 
 

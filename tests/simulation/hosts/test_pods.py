@@ -13,6 +13,7 @@ from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.support.statefulset import Deployed
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.plan.run_state import State
 from zkprov.reports.plan.summary import weakest_text
 
@@ -157,7 +158,7 @@ def test_the_statefulset_of_an_operator_is_refused(outdated: Deployed) -> None:
 def test_a_rolling_update_of_kubernetes_is_refused(outdated: Deployed) -> None:
     outdated.strategy = "RollingUpdate"
     patch = """'{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'"""
-    assert outdated.scene.play(RESTART).refusal.next[0].text == f"kubectl -n ns patch statefulset zk -p {patch}"
+    assert outdated.scene.play(RESTART).refusal.next[0][0] == f"kubectl -n ns patch statefulset zk -p {patch}"
 
 
 def test_a_finished_rolling_update_is_no_obstacle() -> None:
@@ -219,7 +220,7 @@ def test_an_ensemble_grows_to_seven_and_waits_for_its_newcomers() -> None:
         assert statefulset.scene.play(RESTART).exit_code == 0
         assert members_in_use(statefulset) == [size] * size
 
-    assert "replicas 7, in 1" in statefulset.scene.last.result.next[0]
+    assert "replicas 7, in 1" in suggestion_lines(statefulset.scene.last.result.next)[0]
     statefulset.apply(7, members=7)
     assert statefulset.scene.play(RESTART).refusal.rule is Rule.NEWCOMERS
     assert statefulset.scene.play("wait 15m", RESTART).exit_code == 0
@@ -242,7 +243,7 @@ def test_the_result_names_the_replicas_that_may_follow() -> None:
 
     def next_after(size: int) -> tuple[str, ...]:
         statefulset.apply(size, members=size)
-        return statefulset.scene.play(RESTART).result.next
+        return suggestion_lines(statefulset.scene.play(RESTART).result.next)
 
     assert next_after(6) == ("to grow further: replicas 7",)
     assert "further" not in str(next_after(5))
@@ -301,7 +302,7 @@ def test_new_pods_that_are_locked_out_need_an_override() -> None:
     delete_leader(statefulset)
     refusal = statefulset.scene.play("wait 4s", RESTART).refusal
     assert (members_in_use(statefulset), statefulset.evicted) == ([3, 3, 0, 0], [])
-    assert "locked out zk3, zk4" in refusal.evidence[-1] and "--override R4" in refusal.next[0].text
+    assert "locked out zk3, zk4" in refusal.evidence[-1] and "--override R4" in refusal.next[0][0]
 
     assert statefulset.scene.play(f"{RESTART} {OVERRIDE}").exit_code == 0
     assert (members_in_use(statefulset), statefulset.evicted) == ([4] * 4, ["zk1", "zk2"])

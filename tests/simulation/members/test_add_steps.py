@@ -15,6 +15,7 @@ from tests.simulation.world.oracle import live_config
 from zkprov.model.cluster.server import Role
 from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.host import disk_mark
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.operations.add_node.steps import ROLE_CHANGE_TIMEOUT_S
 from zkprov.plan.run_state import State
 
@@ -134,7 +135,7 @@ def test_a_failed_first_step_has_changed_nothing() -> None:
 @pytest.mark.parametrize("role", ["", " --role observer"])
 def test_an_undone_run_suggests_the_joiners_that_are_left(role: str) -> None:
     scene = Scene("healthy 3", "spare zk4, zk5, zk6", "break start zk5", f"add zk4 zk5 zk6{role}")
-    assert scene.last.result.next[-1] == f"zkprov add-node zk5 zk6{role}"
+    assert suggestion_lines(scene.last.result.next)[-1] == f"zkprov add-node zk5 zk6{role}"
     assert "as before" not in scene.last.result.stands
 
 
@@ -142,7 +143,7 @@ def test_an_undone_run_suggests_the_role_that_overrides_the_inventory() -> None:
     scene = Scene(*THREE, "break start zk4")
     scene["zk4"].host = replace(scene["zk4"].host, role=Role.OBSERVER)
     scene.play("add zk4 --role participant")
-    assert scene.last.result.next[-1] == "zkprov add-node zk4 --role participant"
+    assert suggestion_lines(scene.last.result.next)[-1] == "zkprov add-node zk4 --role participant"
 
 
 def test_abort_waits_until_a_new_voter_serves_and_records_it() -> None:
@@ -247,7 +248,7 @@ def test_a_promotion_that_is_refused_at_the_last_moment_says_what_to_do() -> Non
     scene = Scene("healthy 3", "leader zk1", "spare zk4")
     result = scene.play("add zk4", "before step 3: wipe zk2; wait 10s; wipe zk3; wait 10s").result
     assert result.headline.startswith("Stopped at step 3 of 4: the newest voters could elect a leader on their own")
-    assert result.next[0] == "wait until their newcomer period is over"
+    assert suggestion_lines(result.next)[0] == "wait until their newcomer period is over"
 
 
 def test_a_signal_ends_the_wait_of_an_abort_for_a_new_voter() -> None:

@@ -18,6 +18,7 @@ from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.run.doors import reconfig
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import InterruptedRun
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.remove_node import steps
@@ -74,7 +75,9 @@ def test_the_ledger_says_where_the_data_is_and_which_configuration_it_has() -> N
     assert len(events(scene, "sample")) == 3
     assert results_of_steps(scene)[1] == f"stopped and disabled; its data was moved to {where}"
     assert scene.last.result.headline == "Done: main has the members {2,3,4} (zk2, zk3, zk4)."
-    assert [line.partition(",")[0] for line in scene.last.result.next] == ["delete zk1 from hosts.yml"]
+    assert [line.partition(",")[0] for line in suggestion_lines(scene.last.result.next)] == [
+        "delete zk1 from hosts.yml"
+    ]
 
 
 @pytest.mark.parametrize(("point", "names_folder"), [("fence zk1", False), ("set-aside zk1", True)])
@@ -120,7 +123,7 @@ def test_a_server_that_is_not_in_the_inventory_is_recorded_by_its_address() -> N
 
 def test_a_dead_machine_that_is_confirmed_as_gone_ends_the_step() -> None:
     scene = Scene("healthy 4", REMOVE, "before step 2: power off zk1")
-    assert scene.last.result.next[0].startswith("zkprov resume")
+    assert scene.last.result.next[0].line().startswith("zkprov resume")
     scene.play("zkprov retired attest 1 --destroyed --reason burnt", "resume")
     assert results_of_steps(scene)[0] == "its disk is confirmed as destroyed"
     assert voters_in_ledger(scene) == [2, 3, 4]
@@ -251,7 +254,7 @@ def test_after_the_stop_nothing_is_left_to_do_for_the_server() -> None:
 )
 def test_an_undone_run_suggests_its_own_change(change: str, again: str) -> None:
     scene = Scene("healthy 5", "spare zk6", f"{change} --no-backup --step-timeout 5s", "before step 1: crash zk3")
-    assert scene.last.result.next[-1] == again
+    assert suggestion_lines(scene.last.result.next)[-1] == again
 
 
 class TestAbort:
@@ -355,7 +358,9 @@ def test_only_the_first_request_of_a_removal_waits_for_several_healthy_checks() 
 
 def test_the_removal_of_two_servers_asks_to_delete_only_those_that_the_inventory_wants() -> None:
     scene = Scene("healthy 6", "absent zk2", "remove zk1 zk2 zk3 --no-backup --settle 0")
-    assert [line.partition(",")[0] for line in scene.last.result.next] == ["delete zk1 and zk3 from hosts.yml"]
+    assert [line.partition(",")[0] for line in suggestion_lines(scene.last.result.next)] == [
+        "delete zk1 and zk3 from hosts.yml"
+    ]
 
 
 def test_a_server_that_another_run_has_removed_before_gets_a_record_for_its_new_disk() -> None:

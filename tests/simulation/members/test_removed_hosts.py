@@ -17,7 +17,7 @@ REMOVALS = [
 @pytest.mark.parametrize("removal", REMOVALS, ids=["removed", "dead"])
 def test_first_remedy_keeps_the_host_out(removal):
     scene = Scene(*removal)
-    assert scene.last.result.next[-1].startswith(KEEP_OUT)
+    assert scene.last.result.next[-1].line().startswith(KEEP_OUT)
     for command in OF_INVENTORY:
         assert scene.play(command).refusal.next[0].purpose.startswith(KEEP_OUT)
     assert KEEP_OUT not in str(scene.play("add zk1").refusal.next)

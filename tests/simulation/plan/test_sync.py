@@ -46,7 +46,7 @@ def test_an_aborted_upgrade_names_the_members_that_keep_their_new_settings() -> 
     result = scene.play("abort").result
     assert "all run 3.8.6" in result.headline
     assert "the new settings remain on zk1" in result.evidence
-    assert result.next[-1].startswith("zkprov plan sync")
+    assert result.next[-1].line().startswith("zkprov plan sync")
 
 
 def test_an_abort_after_the_upgrade_says_that_the_release_remains() -> None:

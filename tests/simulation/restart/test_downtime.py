@@ -7,6 +7,7 @@ import pytest
 from tests.simulation.support.scene import Scene
 from tests.simulation.world import election
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import suggestion_lines
 
 HOOKS = ("after-stop", "before-start", "before-reboot", "after-reboot")
 OVERRIDE = "--override R4 --reason x"
@@ -45,7 +46,7 @@ def test_without_a_new_leader_the_server_starts_again_at_once(command: str, monk
     assert scene.acts == ["stop zk3", "start zk3"]
     assert "zk1, zk2 did not serve within" in result.headline
     assert "without the hook after-stop, the hook before-start" in result.evidence[0]
-    assert not any("start ZooKeeper" in line for line in result.next)
+    assert not any("start ZooKeeper" in line for line in suggestion_lines(result.next))
     assert all(server.serves for server in scene.world.servers)
 
 
@@ -99,7 +100,7 @@ def test_a_server_that_the_quorum_needs_starts_before_the_hook_after_its_reboot(
 def test_the_result_does_not_advise_to_start_the_server_that_the_undo_has_started() -> None:
     scene = scene_with("before-reboot")
     result = scene.play("restart zk1 --reboot", "at after hook before-reboot zk1: crash zk2").result
-    assert result.next[0] == "zkprov restart --only zk2    starts it"
+    assert suggestion_lines(result.next)[0] == "zkprov restart --only zk2    starts it"
 
 
 def test_a_rescue_runs_the_hook_before_the_start_if_the_one_after_the_stop_has_run():

@@ -11,6 +11,7 @@ from tests.simulation.edges.machines import SimulatedMachines
 from tests.simulation.support.scene import Scene
 from zkprov.ensemble.surveys import brokers
 from zkprov.model.inventory.kafka import Broker, BrokerFacts, KafkaCluster
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.plan.run_state import State
 
 MOVE = ("adopted 3", "spare zk4, zk5, zk6", "absent zk1, zk2, zk3")
@@ -71,7 +72,7 @@ def test_a_hook_that_leaves_a_broker_behind_stops_the_run_before_the_first_remov
     scene = with_hook(*MOVE)
     result = scene.play("sync").result
     assert result.state is State.STOPPED and "would know fewer than two members" in result.headline
-    assert any(f"zookeeper.connect={NEW}/kafka" in line for line in result.next)
+    assert any(f"zookeeper.connect={NEW}/kafka" in line for line in suggestion_lines(result.next))
     assert all(f"zk{number} is not in the string" in scene.play("zkprov connect-string").text for number in (1, 2, 3))
 
     assert scene.play("resume").result.state is State.STOPPED

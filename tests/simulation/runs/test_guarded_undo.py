@@ -28,7 +28,7 @@ def test_abort_says_that_the_server_stays_down_and_names_the_repair():
     aborted = Scene(*ZK2_IS_STOPPED, "old list zk2").play("abort")
     assert aborted.exit_code == 4
     assert "zk2 stays down: its start could complete a second quorum (R1)" in aborted.result.evidence
-    assert aborted.result.next[0].startswith("zkprov adopt")
+    assert aborted.result.next[0].line().startswith("zkprov adopt")
 
 
 def test_without_a_quorum_the_advice_leads_out():

@@ -228,7 +228,7 @@ def test_an_old_plan_that_gives_only_the_joiner_a_client_port_is_not_run(tmp_pat
     planned = scene.play("zkprov plan add-node zk4").plan
     (joiner,) = planned.joiners
     with_port = replace(joiner.server, client=scene["zk4"].host.client_part)
-    old = replace(planned, joiners=(replace(joiner, server=with_port),))
+    old = replace(planned, zkprov="1.14.0", joiners=(replace(joiner, server=with_port),))
     assert apply(scene, old, tmp_path).exit_code == ExitCode.STALE_PLAN
     assert not scene.acts
 

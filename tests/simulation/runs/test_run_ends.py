@@ -18,6 +18,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.step_helpers.dependents import DependentChecks
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, StaleError
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 
@@ -50,7 +51,10 @@ def result_of(scene: Scene, state: State, exit_code: int) -> Result:
 def test_a_finished_run_is_reported_and_recorded_as_done(scene: Scene) -> None:
     scene.play(ADD)
     result = result_of(scene, State.DONE, 0)
-    assert (result.headline, result.next) == ("Done: main has the members {1,2,3,4} (zk1, zk2, zk3, zk4).", ())
+    assert (result.headline, suggestion_lines(result.next)) == (
+        "Done: main has the members {1,2,3,4} (zk1, zk2, zk3, zk4).",
+        (),
+    )
     assert not truth.open_run(scene.world)
 
 
@@ -78,7 +82,7 @@ def test_an_error_between_two_steps_stops_at_the_next_one(scene: Scene, number: 
         scene.play(ADD)
     result = result_of(scene, State.STOPPED, 7)
     assert result.headline.startswith(f"Stopped at step {number} of")
-    assert (result.undone, result.next) == ("", ("zkprov resume",))
+    assert (result.undone, suggestion_lines(result.next)) == ("", ("zkprov resume",))
     assert not events(scene, "step.failed") and "stop zk4" not in scene.acts
     assert steps_in_records(scene) == (number, number)
     assert scene.play("resume").result.state is State.DONE
@@ -90,7 +94,7 @@ def test_an_error_before_or_after_all_steps_undoes_nothing(scene: Scene, check: 
         patch.setattr(DependentChecks, check, lambda _checks: raises(NotHealthyError("no answer"))())
         scene.play(ADD)
     result = result_of(scene, State.STOPPED, 7)
-    assert (result.undone, result.next) == ("", ("zkprov resume",))
+    assert (result.undone, suggestion_lines(result.next)) == ("", ("zkprov resume",))
     assert scene.play("resume").result.state is State.DONE
 
 
@@ -100,7 +104,7 @@ def test_a_failed_gate_is_named_with_its_time_limit_and_remedy(scene: Scene) -> 
     assert (failed["step"], failed["gate"]) == ("promote 4", "members answer")
     assert failed["why"] in result.headline
     assert "--step-timeout is 5 s" in result.evidence[-1]
-    assert result.next == ("bring zk4 back", "zkprov add-node zk4")
+    assert suggestion_lines(result.next) == ("bring zk4 back", "zkprov add-node zk4")
 
 
 @pytest.mark.parametrize(
@@ -116,13 +120,13 @@ def test_an_error_of_a_host_is_undone(scene: Scene, error: Exception, exit_code:
     scene.play(ADD, at={"before install zk4": raises(error)})
     result = result_of(scene, State.UNDONE, exit_code)
     assert result.headline == "Stopped at step 1 of 4: zk4: no space."
-    assert result.next == (advice, "zkprov add-node zk4")
+    assert suggestion_lines(result.next) == (advice, "zkprov add-node zk4")
     assert events(scene, "step.failed")[0]["gate"] == ""
 
 
 def test_an_error_after_a_signal_is_not_undone(scene: Scene) -> None:
     scene.play(ADD, "at before install zk4: interrupt", at={"before install zk4": raises(NotHealthyError("ended"))})
-    assert result_of(scene, State.STOPPED, 7).next == ("zkprov resume",)
+    assert suggestion_lines(result_of(scene, State.STOPPED, 7).next) == ("zkprov resume",)
     assert scene.last.result.headline.startswith("Stopped at step 1 of 4: ")
     assert scene.fenced == ["zk4"]
 
@@ -130,7 +134,10 @@ def test_an_error_after_a_signal_is_not_undone(scene: Scene) -> None:
 def test_a_change_by_another_client_is_not_undone(scene: Scene) -> None:
     scene.play(ADD, at={"before reconfig": raises(StaleError("changed", place="config 1a", remedy="look\nabort"))})
     result = result_of(scene, State.STOPPED, 7)
-    assert (result.headline, result.next) == ("Stopped at step 2 of 4: config 1a: changed.", ("look", "abort"))
+    assert (result.headline, suggestion_lines(result.next)) == (
+        "Stopped at step 2 of 4: config 1a: changed.",
+        ("look", "abort"),
+    )
     assert (result.undone, result.stands) == ("", "")
     assert events(scene, "run.stopped") == [{"why": "config 1a: changed"}]
     assert steps_in_records(scene) == (2, 2)
@@ -139,7 +146,10 @@ def test_a_change_by_another_client_is_not_undone(scene: Scene) -> None:
 def test_a_journal_that_cannot_be_written_stops_the_run_before_the_act(scene: Scene) -> None:
     scene.play(ADD, at={"before journal advance #3": raises(NotRecorded("disk full"))})
     result = result_of(scene, State.STOPPED, 7)
-    assert (result.headline, result.next) == ("Stopped at step 2 of 4: disk full.", ("zkprov resume",))
+    assert (result.headline, suggestion_lines(result.next)) == (
+        "Stopped at step 2 of 4: disk full.",
+        ("zkprov resume",),
+    )
     assert "before reconfig" not in scene.stage.points
 
 
@@ -185,13 +195,20 @@ def _defect_on_joiner(data) -> str:
 def test_a_fence_that_stays_keeps_the_run_open(scene: Scene) -> None:
     scene.play(ADD, at={"before unfence zk4": raises(NotHealthyError("no answer", place="zk4", remedy="other"))})
     result = result_of(scene, State.STOPPED, 7)
-    assert (result.headline, result.next) == ("Stopped at step 4 of 4: zk4: no answer.", ("other", "zkprov resume"))
+    assert (result.headline, suggestion_lines(result.next)) == (
+        "Stopped at step 4 of 4: zk4: no answer.",
+        ("other", "zkprov resume"),
+    )
 
 
 def test_an_undo_that_fails_continues_with_the_start_of_the_joiner(scene: Scene) -> None:
     scene.play(*JOINER_FAILS, at={"before set-aside zk4": raises(NotHealthyError("read-only"))})
     result = result_of(scene, State.STOPPED, 7)
-    assert (result.undone, result.stands, result.next) == ("", "unknown: see zkprov status", RESUME_OR_ABORT)
+    assert (result.undone, result.stands, suggestion_lines(result.next)) == (
+        "",
+        "unknown: see zkprov status",
+        RESUME_OR_ABORT,
+    )
     assert "the step could not be undone: read-only" in result.evidence
     assert steps_in_records(scene) == (1, 1)
 
@@ -200,7 +217,7 @@ def test_an_undone_step_stays_undone_if_the_end_is_not_recorded(scene: Scene) ->
     scene.play(*JOINER_FAILS, at={"before unfence zk4 #2": raises(NotHealthyError("read-only"))})
     result = result_of(scene, State.STOPPED, 7)
     assert result.undone.startswith("zk4 is stopped")
-    assert (result.stands, result.next) == ("", RESUME_OR_ABORT)
+    assert (result.stands, suggestion_lines(result.next)) == ("", RESUME_OR_ABORT)
     assert "the end of the run could not be recorded: read-only" in result.evidence
 
 
@@ -250,7 +267,7 @@ def test_a_later_abort_clears_the_host_that_the_first_could_not(scene: Scene) ->
 
 def test_abort_does_not_end_a_run_whose_joiner_ignores_its_stop(scene: Scene) -> None:
     scene.play(ADD, "after step 2: kill", "ignore stop zk4", "abort")
-    assert result_of(scene, State.STOPPED, 7).next[0] == "stop it first"
+    assert suggestion_lines(result_of(scene, State.STOPPED, 7).next)[0] == "stop it first"
     scene.play("crash zk4", "abort")
     assert (scene.last.result.state, scene.fenced) == (State.ABORTED, [])
 
@@ -259,7 +276,11 @@ def test_an_abort_that_fails_says_how_to_go_on(scene: Scene) -> None:
     scene.play(ADD, "before step 3: interrupt")
     scene.play("abort", at={"before reconfig": raises(NotHealthyError("refused", remedy="allow it"))})
     result = result_of(scene, State.STOPPED, 7)
-    assert [line.split("  ")[0] for line in result.next] == ["allow it", "zkprov abort", "zkprov resume"]
+    assert [line.split("  ")[0] for line in suggestion_lines(result.next)] == [
+        "allow it",
+        "zkprov abort",
+        "zkprov resume",
+    ]
     assert events(scene, "run.aborting")[0]["head"] == 3
 
 
@@ -375,7 +396,7 @@ def test_without_a_leader_a_run_stops_at_once_and_says_that_clients_are_not_serv
     scene.play(*lose_leader, at={"event step.failed": lambda: failed_at.append(scene.world.now)})
     result = result_of(scene, State.STOPPED, 7)
     assert result.stands == "no member serves, so clients can neither read nor write"
-    assert len(result.next) > 1 and result.next[-1] == "zkprov resume"
+    assert len(suggestion_lines(result.next)) > 1 and suggestion_lines(result.next)[-1] == "zkprov resume"
     assert "no leader" in result.headline and "zkprov cannot bring writes back" in result.evidence
     assert scene.world.now - failed_at[0] < 2
 
@@ -427,7 +448,7 @@ def test_an_undone_part_of_a_sync_says_that_the_earlier_parts_remain() -> None:
 def test_an_undone_run_that_cannot_read_the_members_says_so(scene: Scene) -> None:
     scene.play(*JOINER_FAILS, "at after journal finish: crash zk1, zk2, zk3")
     result = result_of(scene, State.UNDONE, 4)
-    assert (result.stands, result.next) == ("unknown: see zkprov status", ("bring zk4 back",))
+    assert (result.stands, suggestion_lines(result.next)) == ("unknown: see zkprov status", ("bring zk4 back",))
 
 
 # -- more time
@@ -435,7 +456,7 @@ def test_an_undone_run_that_cannot_read_the_members_says_so(scene: Scene) -> Non
 
 def test_a_slow_joiner_is_added_again_with_a_longer_limit(scene: Scene) -> None:
     scene.play("slow sync zk4 15s", ADD)
-    *advice, again = result_of(scene, State.UNDONE, 4).next
+    *advice, again = suggestion_lines(result_of(scene, State.UNDONE, 4).next)
     assert again == "zkprov add-node zk4 --step-timeout 1m"
     assert advice and not any("--step-timeout" in line for line in advice)
 
@@ -450,7 +471,7 @@ def test_a_signal_during_the_undo_keeps_the_evidence_and_the_longer_limit(scene:
     scene.play("slow sync zk4 15s")
     scene.play(ADD, at={"before set-aside zk4": raises(InterruptedRun("stopped"))})
     result = result_of(scene, State.STOPPED, 7)
-    assert result.next == ("zkprov resume --step-timeout 1m",)
+    assert suggestion_lines(result.next) == ("zkprov resume --step-timeout 1m",)
     assert "--step-timeout is 5 s" in result.evidence[-1]
 
 
@@ -474,7 +495,7 @@ def test_a_joiner_that_the_undo_could_not_remove_is_not_started_again(scene: Sce
     scene.play(*JOINER_FAILS, *lost)
     result = result_of(scene, State.STOPPED, 7)
     assert "the step could not be undone: zk4 is still a member" in result.evidence
-    assert result.next == ("zkprov resume", "zkprov abort")
+    assert suggestion_lines(result.next) == ("zkprov resume", "zkprov abort")
     assert steps_in_records(scene) == (3, 3)
 
 

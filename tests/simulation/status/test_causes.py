@@ -21,6 +21,7 @@ from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener, Supervision
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.notify.origin import Origin
 from zkprov.remote.read.server_error import first_cause
@@ -286,5 +287,5 @@ def test_a_warning_about_the_start_does_not_repeat_the_cure(monkeypatch, command
     no_restart = Supervision(unit="zookeeper.service", restarts=False)
     monkeypatch.setattr(host_software, "next_start", lambda *args: replace(read(*args), supervision=no_restart))
     scene = Scene("healthy 3", "crash zk2", "wait 30s", command)
-    assert any("Restart=no" in line for line in scene.last.status.next)
-    assert sum("--same-host" in line for line in scene.last.status.next) == 1
+    assert any("Restart=no" in line for line in suggestion_lines(scene.last.status.next))
+    assert sum("--same-host" in line for line in suggestion_lines(scene.last.status.next)) == 1

@@ -9,6 +9,7 @@ import pytest
 
 from tests.simulation.support.scene import Scene
 from zkprov.checks.health import Health
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.reports.ci.account import CiAccount
 from zkprov.reports.status import document
 from zkprov.reports.status.fleet import fleet_document, seen_row, show_seen
@@ -71,7 +72,7 @@ def test_fleet_and_ci_say_down(surveyed, capsys):
 
 def test_no_gate_advises_a_manual_start(surveyed):
     remedies = {str(gate.remedy) for gate in surveyed.status.gates if gate.is_problem and gate.remedy.steps}
-    assert remedies == set(surveyed.status.next)
+    assert remedies == set(suggestion_lines(surveyed.status.next))
 
 
 def test_silent_members_are_not_called_down():

@@ -27,6 +27,7 @@ from zkprov.model.errors import StaleError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
+from zkprov.model.suggestion import Verb
 from zkprov.model.survey.facts import Fact, FactOutcome, Survey
 from zkprov.model.survey.own_line import with_own_addresses
 from zkprov.observe.host.container import new_container
@@ -144,7 +145,9 @@ class Site:
         names = members_to_restart(topology, list(self.started))
         request = RestartRequest(PROVENANCE, Options(settle_s=0.0), names, every=True, recreates=True, new=new)
         outcome = plan_restart(check_health(survey, Purpose.CHANGE, may_change=True), self.inventory, request)
-        return with_unlisted_server(outcome, topology, "zkprov restart") if isinstance(outcome, Blocker) else outcome
+        return (
+            with_unlisted_server(outcome, topology, Verb.RESTART.command()) if isinstance(outcome, Blocker) else outcome
+        )
 
 
 def found_in(defined):
@@ -334,13 +337,13 @@ def test_a_new_server_with_data_is_never_started():
     assert refusal.next[0].text == "docker rm --volumes zk-z4-1"
 
 
-@pytest.mark.parametrize(("has_data", "command"), [(False, "zkprov add-node z4"), (True, "zkprov restart")])
+@pytest.mark.parametrize(("has_data", "command"), [(False, "zkprov add-node z4"), (True, Verb.RESTART.command())])
 def test_add_node_is_advised_only_for_an_empty_container(has_data, command):
     site = Site(services(4))
     site.disks["z4"] = Disk(
         4, {}, has_data=has_data, active=False, recreation=recreation(site.defined, "z4", runs=True)
     )
-    assert check_health(site.survey()).gate(Gate.SAME_CONFIG).next[-1].text == command
+    assert check_health(site.survey()).gate(Gate.SAME_CONFIG).next[-1].text == str(command)
 
 
 def test_a_server_that_zkprov_cannot_see_is_named_without_a_wait():
@@ -391,7 +394,7 @@ def test_quorum_ports_that_are_published_under_other_numbers_do_not_matter():
     assert str(topology_of(Site(removed, removed).survey()).change.extra_server.address) == "z4:2888:3888"
     survey = Site(defined(3), defined(3)).survey()
     assert check_health(survey).condition is Condition.SAFE
-    refusal = refuse_forgetful_members(topology_of(survey), "zkprov adopt")
+    refusal = refuse_forgetful_members(topology_of(survey), Verb.ADOPT.command())
     assert not any("is published as" in line for line in refusal.evidence)
 
 

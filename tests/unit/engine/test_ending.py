@@ -153,7 +153,7 @@ def test_the_last_event_has_the_state_and_the_next_commands() -> None:
     told: list[Event] = []
     run = run_with(told.append)
     result = carry_out(run, lambda: RunStop(RunOutcome(7, "Stopped.", ("zk4: x",), "a", "b", (RESUME,))))
-    assert result == Result(run.plan.id, State.STOPPED, 7, "Stopped.", ("zk4: x",), "a", "b", ("zkprov resume",))
+    assert result == Result(run.plan.id, State.STOPPED, 7, "Stopped.", ("zk4: x",), "a", "b", (RESUME,))
     (end,) = told
     assert (end.kind, end.step) == ("run.ended", 0)
     assert end.evidence == {

@@ -9,6 +9,7 @@ from tests.unit.operations.heal.test_removals import FIRST, old, present
 from zkprov.kubernetes.model.statefulset import read_statefulset
 from zkprov.kubernetes.status_advice import Workload, for_statefulset
 from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.suggestion import remedy_text
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.run_advice import RunsHere
 
@@ -17,5 +18,5 @@ def test_removed_servers_are_not_kept_for_their_older_data() -> None:
     """Their disks are from before the ledger was created, so they show an older znode."""
     health = present(OTHERS, retired=(1, 2)).also(*old(FIRST, APP).servers).health()
     workload = Workload(StatefulSetName("ns", "zk"), read_statefulset(statefulset(5)), pods={})
-    advice = "\n".join(for_statefulset(status_document(health), health, RunsHere(), workload).next)
+    advice = remedy_text(for_statefulset(status_document(health), health, RunsHere(), workload).next)
     assert "choose the side that has your data" in advice, advice

@@ -8,11 +8,11 @@ from zkprov.model.suggestion import (
     ABORT,
     RESUME,
     STATUS,
+    Verb,
     each_once,
     manual_step,
     only_if,
     remedy_text,
-    suggestion_lines,
     up_to_first_command,
     with_their_conditions,
     without,
@@ -21,7 +21,7 @@ from zkprov.model.suggestion import (
 from zkprov.stored.advice import read_suggestion
 
 MOUNT = manual_step("mount the disk")
-RECOVER = only_if("the disks are lost", "zkprov recover")
+RECOVER = only_if("the disks are lost", Verb.RECOVER.command())
 
 
 def test_a_repeated_condition_stays_before_another_command():
@@ -55,6 +55,6 @@ def test_a_stored_condition_still_belongs_to_its_command():
 
 
 def test_short_advice_has_all_that_precedes_the_first_command():
-    lines = suggestion_lines((MOUNT, *RECOVER, STATUS))
-    assert up_to_first_command(lines) == lines[:3]
-    assert up_to_first_command(("mount the disk", "wait")) == ("mount the disk",)
+    steps = (MOUNT, *RECOVER, STATUS)
+    assert up_to_first_command(steps) == steps[:3]
+    assert up_to_first_command((MOUNT, manual_step("wait"))) == (MOUNT,)

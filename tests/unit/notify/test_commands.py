@@ -6,7 +6,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from tests.support.advice import suggested
+from tests.support.advice import pairs_of
 from tests.support.receivers import MESSAGE, wait_for
 from tests.support.surveys import outage
 from zkprov.cli import zkprov
@@ -86,8 +86,8 @@ def test_the_commands_for_people_work_from_any_folder(tmp_path, monkeypatch):
     told = []
     with click.Context(zkprov, obj={"journal": "j.db"}):
         Outlets(None, told.append).notify_of_change(status_document(outage().health()), 0.0, this_machine())
-        assert from_any_folder([RESUME]) == (suggested(f"{prefix}zkprov resume"),)
-        assert from_any_folder([manual_step("zkprov follows no link")]) == (("", "zkprov follows no link"),)
+        assert pairs_of(from_any_folder([RESUME])) == [(f"{prefix}zkprov resume", "")]
+        assert from_any_folder([manual_step("zkprov follows no link")]) == (manual_step("zkprov follows no link"),)
     assert f"{prefix}zkprov heal --plan" in told[0].summary.lines
 
 

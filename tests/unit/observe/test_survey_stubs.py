@@ -95,7 +95,8 @@ def test_a_peer_that_is_no_zookeeper_is_a_fact_for_every_question(stubs: Stubs, 
     for fact in facts_of(server):
         if fact.source in ("disk", "dependents", "mismatches", "next start", "top level"):
             continue
-        assert fact.outcome in expected, fact
+        is_no_http = peer == "a drip" and fact.detail == "not HTTP: 'Z'"  # the first byte shows that
+        assert fact.outcome in ({FactOutcome.JUNK} if is_no_http else expected), fact
         assert str(at) in fact.source
         assert 0 < fact.at <= timeout_s + 0.5
         assert fact.detail

@@ -99,9 +99,9 @@ def test_a_reboot_is_measured_by_reboots() -> None:
     ("number", "left", "measured", "told"),
     [
         (2, 10.0, {"restart": 9.5}, ""),
-        (2, 9.0, {"restart": 9.5}, "step 2 (restart zk1) can take 10 s, as before, but only 9 s remain"),
+        (2, 9.0, {"restart": 9.5}, "step 2 (restart zk1) can take 9.5 s, as before, but only 9 s remain"),
         (2, 59.0, {}, "step 2 (restart zk1) may take 60 s, but only 59 s remain"),
-        (2, -5.0, {"restart": 9.5}, "step 2 (restart zk1) can take 10 s, as before, but only 0 s remain"),
+        (2, -5.0, {"restart": 9.5}, "step 2 (restart zk1) can take 9.5 s, as before, but only 0 s remain"),
         (3, 61.0, {}, ""),
     ],
 )

@@ -12,7 +12,6 @@ from zkprov.plan.options import OVERRIDABLE
 
 ROOT = Path(__file__).resolve().parents[3]
 TEXT = (ROOT / "docs/reference/rules.md").read_text()
-_NEXT_IS_ADDED_LATER = {"zkprov/runbooks/preview.py"}
 
 
 def test_each_refusal_says_what_to_do_next() -> None:
@@ -32,7 +31,7 @@ def test_each_refusal_says_what_to_do_next() -> None:
     without_next = {
         name for name, call in refusals if len(call.args) < 4 and "next" not in [k.arg for k in call.keywords]
     }
-    assert without_next == _NEXT_IS_ADDED_LATER
+    assert {name for name in without_next if "with_advice(" not in texts[name]} == set()
 
 
 @pytest.mark.parametrize("rule", ["R1", "R2", "R4", "R6"])

@@ -100,7 +100,7 @@ class TestStatus:
         made = healthy(3).running(str(TABLE.best))
         began = calendar.timegm(TABLE.checked.timetuple()) + days * 86_400
         found = status_document(check_health(msgspec.structs.replace(made.survey, began=began)))
-        assert (found.ensemble.verdict, found.next, bool(found.notes)) == ("safe", [], is_old)
+        assert (found.ensemble.verdict, found.next, bool(found.notes)) == ("safe", (), is_old)
         assert ("note  zkprov knows no ZooKeeper release" in screen(lambda: show_status(found))) is is_old
 
     def test_a_member_with_a_wrong_port_in_the_inventory_counts_once(self, screen: Screen) -> None:

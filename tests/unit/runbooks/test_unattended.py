@@ -16,6 +16,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
+from tests.support.advice import pairs_of
 from tests.support.pace import patient
 from tests.support.receivers import hook_fixture, wait_for  # noqa: F401
 from tests.unit.runbooks.test_resumed import Stand, opens
@@ -111,7 +112,7 @@ def test_an_address_in_a_parameter_is_not_repeated_in_a_remedy(stand):
     runner = stand.runner(steps(PASS))
     runner.book = runbook(parse(text, "r.yml"), verbs(), datetime.now(UTC), given)
     changed = changed_since(runner, Path("r.yml"), stand.record(runner.book))
-    assert "--set=hook=VALUE --set=to=3.9.5" in changed.remedy
+    assert "--set hook=VALUE --set to=3.9.5" in changed.remedy
 
 
 def test_what_an_earlier_release_stored_is_still_used(stand, hook):
@@ -245,7 +246,7 @@ def test_a_step_that_waits_for_approval_is_notified(stand, hook):
     journal = stand.records.journal.path
     file = Path("r.yml").absolute()
     ids = f"--run {asked['runbook']['id']} --request {asked['runbook']['steps'][0]['request']['id']}"
-    assert asked["next"][0] == f"zkprov --journal {journal} runbook approve {ids} {file} go"
+    assert asked["next"][0] == f"zkprov --journal {journal} runbook approve {file} go {ids}"
     summaries = [message_of(request.body).summary for request in hook.requests]
     assert [(s.level, s.opens) for s in summaries] == [(Level.WARNING, "approval"), (Level.FAILURE, "failed")]
     assert asked["next"][0] in summaries[0].lines and "approval" in summaries[1].closes
@@ -326,6 +327,6 @@ def test_the_timer_notifies_by_day_once_and_does_not_fail(stand, hook, tmp_path,
     assert (first.exit_code, second.exit_code, second.output) == (0, 0, "")
     [told] = hook.heard
     assert told["why"] == "blocked" and told["runbook"]["exit_code"] == 6
-    again, advice = read_suggestion(told["next"][-1])
+    ((again, advice),) = pairs_of([read_suggestion(told["next"][-1])])
     assert advice in first.stderr and again.startswith(f"cd {shlex.quote(os.getcwd())} && ")
     assert again.endswith("--anew --scheduled")

@@ -38,7 +38,7 @@ def test_a_user_without_a_home_is_told_which_variable_to_set(monkeypatch: pytest
     monkeypatch.setattr("pwd.getpwuid", Mock(side_effect=KeyError))
     with pytest.raises(BadInput, match="no home folder") as raised:
         default_journal()
-    assert raised.value.remedy == "set HOME or XDG_STATE_HOME"
+    assert raised.value.remedy == "set HOME or ZKPROV_JOURNAL"
 
     monkeypatch.setenv("ZKPROV_JOURNAL", "/srv/journal.db")
     assert default_journal() == Path("/srv/journal.db")

@@ -8,6 +8,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from zkprov.checks.gate_names import label_of
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import duration_text
 from zkprov.model.text.printable import printable
 from zkprov.plan.kinds import PlanKind
@@ -79,7 +80,7 @@ def page(report: RunReport) -> str:
 
 def _text(value: Any) -> Any:
     """An inserted value as one line of harmless characters. Jinja escapes it afterwards."""
-    return printable(value[:MOST_TEXT]) if type(value) is str else value
+    return printable(str(value)[:MOST_TEXT]) if type(value) is str or isinstance(value, Suggestion) else value
 
 
 def first_and_last(rows: Sequence[T], most: int = MOST_ROWS) -> Sequence[T]:

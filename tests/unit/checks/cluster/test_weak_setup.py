@@ -14,7 +14,7 @@ from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.start_facts import JavaLimits, Obstacle, StartFacts, StartPart, Supervision
 from zkprov.model.host.volatile import Content, Emptied, VolatilePlace
 from zkprov.model.release.release import TABLE
-from zkprov.model.suggestion import remedy_text
+from zkprov.model.suggestion import remedy_text, suggestion_lines
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.monitoring import metrics
 
@@ -71,13 +71,13 @@ def test_a_weak_setup_is_a_warning_that_stops_nothing(text: str) -> None:
     made, kind = WARNINGS[text]
     status = status_document(made.health())
     assert status.ensemble.verdict == "safe"
-    assert text in status.next[0]
+    assert text in suggestion_lines(status.next)[0]
     assert re.findall(r'zkprov_hazard\{.*kind="(.*)"\} 1', metrics(status, 0.0).decode()) == kind.split()
 
 
 @pytest.mark.parametrize("name", HARMLESS)
 def test_a_sound_setup_has_no_warning(name: str) -> None:
-    assert status_document(HARMLESS[name].health()).next == []
+    assert status_document(HARMLESS[name].health()).next == ()
 
 
 @pytest.mark.parametrize(

@@ -74,7 +74,9 @@ class TestSameConfig:
         result = of(configuration_gates.same_config, made)
         assert result.verdict is verdict and of(gates.voting_as_planned, made).verdict is verdict
         assert configuration_gates.unchangeable_config(made.topology) == made.live
-        assert ("after the server started" in told(result)) is ("manually" in result.remedy) is (since is True)
+        assert (
+            ("after the server started" in told(result)) is ("manually" in remedy_text(result.next)) is (since is True)
+        )
         # another one's file says something else: no list is taken for its own then
         other = made.having(2, disk=disk_of(2, made.live.without(3), settings={}, written_since=since))
         assert of(configuration_gates.same_config, other).verdict is FAIL
@@ -84,7 +86,7 @@ class TestSameConfig:
         made = survey_of(("static 3",))
         made = made.having(2, disk=disk_of(2, made.live.at_version(VERSION)))
         result = of(configuration_gates.same_config, made)
-        assert result.verdict is FAIL and "zkprov adopt" in result.remedy
+        assert result.verdict is FAIL and "zkprov adopt" in remedy_text(result.next)
         other = made.having(2, disk=disk_of(2, made.live.without(3)))
         assert "write the correct server lines" in remedy_text(of(configuration_gates.same_config, other).next)
 

@@ -24,6 +24,7 @@ from zkprov.checks.gates.members_to_check import Restarts
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Digests, FactOutcome, HistoryIdentity, TopLevel, ZabState
 
 PASS = Verdict.PASS
@@ -260,7 +261,7 @@ class TestClosedZnodes:
     def test_with_a_closed_root_digests_decide_or_the_permission_is_named(self) -> None:
         made = closed(FactOutcome.DENIED, FactOutcome.DENIED)
         result = of(data_consistency.same_history, made)
-        assert result.stops and "the permission READ" in result.remedy
+        assert result.stops and "the permission READ" in remedy_text(result.next)
         assert of(data_consistency.same_history, with_equal_digests(made)).verdict is PASS
 
     def test_a_side_with_closed_znodes_is_not_taken_for_empty(self) -> None:

@@ -27,7 +27,7 @@ def test_the_name_of_a_result_begins_with_its_rule() -> None:
 def test_the_remedy_is_the_text_of_the_suggestions() -> None:
     repeat = suggested("zkprov check", "repeat it")
     result = failed_gate(Gate.FILES, "they differ", remedy=[repeat, manual_step("ask")])
-    assert result.remedy == "zkprov check    repeat it\nask"
+    assert remedy_text(result.next) == "zkprov check    repeat it\nask"
     assert result.with_next(STATUS).next == (STATUS,)
     assert remedy_text(result.with_next(()).next) == ""
 

@@ -24,6 +24,7 @@ from zkprov.checks.health import Condition
 from zkprov.checks.topology.topology import ServerStanding
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Conf, FactOutcome, HistoryIdentity, LeaderView, Mode, Srvr
 
 PASS = Verdict.PASS
@@ -344,4 +345,4 @@ def test_members_that_nobody_asked_may_well_serve() -> None:
     for name in ("one leader", "members answer", "spare"):
         found = health.gate(name)
         assert found.verdict is UNKNOWN and "quorum lost" not in found.summary, found
-        assert "--connect ADDRESS:PORT," in found.remedy
+        assert "--connect ADDRESS:PORT," in remedy_text(found.next)

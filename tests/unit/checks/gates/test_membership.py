@@ -43,6 +43,7 @@ from zkprov.checks.gates.membership import voting_as_planned
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import IN_WORDS, FactOutcome, Mode, Srvr, ZabState
 
 EVERY: dict[str, Gate] = {
@@ -66,7 +67,7 @@ class TestEvery:
     @pytest.mark.parametrize("name", EVERY)
     def test_passes_for_a_healthy_ensemble(self, name: str) -> None:
         result = of(EVERY[name], healthy(3))
-        assert (result.gate, result.verdict, result.evidence, result.remedy) == (name, PASS, (), "")
+        assert (result.gate, result.verdict, result.evidence, remedy_text(result.next)) == (name, PASS, (), "")
         assert result.sources
 
     @pytest.mark.parametrize("name", EVERY)

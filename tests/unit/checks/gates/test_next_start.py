@@ -66,7 +66,7 @@ def test_a_member_that_is_down_is_not_started_in_vain() -> None:
     refusal = restart(having(healthy(3).down(2, disk=True), 2, EVERYWHERE), 2)
     assert isinstance(refusal, Blocker)
     assert refusal.evidence == ("zk2: ZooKeeper would not start: zoo.cfg:6: tickTime must not be 0",)
-    assert refusal.next[0][1].startswith("correct the lines")
+    assert refusal.next[0].purpose.startswith("correct the lines")
 
 
 @pytest.mark.parametrize(("problems", "planned"), [((), True), ((IN_39,), False)])

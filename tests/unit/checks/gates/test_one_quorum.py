@@ -331,6 +331,6 @@ def test_unread_files_prove_nothing_and_leave_the_verdict_of_status(unread, comm
         made = made.having(server_id, disk=FactOutcome.NOT_ASKED)
 
     proof = prove_survey(made.survey)
-    assert proof.verdict == "unknown" and proof.next[0].startswith(command)
+    assert proof.verdict == "unknown" and proof.next[0].line().startswith(command)
     assert verdict(made) is Verdict.UNKNOWN
     assert made.health().condition is Condition.SAFE

@@ -96,7 +96,7 @@ def test_an_obstacle_blocks_only_the_stop_of_its_server() -> None:
     assert isinstance(checked(made, restart(made, 1)), Plan)
     refusal = checked(made, restart(made, 1, 2))
     assert (refusal.headline, refusal.exit_code) == ("zk2 would not start again.", 4)
-    assert refusal.next[0][0] == "zkprov adopt"
+    assert refusal.next[0].text == "zkprov adopt"
 
 
 @pytest.mark.parametrize(("changed", "ok"), [({}, True), ({"obstacles": NO_JAVA}, False), ({"jars": NEWER}, True)])
@@ -111,7 +111,7 @@ def test_another_release_must_be_accepted() -> None:
     made = ensemble(jars=NEWER)
     refusal = checked(made, restart(made, 2))
     assert refusal.evidence == ("zk2 would start another release: 3.9.5 instead of 3.8.6 (/b.jar)",)
-    assert refusal.next[-1][0] == "zkprov restart --only zk2 --accept other-release"
+    assert refusal.next[-1].text == "zkprov restart --only zk2 --accept other-release"
     plan = checked(made, restart(made, 1, 2, 3, accepted=("other-release",)))
     assert refusal.evidence[0] in plan.notes and not plan.reconfigures
 
@@ -168,7 +168,7 @@ def test_a_port_is_taken_only_at_the_servers_address(address: str, taken: bool) 
 
 def test_an_obstacle_can_be_accepted_but_another_release_not_with_it() -> None:
     made = ensemble(obstacles=NO_JAVA)
-    assert "--accept next-start" in checked(made, restart(made, 2)).next[-1][1]
+    assert "--accept next-start" in checked(made, restart(made, 2)).next[-1].purpose
     assert "does not exist" in checked(made, restart(made, 2, accepted=("next-start",))).notes[-1]
     made = ensemble(jars=NEWER)
     assert isinstance(checked(made, restart(made, 2, accepted=("next-start",))), Blocker)

@@ -11,7 +11,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
 from zkprov.model.inventory.kafka import RegisteredBroker
-from zkprov.model.suggestion import remedy_text
+from zkprov.model.suggestion import remedy_text, suggestion_lines
 from zkprov.model.survey.facts import ClientSession, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, MovedBrokers
 
@@ -72,8 +72,8 @@ def test_a_second_leader_comes_with_the_brokers_of_each_side() -> None:
         "Kafka brokers on zk3's side: k2:9092 (/kafka/brokers/ids/2), k3:9092 (/kafka/brokers/ids/3)",
         "Kafka brokers on zk7's side: k1:9092 (/kafka/brokers/ids/1)",
     ]
-    assert "with only servers of the other side in zookeeper.connect" in incident.next[1]
-    assert "never delete its meta.properties" in incident.next[2]
+    assert "with only servers of the other side in zookeeper.connect" in suggestion_lines(incident.steps)[1]
+    assert "never delete its meta.properties" in suggestion_lines(incident.steps)[2]
 
 
 def test_a_side_that_cannot_be_read_is_unknown() -> None:

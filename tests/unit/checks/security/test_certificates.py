@@ -28,6 +28,7 @@ from zkprov.model.host.certificates import KeyForm, Stores, tls_settings
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.suggestion import remedy_text, suggestion_lines
 from zkprov.observe.host.key_stores import certificates_of, inventory_stores, unread_stores
 from zkprov.reports.status.document import status_document
 
@@ -146,7 +147,7 @@ def test_a_member_that_is_not_right(hosts: Hosts, odd: dict[str, Any], what: str
     assert result.verdict is Verdict.FAIL and result.stops
     assert {e.server for e in result.evidence} == {"zk2"}, result.summary
     assert what in result.summary
-    assert remedy in result.remedy
+    assert remedy in remedy_text(result.next)
 
 
 @pytest.mark.parametrize(("odd", "what", "remedy"), REFUSED)
@@ -155,7 +156,7 @@ def test_a_joiner_that_is_not_right(hosts: Hosts, odd: dict[str, Any], what: str
     assert result.verdict is Verdict.FAIL and result.stops
     assert {e.server for e in result.evidence} == {"zk4"}, result.summary
     assert what in result.summary
-    assert remedy in result.remedy
+    assert remedy in remedy_text(result.next)
 
 
 def test_a_joiner_of_another_ca_is_one_error_with_both_sides(hosts: Hosts) -> None:
@@ -165,7 +166,7 @@ def test_a_joiner_of_another_ca_is_one_error_with_both_sides(hosts: Hosts) -> No
         "none of the CAs that they trust signed it",
         f"zk4: {hosts.folder}/zk4/trust.pem does not trust the certificates of zk1, zk2, zk3 (signed by CN=CA)",
     ]
-    assert result.remedy == "give zk4 a certificate of the CA that the members trust"
+    assert remedy_text(result.next) == "give zk4 a certificate of the CA that the members trust"
 
 
 def test_a_ca_of_the_same_name_is_another_ca(hosts: Hosts) -> None:
@@ -188,10 +189,10 @@ def test_a_certificate_that_ends_soon_is_a_warning_with_its_date(
     if warned:
         assert (result.warnings[0].server, result.warnings[0].kind) == ("zk2", "certificate")
         assert f"expires on {NOW + left:%Y-%m-%d}, in {left.days} days" in result.summary
-        assert status_document(made.health()).next == [str(result.warnings[0])]
+        assert list(suggestion_lines(status_document(made.health()).next)) == [str(result.warnings[0])]
         assert "expires on" in hosts.joiner(made).summary
     assert made.health().condition == "safe"
-    assert status_document(healthy(3).running(str(TABLE.best)).health()).next == []
+    assert status_document(healthy(3).running(str(TABLE.best)).health()).next == ()
 
 
 def test_a_chain_by_an_intermediate_ca(hosts: Hosts) -> None:
@@ -253,7 +254,7 @@ def test_a_store_that_cannot_be_read_is_unknown(hosts: Hosts) -> None:
     result = gate(made)
     assert (result.verdict, result.stops) == (Verdict.UNKNOWN, True)
     assert result.summary == f"zk2: {hosts.folder}/zk2/keys.pem cannot be read (not a file)"
-    assert "readable for zkprov" in result.remedy
+    assert "readable for zkprov" in remedy_text(result.next)
     assert not gate(made, Purpose.LOOK).stops
 
 

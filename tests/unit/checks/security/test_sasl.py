@@ -14,6 +14,7 @@ from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.installed import Installed
 from zkprov.model.security.sasl import CLIENTS, PROVIDER, QUORUM, SUPER_USER
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Fact, FactOutcome
 
 ON = {**QUORUM, "fips-mode": "false"}
@@ -61,7 +62,7 @@ def test_a_joiner_of_another_kind(there: dict[str, str], wish: dict[str, Any], w
         there = {**there, "fips-mode": "false"}
     told = joins(three(there), **wish)
     assert told.stops and words in told.summary, told.summary
-    assert "for the whole group" in told.remedy
+    assert "for the whole group" in remedy_text(told.next)
 
 
 def test_fips_mode_comes_first() -> None:
@@ -69,7 +70,10 @@ def test_fips_mode_comes_first() -> None:
     for odd in ({**ON, "fips-mode": "true"}, {k: v for k, v in ON.items() if k != "fips-mode"}):
         told = joins(three(ON, {**odd, "quorum.auth.serverRequireSasl": "false"}), quorum_sasl=True)
         assert told.stops and [e.server for e in told.evidence] == ["zk2"] and "fips-mode is" in told.summary
-        assert told.remedy == "set fips-mode=false in zoo.cfg of zk2; then restart them one at a time, the leader last"
+        assert (
+            remedy_text(told.next)
+            == "set fips-mode=false in zoo.cfg of zk2; then restart them one at a time, the leader last"
+        )
     joiner = joins(three(ON), quorum_sasl=True, settings={"fips-mode": "true"})
     assert joiner.stops and joiner.summary.startswith("zk4: fips-mode is true")
 
@@ -97,7 +101,7 @@ def test_a_small_id_would_not_be_called_back() -> None:
     topology = made.topology
     told = joiner_sasl(topology, host(3, quorum_sasl=True), server(3))
     assert told.stops and "its id 3 is smaller than that of zk4, zk5" in told.summary
-    assert told.remedy == "set zkprov_id of zk3 to 6 or more, or remove it"
+    assert remedy_text(told.next) == "set zkprov_id of zk3 to 6 or more, or remove it"
     assert not joiner_sasl(topology, host(6, quorum_sasl=True), server(6)).stops
     assert not joiner_sasl(healthy(5).topology, host(3), server(3)).stops, "without SASL ids may be any"
 
@@ -123,7 +127,7 @@ def test_passwords_that_others_do_not_know() -> None:
     stranger = told(jaas(("zk", "one"), {}), theirs)
     assert "zk4: its user for other servers (zk) is unknown to zk1" in stranger.summary
     assert "does not know the user zookeeper, which is used by zk1" in stranger.summary
-    assert "zkprov_quorum_sasl_password" in stranger.remedy and stranger.stops
+    assert "zkprov_quorum_sasl_password" in remedy_text(stranger.next) and stranger.stops
     more = told(jaas(("zookeeper", "one"), {"zkprov": "z", "kafka": "k"}), theirs)
     assert more.verdict is Verdict.PASS and "has other SASL users or passwords for clients: kafka" in str(more.warnings)
     foreign = told(theirs, None, "Server { x required; };", theirs)
@@ -165,7 +169,7 @@ def test_fips_mode_is_no_finding_with_kerberos(fips: dict[str, str]) -> None:
 def test_a_joiner_among_kerberos_members_is_told_the_line(lacking: str, flags: tuple[str, ...]) -> None:
     settings = {key: value for key, value in KERBEROS.items() if key != lacking}
     result = joins(three(KERBEROS), settings=settings, jvm_flags=flags)
-    advice = result.remedy or str(result.warnings)
+    advice = remedy_text(result.next) or str(result.warnings)
     assert "_sasl" not in advice and "fips" not in advice
     if result.stops:
         assert advice.startswith("in zkprov_settings, set ") and f"{lacking}: {KERBEROS[lacking]}" in advice
@@ -176,4 +180,6 @@ def test_a_joiner_among_kerberos_members_is_told_the_line(lacking: str, flags: t
 def test_a_joiner_with_digest_md5_is_refused_among_kerberos_members() -> None:
     result = joins(three(KERBEROS), quorum_sasl=True, client_sasl=True)
     assert result.stops and "can use only Kerberos" in result.summary
-    assert "in zkprov_settings, set quorum.auth.enableSasl: true" in result.remedy and "fips" not in result.remedy
+    assert "in zkprov_settings, set quorum.auth.enableSasl: true" in remedy_text(
+        result.next
+    ) and "fips" not in remedy_text(result.next)

@@ -26,6 +26,7 @@ from zkprov.checks.security.stores import CERTIFICATES_ARE_MISSING, TRUST_IS_MIS
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.host.certificates import KeyStore, Lock, Stores, TrustStore
 from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.suggestion import remedy_text
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import LocalFiles
 from zkprov.observe.host.key_stores import stores_of
@@ -236,7 +237,11 @@ def test_a_copy_that_keeps_its_old_time_is_a_change(tmp_path: Path) -> None:
 )
 def test_a_stage_that_comes_too_early_names_the_missing_one(tmp_path: Path, odd, changed, stage) -> None:
     result = gate(with_newer(Hosts(tmp_path).three(**odd), changed))
-    assert result.verdict is Verdict.FAIL and stage in result.remedy and "zkprov restart --config" in result.remedy
+    assert (
+        result.verdict is Verdict.FAIL
+        and stage in remedy_text(result.next)
+        and "zkprov restart --config" in remedy_text(result.next)
+    )
 
 
 def test_a_missing_store_is_an_obstacle(tmp_path: Path) -> None:

@@ -12,6 +12,7 @@ from zkprov.checks.security.certificates import founders_certificates, joiner_ce
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.host.certificates import Stores, client_tls, quorum_tls, tls_settings
 from zkprov.model.security.tls_mode import TlsMode
+from zkprov.model.suggestion import remedy_text
 from zkprov.observe.host.key_stores import inventory_stores
 
 __all__ = ["hosts"]
@@ -27,12 +28,12 @@ def test_tls_on_one_side_only(hosts: Hosts, posture: TlsMode) -> None:
     assert to_plain.summary.startswith(
         "zk4: connections between servers use TLS, but no TLS on zk1, zk2, zk3 (sslQuorum)"
     )
-    assert to_plain.remedy == "set zkprov_posture of zk4 as the others have it"
+    assert remedy_text(to_plain.next) == "set zkprov_posture of zk4 as the others have it"
     from_plain = joiner_certificates(tls.topology, host(4), server(4), Stores())
     assert from_plain.summary == ("zk4: connections between servers use no TLS, but TLS on zk1, zk2, zk3 (sslQuorum)")
     one = gate(tls.having(2, disk=disk_of(2, tls.live)))
     assert one.stops and [e.server for e in one.evidence] == ["zk2"]
-    assert "restart them one at a time, the leader last" in one.remedy
+    assert "restart them one at a time, the leader last" in remedy_text(one.next)
     clients = hosts.joiner(tls, posture=TlsMode.TLS)
     assert clients.summary.startswith("zk4: clients connect with TLS, but no TLS on zk1, zk2")
 
@@ -95,7 +96,7 @@ def test_who_gets_in_is_one_thing_everywhere(hosts: Hosts, setting: str, value: 
     plain = hosts.three()
     joined = hosts.joiner(plain, more=odd)
     assert joined.stops and [e.server for e in joined.evidence] == ["zk4"]
-    assert f"zk4: {setting} {said} zk1, zk2, zk3" in joined.summary and variable in joined.remedy
+    assert f"zk4: {setting} {said} zk1, zk2, zk3" in joined.summary and variable in remedy_text(joined.next)
     all_odd = plain
     for i in (1, 2, 3):
         all_odd = hosts.member(all_odd, i, hosts.settings(i) | odd)

@@ -10,6 +10,7 @@ from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import AVOID_BALANCER, Fact, FactOutcome, HistoryIdentity, ServerFacts
 from zkprov.observe.aliases import Backend, merge_aliases, separate_shared
 from zkprov.observe.unlisted_servers import behind_balancer
@@ -66,7 +67,7 @@ def test_a_member_that_answers_only_behind_the_address_is_unknown(silent: tuple[
     health = judged(MADE.down(*silent), backend(1), backend(2), backend(3))
     assert health.condition is Condition.UNKNOWN and health.overall.quorum is not QuorumState.LOST
     assert "leads to several servers" in health.headline
-    assert status_document(health).next[0] == AVOID_BALANCER
+    assert suggestion_lines(status_document(health).next)[0] == AVOID_BALANCER
     assert not quorum_allows_stop(health, ["zk2"]).ok
 
 

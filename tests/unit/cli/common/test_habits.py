@@ -89,7 +89,7 @@ def test_a_change_has_one_name_for_running_planning_and_runbooks(command: str) -
 
 
 def test_plan_of_a_change_without_a_plan_file_names_the_dry_run() -> None:
-    assert "zkprov -i a.yml recover -E b --dry-run" in printed("-i a.yml plan recover -E b", 2)
+    assert "zkprov recover -E b --dry-run -i a.yml" in printed("-i a.yml plan recover -E b", 2)
 
 
 def test_servers_of_a_restart_need_one_ensemble() -> None:

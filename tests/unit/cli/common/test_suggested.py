@@ -22,7 +22,7 @@ from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.lock import busy_with
 from zkprov.hosts.transport import problem_of
 from zkprov.model.errors import BadInput
-from zkprov.model.suggestion import Verb, manual_step, step_then
+from zkprov.model.suggestion import Suggestion, Verb, as_super_user, manual_step, step_then, suggestion_lines
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.plan.refusal import refusal_of
 from zkprov.plan.run_state import State
@@ -62,14 +62,18 @@ def context(**typed: str) -> click.Context:
         ("zkprov lab up", "zkprov lab up"),
         ("zkprov status -i other.yml", "zkprov status -i other.yml"),
         ("zkprov status, then zkprov resume", "zkprov status, then zkprov resume"),
-        ("zkprov heal --nothing", "zkprov heal --nothing"),
         ("start the server", "start the server"),
-        ("ZKPROV_SUPER_PASSWORD=… zkprov grant    once", f"ZKPROV_SUPER_PASSWORD=… zkprov grant{ADDED}    once"),
     ],
 )
 def test_commands_get_the_typed_inventory(text: str, shown: str) -> None:
     with context(**TARGET):
         assert completed(text) == shown
+
+
+def test_a_command_with_a_variable_gets_the_typed_options() -> None:
+    with context(**TARGET):
+        (shown,) = completion.completed([Suggestion(as_super_user(Verb.GRANT.command()))])
+    assert shown.text == f"ZKPROV_SUPER_PASSWORD=… zkprov grant{ADDED}"
 
 
 def test_commands_of_a_refusal_get_the_typed_options() -> None:
@@ -129,7 +133,7 @@ def test_a_held_lock_names_the_option_that_waits() -> None:
 
 def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None:
     left = Retired(6, "zk6", None, 1, "zk6:/var/lib/zookeeper", LEFT_BEHIND)
-    following = status_document(healthy(3).ledger((1, 2, 3), {}, (left,)).health()).next
+    following = suggestion_lines(status_document(healthy(3).ledger((1, 2, 3), {}, (left,)).health()).next)
     with context(**TARGET):
         commands = [completed(step) for step in following[-3::2]]
     assert commands == [f"zkprov retired attest 6 --{fate} --reason …{ADDED}" for fate in ("destroyed", "wiped")]

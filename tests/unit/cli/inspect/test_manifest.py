@@ -16,6 +16,7 @@ from tests.support.peers import Stubs, stubs  # noqa: F401
 from zkprov.cli import run_command_line
 from zkprov.cli.common.surroundings import Surroundings
 from zkprov.kubernetes.manifest.report import ManifestDocument
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.stored.advice import read_with_advice
 
 pytestmark = pytest.mark.programs
@@ -68,7 +69,7 @@ def test_refuses_3_to_7_in_json_and_junit(zk: FakeStatefulSet, check: Check, tmp
     document = read_with_advice(result.out, ManifestDocument)
     assert [finding.rule for finding in document.findings] == ["R1", "R2"]
     assert [step.replicas for step in document.sequence] == [4, 5, 6, 7]
-    assert any(line.startswith("zkprov restart --statefulset ns/zk") for line in document.next)
+    assert any(line.startswith("zkprov restart --statefulset ns/zk") for line in suggestion_lines(document.next))
     assert "could create a second ensemble" in (tmp_path / "junit.xml").read_text()
     assert document.basis == ("comparison", "definition")
     assert [posted["kind"] for posted in zk.cluster.posted] == ["SelfSubjectAccessReview"]

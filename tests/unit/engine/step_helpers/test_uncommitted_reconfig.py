@@ -150,4 +150,4 @@ def test_the_incident_is_reported_with_its_repair(monkeypatch: pytest.MonkeyPatc
     health = STUCK.health(earlier=STUCK.survey, commits=False)
     (incident,) = health.incidents
     assert incident.shape is Shape.CANNOT_COMMIT and "waits to be committed" in incident.sentence
-    assert incident.next[0].startswith("zkprov resume")
+    assert incident.steps[0].line().startswith("zkprov resume")

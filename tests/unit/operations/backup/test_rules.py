@@ -123,7 +123,7 @@ class TestByHand:
     def test_during_a_split_the_operator_must_name_the_source(self) -> None:
         refused = create(self.ensemble, outage().health(), "op@host")
         assert isinstance(refused, Blocker) and (refused.rule, refused.exit_code) == ("R8", 3)
-        assert "--data-of SERVER" in refused.next[1][0]
+        assert "--data-of SERVER" in refused.next[1].text
 
     @pytest.mark.parametrize("wanted", ["zk77", "77"])
     def test_an_unknown_source_is_rejected(self, wanted: str) -> None:
@@ -295,6 +295,6 @@ def test_a_new_backup_without_data_is_incomplete(data: bool, capsys: pytest.Capt
         "kafka", backup_result.MadeBackup("a", (Backup("a", host="zk1"), Backup("a", host="zk2", data=data)))
     )
     assert document.ok is data
-    show(document, " -i a.yml")
+    show(document, lambda steps: tuple(step.with_options(i="a.yml") for step in steps))
     said = capsys.readouterr().out
     assert ("INCOMPLETE" in said) is ("zkprov backup create --data-of SERVER -i a.yml" in said) is not data

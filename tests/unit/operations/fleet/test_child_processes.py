@@ -22,6 +22,7 @@ from tests.unit.operations.fleet.test_plan import FLEET
 from zkprov.cli import zkprov
 from zkprov.engine.child_process import ChangeOutput, ChildZkprov
 from zkprov.engine.journal.result import Result
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.operations.fleet import change as fleet_change
 from zkprov.operations.fleet.change import EnsembleResult, Fleet, Planned
 from zkprov.operations.fleet.plan import FleetOptions
@@ -150,8 +151,8 @@ def test_ensembles_run_in_order_and_their_results_form_a_table(fakes: type[Fake]
     assert [(r.ensemble, r.outcome, r.exit_code, r.run) for r in document.ensembles] == [
         ("test", "done", 0, "4f1c00"), ("beta", "interrupted", 7, "4f1c00"), ("alpha", "not begun", None, ""),
     ]  # fmt: skip
-    assert document.ensembles[1].next == [f"zkprov resume -i {command[1]} -E beta    goes on"]
-    assert document.next == ["for the 1 that did not start, add --limit 'alpha'"]
+    assert list(suggestion_lines(document.ensembles[1].next)) == [f"zkprov resume -i {command[1]} -E beta    goes on"]
+    assert list(suggestion_lines(document.next)) == ["for the 1 that did not start, add --limit 'alpha'"]
     done = CliRunner().invoke(zkprov, [*command[:-2], "--max-fail", "1", "--canary", "alpha"])
     assert done.exit_code == 7
     lines = [line.split()[:2] for line in done.stdout.splitlines() if line.startswith(("alpha ", "beta ", "test "))]
@@ -294,7 +295,7 @@ def test_running_processes_are_asked_to_stop_and_killed_if_they_do_not(
         stop.set()
         thread.join(20)
     assert [(e.ensemble, e.code) for e in ends] == [("good", 7), ("deaf", 7)]
-    assert f"signal {signal.SIGKILL:d}" in ends[1].headline and ends[1].next == ("zkprov resume",)
+    assert f"signal {signal.SIGKILL:d}" in ends[1].headline and suggestion_lines(ends[1].next) == ("zkprov resume",)
 
 
 def test_the_last_message_of_a_process_without_a_document_is_read(program, tmp_path: Path) -> None:

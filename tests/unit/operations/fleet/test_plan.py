@@ -22,6 +22,7 @@ from zkprov.inventory.fleet import FleetEnsemble, fleet_of, read_fleet
 from zkprov.inventory.fleet_groups import ensembles_in, left_out, only_whole
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.operations.fleet.plan import FleetOptions, exit_code, is_over, may_begin, ordered, outlook, worst_exit_code
 from zkprov.operations.fleet.status import waves
 from zkprov.reports.fleet_change import FleetChangeDocument
@@ -366,12 +367,12 @@ def test_ensembles_that_are_not_there(write, tmp_path: Path) -> None:
         "not healthy",
         4,
     ) and "no server reports the configuration" in first.headline
-    assert first.next == [f"zkprov status -i {base[-1]} -E beta"]
+    assert list(suggestion_lines(first.next)) == [f"zkprov status -i {base[-1]} -E beta"]
     assert (second.ensemble, second.outcome, second.exit_code) == (
         "alpha",
         "not begun",
         None,
-    ) and "alpha" in document.next[0]
+    ) and "alpha" in suggestion_lines(document.next)[0]
     assert not journal.exists(), "this step changed nothing"
     cases = {c.get("name"): [x.tag for x in c] for c in ElementTree.parse(junit).getroot().iter("testcase")}
     assert cases == {"beta": ["failure"], "alpha": ["skipped"]}

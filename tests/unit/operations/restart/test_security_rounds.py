@@ -11,6 +11,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import CONTEXTS, LEVEL_SETTINGS, QUORUM, SERVICE_PRINCIPAL, is_true, quorum_level
+from zkprov.model.suggestion import Verb, remedy_text
 from zkprov.operations.configure.diff import FileDrift, Kind, SettingDrift
 from zkprov.operations.configure.plan import Drift, HostDrift, Place
 from zkprov.operations.restart.cut_off import CIPHERS, PROTOCOL, PROTOCOLS, refuse_cut_off
@@ -139,7 +140,7 @@ def test_the_gate_passes_in_each_state(present, wanted):
 
 def test_the_gate_notices_sasl_that_was_added_manually_to_running_servers():
     result = sasl(surveyed([KERBEROS] * 3, written_since=True), Purpose.CHANGE)
-    assert result.stops and "remove the lines quorum.auth.*" in result.remedy
+    assert result.stops and "remove the lines quorum.auth.*" in remedy_text(result.next)
     assert not sasl(surveyed([KERBEROS] * 3, written_since=False), Purpose.CHANGE).stops
 
 
@@ -193,7 +194,7 @@ OLD = Release(3, 8, 4)
     ],
 )
 def test_an_edit_that_cuts_a_member_off_is_refused(members, words):
-    refusal = refuse_cut_off(members, "zkprov sync")
+    refusal = refuse_cut_off(members, Verb.SYNC.command())
     assert refusal is not None and words in refusal.headline
 
 
@@ -216,4 +217,4 @@ def test_an_edit_that_cuts_a_member_off_is_refused(members, words):
     ],
 )
 def test_an_edit_that_keeps_the_members_connected_is_allowed(members):
-    assert refuse_cut_off(members, "zkprov sync") is None
+    assert refuse_cut_off(members, Verb.SYNC.command()) is None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from tests.support.advice import pairs_of
 from tests.support.plans import PROVENANCE
 from tests.support.surveys import (
     OTHERS,
@@ -25,6 +26,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import Role
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.plan import AddRequest, plan_add
@@ -71,7 +73,7 @@ def test_the_refusal_names_each_folder_that_must_be_moved() -> None:
     made = made.having("zk5", disk=Disk(None, {}, has_data=True, active=False))
     plan = plan_add(made.health(Purpose.CHANGE), inventory(9, zk5=there), AddRequest(PROVENANCE, Options(), (there,)))
     assert isinstance(plan, Blocker)
-    assert "move /var/lib/zookeeper, /srv/txn and /etc/zookeeper aside on zk5" in plan.next[0][1]
+    assert "move /var/lib/zookeeper, /srv/txn and /etc/zookeeper aside on zk5" in plan.next[0].purpose
 
 
 BEFORE = members((1, 2, 3), version=VERSION - 5)
@@ -168,7 +170,7 @@ def test_a_server_that_seeks_another_leader_stops_the_plan() -> None:
     plan = add(made, 4)
     assert isinstance(plan, Blocker)
     assert (plan.rule, plan.exit_code) == ("R8", 4)
-    assert ("", "give zkprov read access to the disk of zk5, or stop the server") in plan.next
+    assert ("", "give zkprov read access to the disk of zk5, or stop the server") in pairs_of(plan.next)
     assert refused(add(made, 5)).startswith("a server already runs on zk5.")
 
 
@@ -187,7 +189,7 @@ def test_a_joiner_of_another_release_is_refused_before_it_is_installed() -> None
     plan = plan_add(made.health(Purpose.CHANGE), inventory(9, **hosts), request)
     assert isinstance(plan, Blocker) and (plan.rule, plan.exit_code) == ("R8", 3)
     assert plan.headline == "zk4 would run 3.8.6, but the members run 3.9.5."
-    assert plan.next == (("", "set zkprov_release of zk4 to 3.9.5"),)
+    assert plan.next == (manual_step("set zkprov_release of zk4 to 3.9.5"),)
     same = {"zk4": host(4, release="3.9.5")}
     again = msgspec.structs.replace(request, hosts=tuple(same.values()))
     assert isinstance(plan_add(made.health(Purpose.CHANGE), inventory(9, **same), again), Plan)
@@ -199,7 +201,9 @@ def test_the_newest_release_of_the_members_is_advised_by_its_number() -> None:
     refusal = refuse_other_release(host(4, release="3.8.6"), mixed.health(Purpose.CHANGE))
     assert refusal is not None
     assert refusal.headline == "zk4 would run 3.8.6, but the members run 3.5.9 and 3.5.10."
-    assert refusal.next == (("", "set zkprov_release of zk4 to 3.5.10; later, zkprov upgrade changes all members"),)
+    assert refusal.next == (
+        manual_step("set zkprov_release of zk4 to 3.5.10; later, zkprov upgrade changes all members"),
+    )
 
 
 @pytest.mark.parametrize("listed", ["3.8.0", None])

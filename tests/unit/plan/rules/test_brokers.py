@@ -83,7 +83,7 @@ def test_where_tls_is_optional_a_broker_is_told_the_ports_that_it_uses(port: int
     kafka = cluster("12", connect=f"10.0.0.1:{port},10.0.0.2:{port}/kafka")
     refused = with_brokers(removing(1), [kafka], inventory(5, **hosts))
     assert isinstance(refused, Blocker)
-    assert ",".join(f"10.0.0.{number}:{port}" for number in (2, 3, 4, 5)) in refused.next[0][1]
+    assert ",".join(f"10.0.0.{number}:{port}" for number in (2, 3, 4, 5)) in refused.next[0].purpose
 
 
 def test_one_known_member_is_too_few_even_if_another_one_leaves() -> None:

@@ -9,6 +9,7 @@ from tests.unit.checks.gates.test_start_data import with_disk
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Purpose
 from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.suggestion import Verb
 from zkprov.model.survey.client_look import ClientSurvey, Connected
 from zkprov.operations.restart.plan import RestartRequest, plan_restart
 from zkprov.plan.plan import Options, Plan
@@ -28,7 +29,7 @@ def planned(*ids: int, is_secure: bool) -> Plan | Blocker:
     plan = plan_restart(made.health(Purpose.CHANGE), inventory(3), request)
     assert isinstance(plan, Plan), plan
     clients = ClientSurvey({1: Connected("zk1", "10.0.0.9", 30, is_secure)}, expired={"zk3": 0}, leader="zk3")
-    return with_closed_ports(with_watching(plan, clients, ()), clients, "zkprov restart")
+    return with_closed_ports(with_watching(plan, clients, ()), clients, Verb.RESTART.command())
 
 
 def test_a_client_with_tls_refuses_a_plan_that_leaves_no_port_for_it():

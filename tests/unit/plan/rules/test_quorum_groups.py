@@ -271,13 +271,13 @@ class TestTheSeat:
     def test_a_voter_without_a_group_is_refused(self) -> None:
         said = seat_for(SeatCandidate(name="zk7", host=host(7), votes=True), THREE_OF_TWO, "zkprov add-node zk7")
         assert isinstance(said, Blocker) and said.exit_code == 2
-        assert "group 2 {3,4}" in said.evidence[0] and GROUP in said.next[0][1]
+        assert "group 2 {3,4}" in said.evidence[0] and GROUP in said.next[0].purpose
 
     @pytest.mark.parametrize("variables", [{"quorum_group": 1}, {"quorum_weight": 2}])
     def test_a_group_is_refused_if_the_ensemble_has_none(self, variables: dict[str, int]) -> None:
         live = members((1, 2, 3))
         said = seat_for(SeatCandidate(name="zk7", host=host(7, **variables), votes=True), live, "zkprov add-node zk7")
-        assert isinstance(said, Blocker) and said.exit_code == 2 and WEIGHT in said.next[0][1]
+        assert isinstance(said, Blocker) and said.exit_code == 2 and WEIGHT in said.next[0].purpose
         assert seat_for(SeatCandidate(name="zk7", host=host(7, **variables), votes=False), live, "zkprov") is None
         assert seat_for(SeatCandidate(name="zk7", host=host(7, quorum_weight=1), votes=True), live, "zkprov") is None
 

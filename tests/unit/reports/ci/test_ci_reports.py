@@ -16,11 +16,12 @@ from hypothesis import strategies as st
 from tests.support.advice import suggested
 from tests.support.plans import plan
 from tests.support.surveys import healthy, outage
+from zkprov.checks.blocker import Blocker
 from zkprov.cli.common.ci_reports import Reports, report_options
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInput, BadInputs, StaleError
-from zkprov.plan.refusal import Refusal
+from zkprov.model.suggestion import RESUME, manual_step, suggestion_lines
 from zkprov.plan.run_state import State
 from zkprov.reports.ci.account import CaseOutcome, CiAccount
 from zkprov.reports.ci.github import annotated, summary
@@ -70,7 +71,7 @@ FAILED = Result(
     "the list is {1,2,3}",
     ("zkprov add-node zk5",),
 )
-CUT = Result("4f1c00", State.STOPPED, 7, "Stopped before or in step 2.", next=("zkprov resume",))
+CUT = Result("4f1c00", State.STOPPED, 7, "Stopped before or in step 2.", next=(RESUME,))
 
 
 def outcomes(made: CiAccount) -> list[str]:
@@ -142,7 +143,7 @@ def test_command_without_a_run_still_has_a_report() -> None:
 def test_refusal_or_exception_is_one_failed_case() -> None:
     refused = account(known=False, code=3)
     refused.refused(
-        Refusal(
+        Blocker(
             "R2",
             "the newest voters could elect a leader on their own",
             ("4 and 5",),
@@ -221,7 +222,7 @@ def test_xml_is_valid_with_any_text_from_a_server(said: str) -> None:
         done(1, said),
         begun(2),
         code=4,
-        result=Result("r", State.UNDONE, 4, said, (said,), said, said, (said,)),
+        result=Result("r", State.UNDONE, 4, said, (said,), said, said, (manual_step(said),)),
     )
     root = parsed(made)
     assert root.get("tests") == "4" and len(list(root.iter("failure"))) == 1
@@ -229,7 +230,7 @@ def test_xml_is_valid_with_any_text_from_a_server(said: str) -> None:
 
 @given(HOSTILE)
 def test_annotation_is_one_line_with_any_text_from_a_server(said: str) -> None:
-    made = account(code=4, result=Result("r", State.UNDONE, 4, said, (said, "::error::x"), next=(said,)))
+    made = account(code=4, result=Result("r", State.UNDONE, 4, said, (said, "::error::x"), next=(manual_step(said),)))
     made.ensemble = said
     for line in annotated(made):
         assert re.fullmatch(r"::(error|warning|notice) title=[^:,\r\n]*::[^\r\n]*", line), line
@@ -334,6 +335,6 @@ def test_while_a_run_is_open_only_its_commands_are_suggested(holder: str, follow
     """A command such as `zkprov restart --only zk2` would fail."""
     run = '{"run":"4f1c00","state":"stopped","head":2,'
     found = healthy(3).ledger((1, 2, 3), run=run, lock_holder=holder).down(2, disk=True)
-    assert status_document(found.health()).next == following
+    assert list(suggestion_lines(status_document(found.health()).next)) == following
     ended = healthy(3).ledger((1, 2, 3)).down(2, disk=True)
     assert any(step.startswith("zkprov restart --only zk2") for step in status_document(ended.health()).next)

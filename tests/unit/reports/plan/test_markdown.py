@@ -8,7 +8,6 @@ import pytest
 from markdown_it import MarkdownIt
 from msgspec.structs import replace
 
-from tests.support.advice import suggested
 from tests.support.plans import plan
 from zkprov.model.rules import Rule
 from zkprov.model.waits import Wait
@@ -78,7 +77,7 @@ def test_any_text_of_a_plan_stays_text(text: str) -> None:
 
 @pytest.mark.parametrize("text", TEXTS)
 def test_any_text_of_a_refusal_stays_text(text: str) -> None:
-    shown = refusal_markdown(Refusal(Rule.SPARE_VOTER, text, (text,), (suggested("zkprov status", text),)))
+    shown = refusal_markdown(Refusal(Rule.SPARE_VOTER, text, (text,), (("zkprov status", text),)))
     assert tags_in(shown) == {"h3", "p", "pre", "code"}
     assert shown.startswith("### Refused (R4): ")
 

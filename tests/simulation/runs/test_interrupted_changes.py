@@ -83,4 +83,4 @@ def test_nothing_to_heal_names_the_disks_of_an_aborted_heal_that_has_fenced_a_wh
     assert set(re.findall(r"data moved to (\w+):(\S+)", said(nothing))) == moved
     result = scene.play("zkprov heal --output json").result
     assert len(result.evidence) == 4
-    assert any("zkprov salvage from" in command and command in nothing.text for command in result.next)
+    assert any("zkprov salvage from" in command and command in nothing.text for command in map(str, result.next))

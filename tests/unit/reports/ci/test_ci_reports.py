@@ -69,7 +69,7 @@ FAILED = Result(
     ("5 is behind",),
     "5 taken out",
     "the list is {1,2,3}",
-    ("zkprov add-node zk5",),
+    (suggested("zkprov add-node zk5"),),
 )
 CUT = Result("4f1c00", State.STOPPED, 7, "Stopped before or in step 2.", next=(RESUME,))
 
@@ -337,4 +337,4 @@ def test_while_a_run_is_open_only_its_commands_are_suggested(holder: str, follow
     found = healthy(3).ledger((1, 2, 3), run=run, lock_holder=holder).down(2, disk=True)
     assert list(suggestion_lines(status_document(found.health()).next)) == following
     ended = healthy(3).ledger((1, 2, 3)).down(2, disk=True)
-    assert any(step.startswith("zkprov restart --only zk2") for step in status_document(ended.health()).next)
+    assert any(step.text.startswith("zkprov restart --only zk2") for step in status_document(ended.health()).next)

@@ -27,12 +27,12 @@ more than about 270 questions wait (it wakes its thread by a socket that is then
 ANSWER_S = 15.0
 
 
-def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tree, list[str]]:
+def read_tree(client: KazooClient, *, acls: bool) -> tuple[Tree, list[str]]:
     """The tree as the client's server has it, and the paths that the session may not read.
 
     A znode that cannot be read is in the tree too, and is equal to no other. `acls`: whether to
     read ACLs; only a session with admin rights sees all of an ACL. `cversion` is as clients see it.
-    Raises `BadInput` for more than `most` znodes, and `NotHealthyError` if the ensemble does not answer.
+    Raises `BadInput` for more than `MOST` znodes, and `NotHealthyError` if the ensemble does not answer.
     """
     from kazoo.exceptions import KazooException
     from kazoo.handlers.threading import KazooTimeoutError
@@ -49,9 +49,9 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
             del todo[-AT_ONCE:]
             for path, children in _read_batch(client, tree, asked, unread, acls=acls):
                 todo += [f"{path.rstrip('/')}/{name}" for name in children]
-            if len(tree) + len(todo) > most:
+            if len(tree) + len(todo) > MOST:
                 raise BadInput(
-                    f"the kept side has more than {most} znodes, which is too many to read them from a server",
+                    f"the kept side has more than {MOST} znodes, which is too many to read them from a server",
                     place="--kept",
                     remedy="name a copy of one of its members' data: --kept DIR (zkprov backup create, then fetch)",
                 )

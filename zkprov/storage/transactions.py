@@ -95,11 +95,6 @@ class Transaction(msgspec.Struct, frozen=True, gc=False):
     closed: tuple[bytes, ...] = ()
     digest: tuple[int, int] | None = None
 
-    @property
-    def head(self) -> tuple[int, int, int, int, int]:
-        """Identifies a transaction. Two servers never create the same one independently."""
-        return self.session, self.cxid, self.zxid, self.time, self.type
-
 
 def zxid_of(body: bytes) -> int:
     zxid: int = LONG.unpack_from(body, 12)[0]

@@ -74,7 +74,7 @@ def test_a_zoo_cfg_that_the_server_wrote_meanwhile_is_kept(
 
 
 def test_nothing_follows_the_stop_if_a_later_attempt_has_taken_the_fence(remote: AnsibleHost, systemd: Path) -> None:
-    (systemd / "at-stop").write_text(f"echo r1 2 > {remote.fence.path}")
+    (systemd / "at-stop").write_text(f"echo r1 2 > {remote.transport.control}/run")
     with pytest.raises(FailedBeforeStart) as failure:
         restart_with(remote, {"zoo.cfg": NEW}, {})
     assert isinstance(failure.value.error, InterruptedRun)

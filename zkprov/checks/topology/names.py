@@ -29,10 +29,3 @@ def quorum_size(members: Members) -> str:
         verb = "is" if least == 1 else "are"
         return f"{voters}, and {least} {verb} a quorum"
     return f"{voters}; {members.quorums.describe()}"
-
-
-def failures(count: int) -> str:
-    """Such as `no failure`, `1 failure`, `2 failures`."""
-    if count <= 0:
-        return "no failure"
-    return "1 failure" if count == 1 else f"{count} failures"

@@ -12,6 +12,7 @@ from zkprov.checks.verdict import Verdict
 SLOWER_AFTER = 10_000
 """With this many znodes, the canary writes half as often. A member that is down for hours must not make it write 1 MB of names."""
 SHOWN = 5
+LONGEST_DELAY_S = 2.0
 
 
 class Account(msgspec.Struct, frozen=True):
@@ -41,9 +42,9 @@ class Account(msgspec.Struct, frozen=True):
     only_read: tuple[str, ...] = ()
 
 
-def delay_s(attempt: int, chance: float, longest_s: float = 2.0) -> float:
+def delay_s(attempt: int, chance: float) -> float:
     """The wait before another attempt: it doubles each time, and `chance` (0 to 1) spreads it, so that clients do not return at once."""
-    return min(longest_s, 0.05 * 2.0 ** min(attempt, 20)) * (0.5 + chance / 2)
+    return min(LONGEST_DELAY_S, 0.05 * 2.0 ** min(attempt, 20)) * (0.5 + chance / 2)
 
 
 def interval_s(usual_s: float, kept: int) -> float:

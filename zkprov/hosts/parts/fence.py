@@ -10,11 +10,6 @@ class HostFence:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
 
-    @property
-    def path(self) -> str:
-        """The file, which an operator can remove if the run has certainly ended."""
-        return f"{self._transport.control}/run"
-
     def take(self, holder: FenceHolder) -> bool:
         """Take the fence, also from an earlier attempt. Returns whether an attempt at this run had it before."""
         had_it = self._transport.perform(TakeFence(holder))

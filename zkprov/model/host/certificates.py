@@ -155,10 +155,6 @@ class KeyStore(Store, frozen=True):
     def leaf(self) -> Certificate | None:
         return self.chain[0] if self.chain else None
 
-    @property
-    def pem(self) -> str:
-        return "".join(c.pem for c in self.chain)
-
 
 class TrustStore(Store, frozen=True):
     """A file with CA certificates."""

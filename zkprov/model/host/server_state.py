@@ -30,7 +30,7 @@ class ServiceState(msgspec.Struct, frozen=True):
 
     `failure`: how it has ended, to follow `its unit`; empty if it runs, or was stopped in order
     `is_killed`: whether that failure is a signal
-    `started_s`, `ended_s`: how long ago; None if unknown
+    `ended_s`: how long ago; None if unknown
     `is_restarting`: whether it has just been started again after a failure, or is about to be
     """
 
@@ -41,7 +41,6 @@ class ServiceState(msgspec.Struct, frozen=True):
     is_out_of_memory: bool = False
     failure: str = ""
     is_killed: bool = False
-    started_s: float | None = None
     ended_s: float | None = None
 
 

@@ -46,11 +46,6 @@ class DataFiles(msgspec.Struct, frozen=True):
     since: int = -1
     upto: int = -1
 
-    @property
-    def size(self) -> int:
-        """Bytes that the logs occupy on the disk, without the preallocated rest."""
-        return sum(Path(p).stat().st_blocks * 512 for _, p in self.logs)
-
 
 def find(folder: Path) -> DataFiles:
     """The data files of one server in a folder, or in `DATADIR:LOGDIR` if its logs are elsewhere.

@@ -177,7 +177,8 @@ def test_the_answer_of_a_host_has_no_key_and_no_password(tmp_path: Path) -> None
     disk = ssh_reader(here, host(tmp_path, posture=TlsMode.QUORUM, **listed)).facts().disk.value
     assert disk.stores.quorum_keys.missing and disk.planned_stores.quorum_keys.matches
     answer = json.dumps(here.answer).replace("\\n", "")
-    answer = answer.replace(disk.planned_stores.quorum_keys.pem.replace("\n", ""), "")
+    for certificate in disk.planned_stores.quorum_keys.chain:
+        answer = answer.replace(certificate.pem.replace("\n", ""), "")
     assert not [part for part in (PASSWORD.encode(), *secret_parts(key_pem(key("server")))) if part in answer.encode()]
 
 

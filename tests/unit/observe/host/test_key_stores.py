@@ -54,7 +54,8 @@ def read(tmp_path: Path, *parts: str | bytes, trust: str | bytes = CA.pem) -> tu
 
 def test_a_key_with_its_certificate_is_read(tmp_path: Path) -> None:
     keys, trust = read(tmp_path, key_pem(key("server")), CERT)
-    assert (keys.form, keys.matches, keys.damage, keys.problem, keys.pem) == (KeyForm.PKCS8, True, "", "", CERT)
+    assert (keys.form, keys.matches, keys.damage, keys.problem) == (KeyForm.PKCS8, True, "", "")
+    assert [certificate.pem for certificate in keys.chain] == [CERT]
     assert keys.leaf is not None
     assert keys.leaf.subject == "CN=zk1.example.com,O=Kafka"  # the order of RFC 2253: the last first
     assert keys.leaf.issuer == "CN=CA"

@@ -19,7 +19,7 @@ from zkprov.connect.tls import Tls
 from zkprov.connect.tunnels import Tunnels
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
-from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.admin_server import AdminConnection, TlsSource
 from zkprov.observe.long_answers import END_S, LongAnswers
 from zkprov.observe.mismatch_growth import MismatchGrowth
@@ -369,24 +369,3 @@ class Sessions:
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-
-def opens_session(sessions: Sessions, at: HostPort, timeout_s: float) -> bool | None:
-    """Whether `at` opens a new session and answers its transaction; only a leader that can commit does.
-
-    None: unknown, because the server was not reached or refused.
-    """
-
-    async def probe() -> Fact[bool]:
-        dialer = sessions.dialer(timeout_s)
-
-        async def open_one() -> bool:
-            await sessions.commit_in_new_session(at, dialer)
-            return True
-
-        return await dialer.fact(f"session@{at}", open_one)
-
-    fact = sessions.run(probe(), timeout_s + 5)
-    if fact.outcome is FactOutcome.TIMEOUT:
-        return False
-    return fact.value

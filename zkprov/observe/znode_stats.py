@@ -1,4 +1,4 @@
-"""Reads the stats and children of many znodes at once on several servers, or the data of one znode."""
+"""Reads the stats and children of many znodes at once on several servers."""
 
 from __future__ import annotations
 
@@ -202,22 +202,3 @@ def _names(body: bytes | bytearray) -> Iterator[str]:
         start = offset + _LENGTH.size
         offset = start + max(0, _LENGTH.unpack_from(body, offset)[0])
         yield body[start:offset].decode("utf-8", "surrogateescape")
-
-
-def read_znode(sessions: Sessions, at: HostPort, path: str, timeout_s: float) -> Fact[bytes]:
-    """The data of `path` as the server at `at` has it; ABSENT if there is no such znode."""
-
-    async def ask() -> Fact[bytes]:
-        dialer = sessions.dialer(timeout_s)
-
-        async def read() -> bytes:
-            session = await sessions.session(at, dialer)
-            znode = await session.data(path)
-            if znode is None:
-                raise QuestionFailed(FactOutcome.ABSENT, "no such znode")
-            data, _ = znode
-            return data
-
-        return await dialer.fact(f"{path}@{at}", read)
-
-    return sessions.run(ask(), timeout_s + 5)

@@ -8,13 +8,15 @@ from __future__ import annotations
 import threading
 from collections.abc import Awaitable, Callable, Mapping, Sequence, Set
 from contextlib import AbstractContextManager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from zkprov.connect.dial import MORE_S
+from zkprov.connect.dial import MORE_S, Dialer, QuestionFailed
 from zkprov.ensemble.servers.protocol import MARGIN_S, SESSION_S, Questions, RunCanary
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.dependents import Found, find_dependents
-from zkprov.observe.sessions import Sessions, opens_session
+from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 
 if TYPE_CHECKING:
@@ -53,7 +55,13 @@ class NetworkServers:
         return take_survey(timeout_s=timeout_s, sessions=self.sessions, **questions._asdict())
 
     def opens_session(self, at: HostPort, timeout_s: float) -> bool | None:
-        return opens_session(self.sessions, at, timeout_s)
+        async def open_one(dialer: Dialer) -> bool:
+            # only a leader that can commit answers the transaction of a new session
+            await self.sessions.commit_in_new_session(at, dialer)
+            return True
+
+        fact = self._fact(f"session@{at}", open_one, timeout_s)
+        return False if fact.outcome is FactOutcome.TIMEOUT else fact.value
 
     def commit_nothing(self, at: HostPort, timeout_s: float) -> None:
         async def commit(session: Session) -> bool:
@@ -65,16 +73,17 @@ class NetworkServers:
     def accepted_logins(self, at: HostPort, timeout_s: float) -> Fact[AcceptedLogins]:
         from zkprov.observe.logins import accepted_logins
 
-        async def fact() -> Fact[AcceptedLogins]:
-            dialer = self.sessions.dialer(timeout_s)
-            return await dialer.fact(f"logins@{at}", lambda: accepted_logins(self.sessions, at, dialer, timeout_s))
-
-        return self.sessions.run(fact(), timeout_s + MORE_S + MARGIN_S)
+        return self._fact(f"logins@{at}", partial(accepted_logins, self.sessions, at, timeout_s=timeout_s), timeout_s)
 
     def read_znode(self, at: HostPort, path: str, timeout_s: float) -> Fact[bytes]:
-        from zkprov.observe.znode_stats import read_znode
+        async def read(session: Session) -> bytes:
+            znode = await session.data(path)
+            if znode is None:
+                raise QuestionFailed(FactOutcome.ABSENT, "no such znode")
+            data, _ = znode
+            return data
 
-        return read_znode(self.sessions, at, path, timeout_s)
+        return self._ask(at, path, read, timeout_s)
 
     def has_znode(self, at: HostPort, path: str, timeout_s: float) -> bool | None:
         async def exists(session: Session) -> bool:
@@ -152,12 +161,16 @@ class NetworkServers:
     def _ask(self, at: HostPort, about: str, question: Callable[[Session], Awaitable[T]], timeout_s: float) -> Fact[T]:
         """The answer to a question in the lasting session with the server at `at`."""
 
-        async def fact() -> Fact[T]:
+        async def ask(dialer: Dialer) -> T:
+            return await question(await self.sessions.session(at, dialer))
+
+        return self._fact(f"{about}@{at}", ask, timeout_s)
+
+    def _fact(self, source: str, question: Callable[[Dialer], Awaitable[T]], timeout_s: float) -> Fact[T]:
+        """The answer to a question, which is asked on the event loop of the sessions."""
+
+        async def ask() -> Fact[T]:
             dialer = self.sessions.dialer(timeout_s)
+            return await dialer.fact(source, partial(question, dialer))
 
-            async def ask() -> T:
-                return await question(await self.sessions.session(at, dialer))
-
-            return await dialer.fact(f"{about}@{at}", ask)
-
-        return self.sessions.run(fact(), timeout_s + MORE_S + MARGIN_S)
+        return self.sessions.run(ask(), timeout_s + MORE_S + MARGIN_S)

@@ -14,7 +14,7 @@ from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.znode_stats import Reading, Unread, Znode
-from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
+from zkprov.observe.session import NO_AUTH, NO_NODE, Session, ZooKeeperError
 from zkprov.observe.sessions import Sessions
 
 ANSWER_S = 20.0
@@ -22,7 +22,6 @@ ANSWER_S = 20.0
 MOST_BYTES = 24_000_000
 """The longest list of children that is kept in memory: about a million names of 20 characters."""
 PIECE = 1 << 16
-NO_AUTH = -102
 _EXPECTED = frozenset({0, NO_NODE, NO_AUTH})
 _REQUEST = struct.Struct(">iiii")  # length, xid, type, length of the path
 _REPLY = struct.Struct(">iiqi")  # length, xid, zxid, error

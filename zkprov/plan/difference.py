@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from posixpath import commonprefix
 from typing import Literal
 
 import msgspec
@@ -64,19 +65,11 @@ def _shortened(difference: Difference) -> Difference:
     old = difference.old
     new = difference.new
     if max(len(old), len(new)) > DIFFERENCE_TEXT.most:
-        skipped = _equal_length(old, new) - _CONTEXT
+        skipped = len(commonprefix([old, new])) - _CONTEXT
         if skipped > 0:
             old = _CUT + old[skipped:]
             new = _CUT + new[skipped:]
     return msgspec.structs.replace(difference, what=_cut_off(difference.what), old=_cut_off(old), new=_cut_off(new))
-
-
-def _equal_length(old: str, new: str) -> int:
-    """How many characters at their beginning are the same."""
-    for position, (one, other) in enumerate(zip(old, new, strict=False)):
-        if one != other:
-            return position
-    return min(len(old), len(new))
 
 
 def _cut_off(text: str) -> str:

@@ -22,6 +22,7 @@ from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.checks.cluster.time_limits import patience_s as time_for_surveys_s
 from zkprov.checks.topology.server_reports import client_of
 from zkprov.checks.topology.topology import Topology, topology_of
+from zkprov.ensemble.acls import LEDGER
 from zkprov.ensemble.canary.member_session import FAILURES, CanaryMember, MemberSession
 from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
 from zkprov.ensemble.canary.pending_writes import (
@@ -46,8 +47,7 @@ from zkprov.observe.session import NO_NODE, ZooKeeperError
 from zkprov.observe.sessions import Loop
 from zkprov.system.waiting import Deadline
 
-LEDGER = "/zkprov"
-CANARY = "/zkprov/canary"
+CANARY = f"{LEDGER}/canary"
 EVERY_S = 1.0
 """Time between two writes through a member; longer if there are more than `MOST_S` writes a second in all."""
 MOST_S = 5

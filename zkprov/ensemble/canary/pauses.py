@@ -12,14 +12,13 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from zkprov.ensemble.canary.numbered_writes import NumberedWrites
+from zkprov.ensemble.canary.numbered_writes import CANARY, NumberedWrites
 from zkprov.ensemble.canary.numbers import Account
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 EVERY_S = 0.1
-PATH = "/zkprov/canary"
 PAUSE_S = 0.1
 """Shorter pauses are not reported, except the longest one of a step."""
 SHORTEST_S = 0.001
@@ -92,7 +91,7 @@ class Canary:
         """A read needs neither the quorum nor a disk. 0 if it fails."""
         began = time.monotonic()
         with contextlib.suppress(Exception):
-            self._client.exists_async(PATH).get(timeout=LONGEST_ROUND_TRIP_S)
+            self._client.exists_async(CANARY).get(timeout=LONGEST_ROUND_TRIP_S)
             return time.monotonic() - began
         return 0.0
 
@@ -105,12 +104,12 @@ class Canary:
         from kazoo.exceptions import NodeExistsError, NoNodeError
 
         try:
-            self._client.set_async(PATH, b"").get(timeout=5)
+            self._client.set_async(CANARY, b"").get(timeout=5)
         except NoNodeError:
             if self._stop.is_set():
                 return  # the numbered writes have deleted the znode at their end
             with contextlib.suppress(NodeExistsError):
-                self._client.create_async(PATH, b"", self._acl).get(timeout=5)
+                self._client.create_async(CANARY, b"", self._acl).get(timeout=5)
 
     def _note(self, took: float, since: float) -> None:
         heapq.heappush(self._pauses, (took, since))

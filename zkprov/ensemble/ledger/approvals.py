@@ -1,7 +1,7 @@
 """Requests for approval in the ledger, where an operator on another machine can answer them.
 
 Each request is a znode `/zkprov/approval-<id>`, and the answer is written into the same znode. They have no folder of
-their own, because a client could have created that while the ledger was open, and older releases would not close it.
+their own, because a client could have created that while the ledger was open.
 """
 
 from __future__ import annotations
@@ -74,11 +74,7 @@ class LedgerApprovals:
         return [] if entry is None else [entry]
 
     def all(self) -> list[ApprovalEntry]:
-        from kazoo.exceptions import NoNodeError
-
-        names = []
-        with self._requests.translating_errors(acls.LEDGER), contextlib.suppress(NoNodeError):
-            names = self._requests.ask(lambda: self._client.get_children_async(acls.LEDGER))
+        names = self._requests.children(acls.LEDGER)
         ids = [name.removeprefix(PREFIX) for name in sorted(names) if name.startswith(PREFIX)]
         valid_ids = [request_id for request_id in ids if REQUEST_ID.fullmatch(request_id)]
         entries = [self.read(request_id) for request_id in valid_ids[:MOST_REQUESTS]]

@@ -1,6 +1,6 @@
 """Closes the ledger to clients without rights, and records since when it is closed.
 
-Older releases created `/zkprov` and `/zkprov/lock` with the ACL `world:anyone`.
+A ledger is open to all if a run without credentials or another client has created it.
 """
 
 from __future__ import annotations

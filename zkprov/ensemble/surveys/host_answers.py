@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
+from zkprov.checks.copies.copy import was_read
 from zkprov.model.errors import NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import manual_step
@@ -18,8 +19,7 @@ T = TypeVar("T")
 
 def is_alive(survey: Survey, name: str) -> bool:
     """Whether the host has answered the survey, even if it has no server."""
-    facts = survey.by_name(name)
-    return facts is not None and facts.disk.outcome in (FactOutcome.OK, FactOutcome.ABSENT)
+    return was_read(survey.by_name(name))
 
 
 def is_missed(survey: Survey, name: str, answer: Fact[Any] | ZkprovError) -> bool:

@@ -10,7 +10,7 @@ import msgspec
 
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.security.sasl import FIPS
+from zkprov.model.security.sasl import FIPS, is_true
 from zkprov.model.security.tls_mode import SUPER_DN
 
 STORE_NAMES = {
@@ -186,8 +186,8 @@ class Stores(msgspec.Struct, frozen=True):
 
     def used_with(self, settings: Mapping[str, str]) -> dict[str, KeyStore | TrustStore]:
         """`by_field`, without the stores that a server with these settings never opens."""
-        for_servers = quorum_tls(settings) or _is_true(settings, "portUnification")
-        for_clients = client_tls(settings) or _is_true(settings, "client.portUnification")
+        for_servers = quorum_tls(settings) or is_true(settings, "portUnification")
+        for_clients = client_tls(settings) or is_true(settings, "client.portUnification")
         stores = self.by_field.items()
         return {field: store for field, store in stores if (for_servers if _is_for_servers(field) else for_clients)}
 
@@ -195,7 +195,7 @@ class Stores(msgspec.Struct, frozen=True):
         """The paths of the changed stores that a server with these settings loads only when it restarts."""
         paths = []
         for field, store in self.used_with(settings).items():
-            reloads = _is_true(settings, "sslQuorumReloadCertFiles" if _is_for_servers(field) else "client.certReload")
+            reloads = is_true(settings, "sslQuorumReloadCertFiles" if _is_for_servers(field) else "client.certReload")
             if store.is_unwatched or (store.is_newer and not reloads):
                 paths.append(store.path)
         return tuple(dict.fromkeys(paths))
@@ -205,13 +205,9 @@ def _is_for_servers(field: str) -> bool:
     return field.startswith("quorum_")
 
 
-def _is_true(settings: Mapping[str, str], key: str) -> bool:
-    return settings.get(key, "").strip().lower() == "true"
-
-
 def quorum_tls(settings: Mapping[str, str]) -> bool:
     """Whether zoo.cfg turns on TLS between servers."""
-    return _is_true(settings, "sslQuorum")
+    return is_true(settings, "sslQuorum")
 
 
 def client_tls(settings: Mapping[str, str]) -> bool:

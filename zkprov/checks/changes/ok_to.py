@@ -178,8 +178,7 @@ def complete_removal(answer: OkToAnswer, health: Health) -> OkToAnswer:
 def _gates_of_change(health: Health, excused: Set[int] = frozenset()) -> list[GateResult]:
     """The gates as a change judges them. A member that is down is left out, because the answer counts it as failed."""
     topology = health.topology
-    serving = {topology.member_id(facts) for facts in topology.members if facts.serving}
-    down = {server.id for server in topology.live_servers} - serving
+    down = {server.id for server in topology.live_servers} - topology.serving_ids
     for_change = check_health(topology.survey, Purpose.CHANGE, excused=down | excused, may_change=True)
     return [result for result in for_change.gates if result.gate not in IGNORED_GATES]
 

@@ -22,5 +22,4 @@ def dead_proposal(topology: Topology, name: str) -> ConfigOnDisk | None:
     epoch = max(filter(None, map(epoch_of, filter(leads, topology.members))), default=0)
     if topology.live is None or proposed.version <= topology.live.version or proposed.version >> 32 >= epoch:
         return None
-    serving = {topology.member_id(member) for member in topology.members if member.serving}
-    return None if proposed.quorums.contains_quorum(topology.live_voters & serving) else disk.next
+    return None if proposed.quorums.contains_quorum(topology.live_voters & topology.serving_ids) else disk.next

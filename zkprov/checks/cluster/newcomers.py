@@ -348,8 +348,7 @@ def wait_for_newcomers(topology: Topology, present: Iterable[Newcomer], server_i
     if topology.live is None or server_id not in topology.live_voters:
         return ()
 
-    serving_ids = {topology.member_id(facts) for facts in topology.members if facts.serving}
-    serving = [newcomer for newcomer in present if newcomer.id in serving_ids]
+    serving = [newcomer for newcomer in present if newcomer.id in topology.serving_ids]
     awaited = newcomers_to_await(topology.live, serving, server_id)
     if not awaited:
         return ()

@@ -44,7 +44,7 @@ def quorum_state(topology: Topology) -> QuorumState:
     if live is None:
         return _without_configuration(topology)
 
-    serving = {topology.member_id(facts) for facts in topology.members if facts.serving}
+    serving = topology.serving_ids
     late = _members_with(topology, *MAY_SERVE_OTHERS)
     late |= {topology.member_id(facts) for facts in topology.members if facts.is_behind_firewall}
     # a server that does not trust zkprov's certificate runs, and may serve others

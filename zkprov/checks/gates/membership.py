@@ -296,7 +296,7 @@ def _objections_without_quorum(topology: Topology, live: Members, serving: Set[i
 
 def serving_voters(topology: Topology) -> frozenset[int]:
     """The voters of the live configuration that serve."""
-    return topology.live_voters & {topology.member_id(facts) for facts in topology.members if facts.serving}
+    return topology.live_voters & topology.serving_ids
 
 
 def release_allowed(

@@ -128,9 +128,8 @@ def _must_wait_for_others(topology: Topology, facts: ServerFacts) -> bool:
     if topology.live is None or not facts.serving:
         return False
     others = topology.live_voters - {topology.member_id(facts)}
-    serving = {topology.member_id(member) for member in topology.members if member.serving}
     is_quorum = topology.live.quorums.contains_quorum
-    return is_quorum(others) and not is_quorum(others & serving)
+    return is_quorum(others) and not is_quorum(others & topology.serving_ids)
 
 
 def first_data_repair(repairs: Iterable[Suggestions]) -> Suggestions:

@@ -129,7 +129,7 @@ def risks_of_stop(
     `members`: the configuration at that time, if it is not the live one
     """
     members = members or topology.live
-    running = {topology.member_id(facts) for facts in topology.members if facts.serving}
+    running = topology.serving_ids
     stopped = running & ids
     if members is None or not stopped:
         return []

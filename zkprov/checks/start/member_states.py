@@ -86,4 +86,4 @@ def doubt_about_data(facts: ServerFacts | None) -> str:
 def not_serving(topology: Topology) -> frozenset[int]:
     """The ids of the members that do not serve. They must not keep another member from being started."""
     ids = topology.live.ids if topology.live else frozenset()
-    return ids - {topology.member_id(facts) for facts in topology.members if facts.serving}
+    return ids - topology.serving_ids

@@ -72,6 +72,11 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
         return tuple(sorted(self.with_standing(ServerStanding.MEMBER), key=self.member_id))
 
     @property
+    def serving_ids(self) -> set[int]:
+        """The ids of the members that serve."""
+        return {self.member_id(facts) for facts in self.members if facts.serving}
+
+    @property
     def unasked(self) -> tuple[ServerFacts, ...]:
         """The members that were not asked. They may well serve.
 

@@ -197,7 +197,7 @@ def _forbidden_fields(plan: Plan, permits: Permit) -> Iterator[str]:
 
 
 def _excuses_unrelated_members(plan: Plan, bounds: Bounds) -> bool:
-    """Whether a field that `excused.py` reads names servers, although the plan has no use for that field."""
+    """Whether a field that `gate_requirements.py` reads names servers, although the plan has no use for that field."""
     starts_members = StepKind.RESTART in bounds.steps or StepKind.RETURN in bounds.steps
     if (plan.restarted or plan.stay_down) and not starts_members:
         return True

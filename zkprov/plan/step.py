@@ -58,7 +58,7 @@ class Step(msgspec.Struct, frozen=True):
     `closes`: the client ports that the restart closes, or the move after it; their clients must first show another server
     """
 
-    # The docstring above is published in the JSON schemas. To read the code, the texts at the fields are enough.
+    # The docstring above is published in the JSON schemas. The texts at the fields only add to it.
 
     # what every step has
     number: int
@@ -70,9 +70,7 @@ class Step(msgspec.Struct, frozen=True):
     """The host of `server`, if it has one. For SEASON, it may be the host of the next joiner instead."""
     before: Members
     after: Members
-    """The configurations before and after the step. They have no version, because ZooKeeper assigns it."""
     spare_after: int
-    """How many failures of voters the ensemble tolerates after the step."""
     proofs: tuple[Proof, ...] = ()
     """Whether only one quorum can exist before, within and after the step (R1)."""
     asks: tuple[str, ...] = ()
@@ -82,21 +80,15 @@ class Step(msgspec.Struct, frozen=True):
 
     # what only some kinds of steps use, restarts above all
     wait_s: float = 0.0
-    """How long SETTLE or SEASON waits."""
     files: tuple[str, ...] = ()
-    """The files that a restart writes."""
     hands_over: bool = False
-    """Whether a leader first hands over leadership, by two reconfigs that restore the configuration."""
     release: str = ""
-    """The release that is installed on `hosts`, or that the server runs after its restart; empty if that stays the same."""
     hosts: tuple[str, ...] = ()
     """The hosts of a step that works on several."""
     settings: tuple[str, ...] = ()
-    """The lines that are written into zoo.cfg of `hosts`, or of the restarted server, for one start."""
     begun: bool = False
     """Progress, which the run records: it may have stopped a server for this step."""
     reboots: bool = False
-    """Whether the host is rebooted while its server is stopped."""
     layout: str = ""
     """`CURRENT`, `CORRECTED` or `FORMER`; empty if the unit starts the server as before."""
     stopped_process: str = ""
@@ -106,7 +98,6 @@ class Step(msgspec.Struct, frozen=True):
     definition: str = ""
     """If the restart creates the container again, a digest of its definition. zkprov then switches no release itself."""
     closes: tuple[ClosedPort, ...] = ()
-    """The client ports that the restart closes, or the move after it. Their clients must first show another server."""
 
     @property
     def title(self) -> str:

@@ -178,7 +178,6 @@ def client_of(server: Server) -> HostPort | None:
 
 
 def reported_release(facts: ServerFacts) -> Release | None:
-    """The release that a server reports."""
     if facts.srvr.value:
         return Release.read(facts.srvr.value.release)
     return Release.read((facts.mntr.value or {}).get("zk_version", ""))

@@ -41,7 +41,6 @@ class EnsembleHosts:
             self.inventory = self._read_again()
 
     def named(self, name: str) -> InventoryHost:
-        """The host as the inventory describes it."""
         host = self.inventory.host(name)
         if host is None:
             raise BadInput(

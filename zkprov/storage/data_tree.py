@@ -14,7 +14,7 @@ from hashlib import sha256
 import msgspec
 
 from zkprov.storage.snapshot import Snapshot
-from zkprov.storage.transactions import CLOSE_SESSION, OPEN, Change, Transaction, is_ephemeral
+from zkprov.storage.transactions import CLOSE_SESSION, INT, LONG, OPEN, Change, Transaction, is_ephemeral
 
 STAT = struct.Struct(">qqqqiiiqq")
 """czxid, mzxid, ctime, mtime, version, cversion, aversion, owner, pzxid."""
@@ -33,8 +33,6 @@ ACL_AT = 60
 SIZE_AT = 64
 HASH_AT = 68
 
-_INT = struct.Struct(">i")
-_LONG = struct.Struct(">q")
 _CZXID_AND_MZXID = struct.Struct(">qq")
 _MTIME_AND_VERSION = struct.Struct(">qi")
 _SIZE_AND_HASH = struct.Struct(">i16s")
@@ -165,7 +163,7 @@ class Tree:
             self._rows[path] = len(self._store)
             self._store += whole
 
-        owner = _LONG.unpack_from(stat, OWNER_AT)[0]
+        owner = LONG.unpack_from(stat, OWNER_AT)[0]
         if owner and is_ephemeral(owner):
             self._sessions.setdefault(owner, set()).add(path)
 
@@ -249,7 +247,7 @@ class Tree:
         if path == CONFIG:
             self.config = data or b""
         size = -1 if data is None else len(data)
-        _LONG.pack_into(self._store, row + MZXID_AT, zxid)
+        LONG.pack_into(self._store, row + MZXID_AT, zxid)
         _MTIME_AND_VERSION.pack_into(self._store, row + MTIME_AT, time, change.version)
         _SIZE_AND_HASH.pack_into(self._store, row + SIZE_AT, size, sum_of(data))
 
@@ -257,8 +255,8 @@ class Tree:
         row = self._rows.get(path)
         if row is None:
             return
-        _INT.pack_into(self._store, row + AVERSION_AT, change.version)
-        _INT.pack_into(self._store, row + ACL_AT, self.acl_id(change.acl))
+        INT.pack_into(self._store, row + AVERSION_AT, change.version)
+        INT.pack_into(self._store, row + ACL_AT, self.acl_id(change.acl))
 
     def _create(self, change: Change, zxid: int, time: int) -> None:
         path = change.path
@@ -274,25 +272,25 @@ class Tree:
 
     def _count_child(self, parent: int, cversion: int, zxid: int) -> None:
         """Update a parent after a create. Its cversion and pzxid never decrease."""
-        current = _INT.unpack_from(self._store, parent + CVERSION_AT)[0]
+        current = INT.unpack_from(self._store, parent + CVERSION_AT)[0]
         if cversion == -1:
             cversion = current + 1
         if cversion > current:
-            _INT.pack_into(self._store, parent + CVERSION_AT, cversion)
-            _LONG.pack_into(self._store, parent + PZXID_AT, zxid)
+            INT.pack_into(self._store, parent + CVERSION_AT, cversion)
+            LONG.pack_into(self._store, parent + PZXID_AT, zxid)
 
     def _remove(self, path: bytes, zxid: int) -> None:
         parent = self._rows.get(path.rpartition(b"/")[0])
         if parent is None or not path:
             return
-        if zxid > _LONG.unpack_from(self._store, parent + PZXID_AT)[0]:
-            _LONG.pack_into(self._store, parent + PZXID_AT, zxid)
+        if zxid > LONG.unpack_from(self._store, parent + PZXID_AT)[0]:
+            LONG.pack_into(self._store, parent + PZXID_AT, zxid)
 
         row = self._rows.pop(path, None)
         if row is None:
             return
         self._free.append(row)
-        owner = _LONG.unpack_from(self._store, row + OWNER_AT)[0]
+        owner = LONG.unpack_from(self._store, row + OWNER_AT)[0]
         if owner and owner in self._sessions:
             self._sessions[owner].discard(path)
             if not self._sessions[owner]:

@@ -27,7 +27,7 @@ from zkprov.model.release.release import (
     vulnerabilities,
     why_refused,
 )
-from zkprov.model.security.sasl import QUORUM_PRINCIPAL, client_sasl, quorum_sasl
+from zkprov.model.security.sasl import SERVICE_PRINCIPAL, client_sasl, quorum_sasl
 from zkprov.model.survey.facts import ServerFacts
 
 DIGEST_MD5 = "digest-md5"
@@ -187,7 +187,7 @@ def _lacks_setting(facts: ServerFacts, concern: Concern, with_kerberos: Set[str]
     if concern.accept != DIGEST_MD5:
         is_concerned = facts.zabstate.value is not None
     elif facts.name in with_kerberos:
-        is_concerned = quorum_sasl(disk.effective) and QUORUM_PRINCIPAL not in disk.effective
+        is_concerned = quorum_sasl(disk.effective) and SERVICE_PRINCIPAL not in disk.effective
     else:
         is_concerned = has_logins(disk)
     return is_concerned and not concern.spares(disk.effective)

@@ -20,7 +20,6 @@ FIPS = "fips-mode"
 ENABLED = "quorum.auth.enableSasl"
 LEARNER = "quorum.auth.learnerRequireSasl"
 SERVER = "quorum.auth.serverRequireSasl"
-QUORUM_PRINCIPAL = "quorum.auth.kerberos.servicePrincipal"
 LEARNER_CONTEXT = "quorum.auth.learner.saslLoginContext"
 SERVER_CONTEXT = "quorum.auth.server.saslLoginContext"
 CONTEXTS = {LEARNER_CONTEXT: "QuorumLearner", SERVER_CONTEXT: "QuorumServer"}

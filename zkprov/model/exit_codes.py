@@ -20,3 +20,7 @@ class ExitCode(IntEnum):
     STALE_PLAN = 6
     INTERRUPTED = 7
     """The run is unfinished, and `zkprov resume` continues it."""
+
+
+HAS_CHANGES = 10
+"""The exit code of `--detailed-exitcode` if there is something to change. It is no failure."""

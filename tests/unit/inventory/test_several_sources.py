@@ -75,9 +75,11 @@ def test_every_command_may_repeat_inventory_and_connect() -> None:
 
 
 def test_no_repeatable_option_is_refused_as_repeated() -> None:
-    repeatable = {name for option in options_of(zkprov) if option.multiple for name in option.opts}
-    known = {name for option in options_of(zkprov) for name in option.opts}
-    assert ONE_VALUE.keys() <= known - repeatable
+    single = {name for option in options_of(zkprov) if not option.multiple for name in option.opts}
+    assert ONE_VALUE.keys() <= single
+    twice = ["--kind", "set", "--kind", "create"]
+    assert "takes one value" in CliRunner().invoke(zkprov, ["history", *twice]).output
+    assert "takes one value" not in CliRunner().invoke(zkprov, ["salvage", "show", "nothing", *twice]).output
 
 
 @pytest.mark.parametrize("command", [["status", "--all"], ["plan", "restart"]])

@@ -81,7 +81,7 @@ def _refuse_repeated(ctx: click.Context, typed: Sequence[_Typed]) -> None:
     """An option after the command may override one before it."""
     first: dict[tuple[str, bool], str] = {}
     for one in typed:
-        for name in ONE_VALUE.keys() & one.option.opts:
+        for name in () if one.option.multiple else ONE_VALUE.keys() & one.option.opts:
             if first.setdefault((name, one.is_before_command), one.value) != one.value:
                 raise click.UsageError(f"{name} takes one value, but has two.\n{ONE_VALUE[name]}", ctx)
 

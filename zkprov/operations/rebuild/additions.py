@@ -121,8 +121,11 @@ def unfinished_additions(ensemble: Ensemble, journal: Journal, *, wait: bool) ->
     joins = joins_of(rebuilt.begun.recovery, ensemble.inventory, wait=wait)
     missing = set(non_member_hosts(ensemble, survey)) & {*joins.voters, *joins.observers}
     record = journal.get_run(rebuilt.begun.id)
-    was_killed_before = record is not None and record.state in OPEN_STATES and record.head != ADDING
-    has_work = missing or was_killed_before or _unfinished_runs(journal, rebuilt.begun)
+    # a process that is killed after its last addition has not recorded its end
+    was_killed = (
+        record is not None and record.state in OPEN_STATES and (record.head != ADDING or record.state is State.RUNNING)
+    )
+    has_work = missing or was_killed or _unfinished_runs(journal, rebuilt.begun)
     return rebuilt if has_work else None
 
 
@@ -168,7 +171,6 @@ def add_members(
     planned = joins_of(recovery, ensemble.inventory, wait=options.wait)
     if joins != planned:
         _check_has_members(runner, planned, joins, health.topology.survey)
-    runner.journal.drop(ADDITIONS, recovery.ensemble)
     if result is not None and joins.later:
         result = _with_later_voters(runner, result, joins.later, health.topology.survey)
     if result is not None:

@@ -16,7 +16,7 @@ from zkprov.engine.run.ending import end_without_steps
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.repair.recovery import ADDING, UNFINISHED, Recovery
+from zkprov.model.repair.recovery import ADDING, ADDITIONS, UNFINISHED, Recovery
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.kinds import PlanKind
@@ -69,6 +69,7 @@ def recorded(
         with contextlib.suppress(ZkprovError):
             if exit_code == ExitCode.DONE:
                 end_without_steps(journal, events, State.DONE, RunOutcome(exit_code, ""))
+                journal.drop(ADDITIONS, begun.recovery.ensemble)
                 return
             has_data = journal.find_run(begun.id).head == ADDING
             is_open = has_data or journal.documents(UNFINISHED, begun.recovery.ensemble)

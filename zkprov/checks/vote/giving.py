@@ -1,7 +1,7 @@
 """Decides whether a server may get a vote (R2, R4).
 
-A planner applies these rules to the states that it expects, and adds its advice. The run applies them again to its last
-survey before the act. R1 holds for every change, and has its own proof (`checks/gates/one_quorum.py`).
+A planner asks `promotion_blocker` about the state that it expects, and adds its advice. The run asks it again about its
+last survey before the act. R1 holds for every change, and has its own proof (`checks/gates/one_quorum.py`).
 
 A vote that a run has taken is given back without them, because that restores the former configuration.
 """
@@ -31,7 +31,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
-from zkprov.model.cluster.server import Server
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
@@ -77,15 +77,24 @@ class PromotionPolicy(msgspec.Struct, frozen=True, kw_only=True):
             needs_spare_voter=Rule.SPARE_VOTER not in overrides,
         )
 
+    def for_first_members(self) -> PromotionPolicy:
+        """The first members of an ensemble are no newcomers, so a shorter period has no effect and needs no digests."""
+        return msgspec.structs.replace(self, season_s=max(self.season_s, SEASON_S))
+
 
 def promotion_blocker(health: Health, promotion: Promotion, policy: PromotionPolicy) -> Blocker | None:
     """The first rule that forbids the promotion."""
     return (
-        newcomers_form_quorum(promotion, policy.season_s)  # R2
-        or period_too_short(health, policy)  # R2
-        or short_period_without_digests(health, policy)  # R2
+        _newcomers_form_quorum(promotion, policy.season_s)  # R2
+        or period_blocker(health, policy, Role.PARTICIPANT)  # R2
         or too_few_in_sync(promotion, needs_spare_voter=policy.needs_spare_voter)  # R4
     )
+
+
+def period_blocker(health: Health, policy: PromotionPolicy, role: Role) -> Blocker | None:
+    """The first rule that forbids the newcomer period for a server with this role."""
+    too_short = _period_too_short(health, policy) if role is Role.PARTICIPANT else None
+    return too_short or short_period_without_digests(health, policy)
 
 
 def return_blocker(health: Health, live: Members, server: Server, season_s: float) -> Blocker | None:
@@ -98,10 +107,10 @@ def return_blocker(health: Health, live: Members, server: Server, season_s: floa
     promotion = Promotion(
         server_id=server.id, before=live, after=live, in_sync=in_sync, newcomers=newcomers, names=names
     )
-    return newcomers_form_quorum(promotion, season_s) if server.votes else None  # R2
+    return _newcomers_form_quorum(promotion, season_s) if server.votes else None  # R2
 
 
-def newcomers_form_quorum(promotion: Promotion, season_s: float) -> Blocker | None:
+def _newcomers_form_quorum(promotion: Promotion, season_s: float) -> Blocker | None:
     """Finds a quorum of the newcomers and the new voter."""
     majority = newcomers_rule(promotion.after, {*promotion.newcomers, promotion.server_id})
     if majority is None:
@@ -122,7 +131,7 @@ def newcomers_form_quorum(promotion: Promotion, season_s: float) -> Blocker | No
     return Blocker(Rule.NEWCOMERS, NEW_MAJORITY, tuple(evidence), (wait,), Gate.NEWCOMERS)
 
 
-def period_too_short(health: Health, policy: PromotionPolicy) -> Blocker | None:
+def _period_too_short(health: Health, policy: PromotionPolicy) -> Blocker | None:
     """Finds a newcomer period that is shorter than a member may need to join its leader."""
     why = why_season_too_short(health.topology, policy.season_s)
     if policy.is_lab or not why:

@@ -38,41 +38,16 @@ class AddNodeArguments(NamedTuple):
 
 def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
     # imported late, like all modules that `--help` does not need
-    from zkprov.ensemble.surveys.observation import Decision, Observation
     from zkprov.model.cluster.server import Role
-    from zkprov.operations.add_node.request import non_member_hosts, request_add, role_of
-    from zkprov.plan.rules.admission import mention_removed_hosts
+    from zkprov.operations.add_node.request import HostsToAdd, request_add_node
 
     if args.hosts and args.all_missing:
         raise click.UsageError("name the hosts to add, or use --all-missing, not both")
     if not args.hosts and not args.all_missing:
         raise click.UsageError("name the hosts to add, or use --all-missing")
 
-    ensemble = change.ensemble
-    hosts = args.hosts
-    survey = None
-    if args.all_missing:
-        survey = ensemble.survey()
-        hosts = non_member_hosts(ensemble, survey)
-        if not hosts:
-            return Decision(None, Observation(survey))
-
-    if any(host.container for host in ensemble.inventory.hosts):
-        import msgspec
-
-        from zkprov.operations.add_node.containers import request_in_containers
-
-        survey = survey or ensemble.survey()
-        options = change.options(role=Role(args.role or Role.PARTICIPANT))
-        if not was_typed("settle_s"):
-            options = msgspec.structs.replace(options, settle_s=0.0)  # as for `restart`
-        if decision := request_in_containers(ensemble, survey, hosts, options, change.made_by):
-            return decision
-
-    role = Role(args.role) if args.role else role_of(ensemble, hosts)
-    plan, observation = request_add(ensemble, hosts, change.options(role=role), change.made_by, survey)
-    unnamed = hosts if args.all_missing else ()
-    return Decision(mention_removed_hosts(plan, unnamed, observation.topology, ensemble.inventory), observation)
+    wanted = HostsToAdd(args.hosts, Role(args.role) if args.role else None, has_settle=was_typed("settle_s"))
+    return request_add_node(change.ensemble, wanted, change.options(), change.made_by)
 
 
 _definition = ChangeDefinition(

@@ -23,7 +23,6 @@ from zkprov.operations.restart.request import request_restart
 from zkprov.plan.plan import Options, Plan, Unchanged
 from zkprov.plan.rules.kept_config import refuse_unfit_container
 from zkprov.plan.rules.new_service import Model, NewContainer, next_line
-from zkprov.plan.rules.refusals import with_advice
 
 
 def request_in_containers(
@@ -86,7 +85,7 @@ def _refuse_container(  # noqa: PLR0913, PLR0917 - as `_refuse_missing_service`,
         server = _wanted_line(topology, host.address, model, role)
         if topology.change is None and host.id is not None and topology.live_server(host.id) is None:
             server = Server(host.id, host.server_addresses, role, server.client)
-        return with_advice(creation_blocker(topology, new, server, command), command)
+        return creation_blocker(topology, new, server, command)
     if ensemble.inventory.host(host.name) is None:
         addresses = [server.address.host for server in topology.live_servers]
         return refuse_unfit_container(new, addresses, command)
@@ -106,5 +105,4 @@ def _refuse_missing_service(  # noqa: PLR0913, PLR0917 - the ensemble, and the p
     missing = tuple(draft.lines())
     if _has_members_in_definition(topology, model):
         missing += tuple(draft.objections(topology))
-    blocker = unready_definitions(name, model.recreation.source, missing, command)
-    return with_advice(blocker._replace(code=ExitCode.WRONG_USAGE), command)
+    return unready_definitions(name, model.recreation.source, missing, command)._replace(code=ExitCode.WRONG_USAGE)

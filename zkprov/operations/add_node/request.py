@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from difflib import get_close_matches
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -19,20 +20,60 @@ from zkprov.ensemble.surveys.reachability import members_on_hosts
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
-from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Verb, manual_step, only_if
 from zkprov.model.survey.facts import Survey
-from zkprov.model.survey.ledger_entries import Retired
+from zkprov.operations.add_node.advice import how_to_list, suggest_wiping
+from zkprov.operations.add_node.containers import request_in_containers
 from zkprov.operations.add_node.new_places import check_new_places
-from zkprov.operations.add_node.plan import AddRequest, disks_in_the_way, plan_add
-from zkprov.plan.plan import Options, Plan
+from zkprov.operations.add_node.plan import AddRequest, plan_add
+from zkprov.plan.plan import Options, Plan, Unchanged
+from zkprov.plan.rules.admission import mention_removed_hosts
 from zkprov.plan.rules.new_service import NewContainer, misfits_of_joiner
 from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS
 
 MAX_HOSTS_IN_ERROR = 20
 """How many hosts an error names."""
+
+
+class HostsToAdd(NamedTuple):
+    """What the operator has typed after `add-node`.
+
+    `names`: empty for all hosts that are not members
+    `role`: None for their role in the inventory
+    `has_settle`: whether `--settle` was given
+    """
+
+    names: Sequence[str]
+    role: Role | None
+    has_settle: bool
+
+
+def request_add_node(
+    ensemble: Ensemble, wanted: HostsToAdd, options: Options, made_by: str | None
+) -> Decision[Plan | Blocker | Unchanged | None]:
+    """Plans `add-node`: by restarts if containers have their members from a variable, and otherwise by `reconfig`."""
+    names = wanted.names
+    survey = None
+    if not names:
+        survey = ensemble.survey()
+        names = non_member_hosts(ensemble, survey)
+        if not names:
+            return Decision(None, Observation(survey))
+
+    if any(host.container for host in ensemble.inventory.hosts):
+        survey = survey or ensemble.survey()
+        settle_s = options.settle_s if wanted.has_settle else 0.0  # the default of `restart`
+        for_restarts = replace(options, role=wanted.role or Role.PARTICIPANT, settle_s=settle_s)
+        if decision := request_in_containers(ensemble, survey, names, for_restarts, made_by):
+            return decision
+
+    options = replace(options, role=wanted.role or _role_of(ensemble, names))
+    plan, observation = request_add(ensemble, names, options, made_by, survey)
+    if not wanted.names:
+        plan = mention_removed_hosts(plan, names, observation.topology, ensemble.inventory)
+    return Decision(plan, observation)
 
 
 def request_add(
@@ -60,33 +101,11 @@ def request_add(
 def _with_retired_disks(
     observation: Observation, inventory: Inventory, request: AddRequest, refusal: Blocker
 ) -> Blocker:
-    """`prove` judges only the present state. It cannot show that a removed voter's disk could elect with the new server."""
+    def is_allowed(survey: Survey) -> bool:
+        return isinstance(plan_add(observation._replace(survey=survey).judge_for_members(), inventory, request), Plan)
 
-    def is_allowed_without(disks: Sequence[Retired]) -> bool:
-        health = observation._replace(survey=_with_wiped(observation.survey, disks)).judge_for_members()
-        return isinstance(plan_add(health, inventory, request), Plan)
-
-    disks = disks_in_the_way(retired_in(observation.survey), is_allowed_without)
-    if not disks:
-        return refusal
-
-    steps = []
-    for disk in disks:
-        steps.append(manual_step(f"the removed {disk.host} could still vote: delete {disk.where or 'its data'} there"))
-        steps.append(Verb.RETIRED_ATTEST.suggest(disk.id, wiped=True, reason=...))
-    return refusal._replace(next=(*steps, Suggestion(request.command, AFTER_THAT)))
-
-
-def _with_wiped(survey: Survey, disks: Sequence[Retired]) -> Survey:
-    """The survey as it would be once the operator has confirmed that these disks are wiped."""
-    servers = []
-    for facts in survey.servers:
-        ledger = facts.ledger.value
-        if ledger is not None:
-            retired = tuple(replace(disk, fate="wiped") if disk in disks else disk for disk in ledger.retired)
-            ledger = replace(ledger, retired=retired)
-        servers.append(replace(facts, ledger=replace(facts.ledger, value=ledger)))
-    return replace(survey, servers=tuple(servers))
+    steps = suggest_wiping(observation.survey, retired_in(observation.survey), is_allowed)
+    return refusal._replace(next=(*steps, Suggestion(request.command, AFTER_THAT))) if steps else refusal
 
 
 def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[InventoryHost], refusal: Blocker) -> Blocker:
@@ -112,7 +131,7 @@ def non_member_hosts(ensemble: Ensemble, survey: Survey) -> tuple[str, ...]:
     return tuple(host.name for host in ensemble.inventory.present_hosts if host.name not in members)
 
 
-def role_of(ensemble: Ensemble, names: Sequence[str]) -> Role:
+def _role_of(ensemble: Ensemble, names: Sequence[str]) -> Role:
     """The `zkprov_role` of the named hosts. Raises `BadInput` if they differ, because a plan has one role."""
     roles = {name: find_host_to_add(ensemble, name).role for name in names}
     if len(set(roles.values())) > 1:
@@ -122,7 +141,7 @@ def role_of(ensemble: Ensemble, names: Sequence[str]) -> Role:
             place=ensemble.inventory.path,
             remedy="add them separately, or set --role",
         )
-    return roles[names[0]] if names else Role.PARTICIPANT
+    return roles[names[0]]
 
 
 def find_host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
@@ -142,7 +161,7 @@ def find_host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
         similar = get_close_matches(name, [*non_member_hosts(ensemble, survey), *found], n=1)
     except NotHealthyError:
         similar = []  # the members are unknown
-    remedy = _how_to_list(inventory, name)
+    remedy = how_to_list(inventory, name)
     if similar:
         remedy = f"did you mean {similar[0]}? If not, {remedy}"
     raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
@@ -152,42 +171,9 @@ def find_named_host(inventory: Inventory, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes another one."""
     host = inventory.host(name)
     if host is None:
-        remedy = (manual_step(_how_to_list(inventory, name)), SHOW_SERVERS)
+        remedy = (manual_step(how_to_list(inventory, name)), SHOW_SERVERS)
         raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
     return host
-
-
-def _how_to_list(inventory: Inventory, name: str) -> str:
-    """Tells the operator to add the host to the inventory, with a line in the inventory's format."""
-    line = host_line(inventory, name, _address_variables(inventory, name))
-    return f"add {name} to {inventory.path}: {line}"
-
-
-def _address_variables(inventory: Inventory, name: str) -> dict[str, str]:
-    """The variables with addresses that a new host needs, because the other hosts need them.
-
-    An example of the line with both: `zk4 ansible_host=ADDRESS zkprov_address=zk4`.
-    """
-    hosts = inventory.hosts
-    needs_ansible_host = any(_reached_at(host) != host.name for host in hosts)
-    needs_zkprov_address = any(_reached_at(host) != host.address for host in hosts)
-
-    variables = {}
-    if needs_ansible_host:
-        variables["ansible_host"] = "ADDRESS"
-    if needs_zkprov_address:
-        server_lines_use_names = all(host.address == host.name for host in hosts)
-        variables["zkprov_address"] = name if server_lines_use_names else "ADDRESS"
-    if any(host.container for host in hosts):
-        variables["zkprov_container"] = "CONTAINER"
-    if any(host.compose_files for host in hosts):
-        variables["zkprov_compose_service"] = "SERVICE"
-    return variables
-
-
-def _reached_at(host: InventoryHost) -> str:
-    """The name or address to which zkprov connects. It may differ from the one in the host's server line."""
-    return host.access.host if host.access else host.address
 
 
 def check_resolves(ensemble: Ensemble, host: InventoryHost) -> None:

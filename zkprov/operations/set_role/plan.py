@@ -15,7 +15,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Verb
-from zkprov.operations.add_node.plan import append_joiners, refuse_newcomer_period
+from zkprov.operations.add_node.plan import append_joiners, refuse_period
 from zkprov.operations.draft import Draft
 from zkprov.operations.remove_node.plan import append_demotion
 from zkprov.plan.commands import joiner_names, leaver_names
@@ -67,7 +67,7 @@ def append_role(draft: Draft, member: NamedServer, role: Role) -> Blocker | None
     return (
         _refuse_second_voter(draft.members, member.name)
         or refuse_id_with_ttl(member.name, target.server, health.topology)
-        or refuse_newcomer_period(draft, role)
+        or refuse_period(draft, role)
         or append_joiners(draft, [target])
     )
 

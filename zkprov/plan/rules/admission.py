@@ -33,7 +33,7 @@ from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.durations import utc
 from zkprov.plan.plan import Joiner, Plan
-from zkprov.plan.rules.refusals import SHOW_MEMBERS, start_members, with_advice
+from zkprov.plan.rules.refusals import SHOW_MEMBERS, start_members
 from zkprov.plan.rules.server_lines import refuse_line
 
 MOST_SIGHTINGS = 3
@@ -78,7 +78,7 @@ def joiner_of(
     refusal = (
         _refuse_id_in_use(host, server_id, known)
         or _refuse_id_of_removed_server(host, server_id, known)
-        or with_advice(empty_host_blocker(host, topology), Verb.ADD_NODE.command(host.name))
+        or empty_host_blocker(host, topology)
         or refuse_other_release(host, health)
         or refuse_line(host, server, topology)
     )

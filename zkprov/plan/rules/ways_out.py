@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import current_blockers, member_named
-from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.refill import is_static, suggest_setting_up
 from zkprov.checks.copies.refill import suggest_refill
 from zkprov.checks.gates.start_obstacles import NEXT_START
@@ -18,7 +18,6 @@ from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.checks.topology.releases import too_old
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import ServerStanding, Topology
-from zkprov.checks.vote.giving import Promotion, newcomers_form_quorum
 from zkprov.checks.vote.taking import ok_to_remove
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, Verb, manual_step, step_then
@@ -170,5 +169,4 @@ def _must_await_newcomers(health: Health, name: str) -> bool:
     successor = msgspec.structs.replace(line, id=max(live.ids) + 1) if old.up else line
     after = live.with_server(successor, live.seat(line.id))
     newcomers = {newcomer.id for newcomer in health.newcomers}
-    promotion = Promotion(server_id=successor.id, before=live, after=after, in_sync=live.voters, newcomers=newcomers)
-    return newcomers_form_quorum(promotion, SEASON_S) is not None
+    return newcomers_rule(after, newcomers | {successor.id}) is not None

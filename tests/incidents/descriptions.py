@@ -4,14 +4,51 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import msgspec
+
 from tests.incidents.asked import children, held, leader_of, leaders, mode, opens_no_session
 from tests.real.driver import wait_for
 from zkprov.lab.incident import Incident
 from zkprov.lab.lab import Lab
+from zkprov.lab.shapes import failing, rolled
 from zkprov.lab.shapes.registry import SHAPES
 from zkprov.lab.shapes.scene import logged
 from zkprov.lab.shapes.shape import Scenario
 from zkprov.lab.writers import acknowledged, read
+
+
+class Aftermath(msgspec.Struct, frozen=True):
+    """What is true after the incident."""
+
+    leaders: int | None = 2
+    """How many servers report that they lead or are standalone; None if that changes."""
+    lost: bool = False
+    """Whether acknowledged creates of the old side are missing on the side that serves."""
+    trees_differ: bool = False
+    """Whether servers with the same leader have different trees."""
+    logged: str = ""
+    """A regular expression for what a server of a side without a leader logs again and again."""
+    commits: bool = True
+    """Whether each leader can commit."""
+
+
+AFTERMATHS = {
+    "lonely": Aftermath(leaders=3),
+    "wiped-two": Aftermath(leaders=1, lost=True),
+    "wiped-and-stale": Aftermath(leaders=1, lost=True),
+    "merged": Aftermath(leaders=1, trees_differ=True),
+    "epoch-loop": Aftermath(leaders=1, logged=rolled.EPOCH_LOOP),
+    "captured": Aftermath(leaders=1, lost=True),
+    "full-disk-leader": Aftermath(leaders=None, logged=failing.DISK_FULL),
+    "unresolvable-name": Aftermath(leaders=1, commits=False),
+    "pending-promotion": Aftermath(leaders=1, commits=False),
+}
+"""The scenarios that do not simply end with two leaders."""
+assert AFTERMATHS.keys() <= SHAPES.keys()
+
+
+def aftermath(shape: Scenario) -> Aftermath:
+    return AFTERMATHS.get(shape.name, Aftermath())
 
 
 def matches_its_description(lab: Lab, incident: Incident, name: str) -> None:
@@ -19,25 +56,25 @@ def matches_its_description(lab: Lab, incident: Incident, name: str) -> None:
     assert incident.shape == name and incident.did and incident.sides
     who_leads_whom(lab, incident, shape)
     who_writes(lab, incident, shape)
-    if shape.after.lost:
+    if aftermath(shape).lost:
         an_acknowledged_write_is_missing(lab, incident)
-    if shape.after.trees_differ:
+    if aftermath(shape).trees_differ:
         one_leader_and_different_data(lab, incident)
-    if shape.after.logged:
+    if aftermath(shape).logged:
         left = [lab.host(i) for side in incident.sides if side.leader is None for i in side.servers]
-        assert any(logged(host, shape.after.logged) > 1 for host in left)
-        assert shape.after.leaders is None or not any(mode(host) for host in left), "they form nothing"
-    if not shape.after.commits:
+        assert any(logged(host, aftermath(shape).logged) > 1 for host in left)
+        assert aftermath(shape).leaders is None or not any(mode(host) for host in left), "they form nothing"
+    if not aftermath(shape).commits:
         (side,) = incident.sides
         assert side.leader and opens_no_session(lab.host(side.leader))
 
 
 def who_leads_whom(lab: Lab, incident: Incident, shape: Scenario) -> None:
-    if shape.after.leaders is None:
+    if aftermath(shape).leaders is None:
         return
     stated = sorted(side.leader for side in incident.sides if side.leader)
     wait_for(lambda: leaders(lab.hosts) == stated, what=f"{stated} lead")
-    assert len(stated) == shape.after.leaders
+    assert len(stated) == aftermath(shape).leaders
     for side in incident.sides:
         serving = [lab.host(i) for i in side.servers if mode(lab.host(i))]
         assert bool(serving) == bool(side.leader)
@@ -55,7 +92,7 @@ def who_writes(lab: Lab, incident: Incident, shape: Scenario) -> None:
         assert all(line.zxid > 0 and line.data and line.path.startswith("/lab") for line in lines)
     for side in incident.sides:
         for writer in incident.writers:
-            if side.leader and shape.after.commits and writer.name == side.name:
+            if side.leader and aftermath(shape).commits and writer.name == side.name:
                 before = len(read(Path(writer.record)))
                 wait_for(lambda r=Path(writer.record), b=before: len(read(r)) > b + 2)
 

@@ -109,7 +109,8 @@ class Series:
         checked = self._run("check")
         if "--to" in arguments and changed.code == 0:
             self._release = arguments[arguments.index("--to") + 1]
-        pause_s = fresh_record(self.load).longest_pause_since(began)
+        pauses = fresh_record(self.load).pauses
+        pause_s = max((pause.seconds for pause in pauses if pause.began + pause.seconds > began), default=0.0)
         report = self.load.report(traffic.access_to(self.lab))
         self.lost = report.lost_writes
         print(

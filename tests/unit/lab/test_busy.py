@@ -12,8 +12,8 @@ import pytest
 from zkprov.lab.busy.client import LoadAccess
 from zkprov.lab.busy.fill import APPS, Filled, app_path, path_of
 from zkprov.lab.busy.members import endpoints_in
-from zkprov.lab.busy.record import Acknowledged, LoadPause, ObservedZnode, Record, lost_writes
-from zkprov.lab.busy.sizes import Data, Load, with_heap
+from zkprov.lab.busy.record import Acknowledged, ObservedZnode, lost_writes
+from zkprov.lab.busy.sizes import Data, with_heap
 from zkprov.model.security.tls_mode import ClientFiles
 
 
@@ -55,11 +55,6 @@ def test_a_delete_without_an_answer_may_have_either_outcome(children: list[str])
 def test_later_writes_of_a_running_load_are_no_loss() -> None:
     assert lost_writes(ACKNOWLEDGED, found(20, 9, items(7, 8)), still_writing=True) == 0
     assert lost_writes(ACKNOWLEDGED, found(6, 4, items(3)), still_writing=True) == 2
-
-
-def test_a_pause_belongs_to_the_time_in_which_it_ends() -> None:
-    record = Record(Load(1), began=0, pauses=[LoadPause(10, 5), LoadPause(20, 1)])
-    assert [record.longest_pause_since(moment) for moment in (12, 16, 22)] == [5, 1, 0]
 
 
 def test_each_filled_znode_is_new_and_follows_its_parent() -> None:

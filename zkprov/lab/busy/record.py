@@ -87,10 +87,6 @@ class Record(msgspec.Struct):
     losses: list[LostWrites] = []
     clients: list[Acknowledged] = []
 
-    def longest_pause_since(self, moment: float) -> float:
-        """The longest of `pauses` that ended after `moment`, in seconds; 0 if there is none."""
-        return max((pause.seconds for pause in self.pauses if pause.began + pause.seconds > moment), default=0.0)
-
 
 def sequence_of(name: str) -> int:
     return int(name[-_SEQUENCE_DIGITS:])

@@ -6,7 +6,7 @@ import difflib
 from collections.abc import Mapping
 
 from zkprov.lab.shapes import beside, failing, restored, rolled, wiped
-from zkprov.lab.shapes.shape import Aftermath, LabNeeds, Scenario
+from zkprov.lab.shapes.shape import LabNeeds, Scenario
 from zkprov.model.errors import BadInput
 from zkprov.model.suggestion import Verb
 
@@ -54,7 +54,6 @@ _ALL = (
         why="Both accept writes on their own at once, without a warning.",
         make=beside.lonely,
         needs=LabNeeds(spares=2, static=None),
-        after=Aftermath(leaders=3),
     ),
     Scenario(
         name="promoted-rogue",
@@ -69,7 +68,6 @@ _ALL = (
         why="Without db.autocreate=false, empty servers can vote. All acknowledged writes are missing.",
         make=wiped.wiped_two,
         needs=LabNeeds(settings=_AUTOCREATE),
-        after=Aftermath(leaders=1, lost=True),
     ),
     Scenario(
         name="wiped-and-stale",
@@ -77,7 +75,6 @@ _ALL = (
         why="The outdated and the empty server are a quorum: the last acknowledged writes are missing.",
         make=wiped.wiped_and_stale,
         needs=LabNeeds(settings=_AUTOCREATE),
-        after=Aftermath(leaders=1, lost=True),
     ),
     Scenario(
         name="restored-founders",
@@ -92,7 +89,6 @@ _ALL = (
         why="All servers follow one leader and all checks pass, but their data differs forever.",
         make=rolled.merged,
         needs=LabNeeds(spares=2, static=True),
-        after=Aftermath(leaders=1, trees_differ=True),
     ),
     Scenario(
         name="epoch-loop",
@@ -100,7 +96,6 @@ _ALL = (
         why="The second leader has a lower epoch, so they try to follow it again and again, without success.",
         make=rolled.epoch_loop,
         needs=LabNeeds(spares=4, static=True),
-        after=Aftermath(leaders=1, logged=rolled.EPOCH_LOOP),
     ),
     Scenario(
         name="captured",
@@ -108,14 +103,12 @@ _ALL = (
         why="The second leader has a higher epoch, so they follow it, and its data replaces theirs.",
         make=rolled.captured,
         needs=LabNeeds(spares=4, static=True),
-        after=Aftermath(leaders=1, lost=True),
     ),
     Scenario(
         name="full-disk-leader",
         what="The leader's disk is full, while clients continue to write.",
         why="It steps down with the highest zxid, so it may be elected and fail again and again.",
         make=failing.full_disk_leader,
-        after=Aftermath(leaders=None, logged=failing.DISK_FULL),
     ),
     Scenario(
         name="unresolvable-name",
@@ -123,7 +116,6 @@ _ALL = (
         why="All servers follow it, but it commits nothing: no writes, no new sessions.",
         make=failing.unresolvable_name,
         needs=LabNeeds(static=True, release="3.8.3", settings={"quorumListenOnAllIPs": "true"}, uses_host_names=True),
-        after=Aftermath(leaders=1, commits=False),
     ),
     Scenario(
         name="pending-promotion",
@@ -131,7 +123,6 @@ _ALL = (
         why="Only two servers acknowledge the configuration of four, so nothing can be committed any more.",
         make=failing.pending_promotion,
         needs=LabNeeds(spares=1),
-        after=Aftermath(leaders=1, commits=False),
     ),
 )
 SHAPES: Mapping[str, Scenario] = {shape.name: shape for shape in _ALL}

@@ -26,21 +26,6 @@ class LabNeeds(msgspec.Struct, frozen=True):
     """Whether the `server.N` lines have names, which each server resolves by a file of its own."""
 
 
-class Aftermath(msgspec.Struct, frozen=True):
-    """What is true after the incident, so that tests can ask the servers for it."""
-
-    leaders: int | None = 2
-    """How many servers report that they lead or are standalone; None if that changes."""
-    lost: bool = False
-    """Whether acknowledged creates of the old side are missing on the side that serves."""
-    trees_differ: bool = False
-    """Whether servers with the same leader have different trees."""
-    logged: str = ""
-    """A regular expression for what a server of a side without a leader logs again and again."""
-    commits: bool = True
-    """Whether each leader can commit."""
-
-
 class Scenario(msgspec.Struct, frozen=True):
     """A scenario of `zkprov lab break`."""
 
@@ -52,4 +37,3 @@ class Scenario(msgspec.Struct, frozen=True):
     make: Callable[[Scene], None]
     """Causes the incident. It waits for facts, never for a fixed time."""
     needs: LabNeeds = LabNeeds()
-    after: Aftermath = Aftermath()

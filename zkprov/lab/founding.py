@@ -133,7 +133,7 @@ def _text_of(lines: Iterable[str]) -> str:
 
 
 def _properties(settings: Mapping[str, str]) -> str:
-    return "".join(f"{key}={value}\n" for key, value in settings.items())
+    return _text_of(f"{key}={value}" for key, value in settings.items())
 
 
 def inventory_document(

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import IO, Any
 
 import msgspec
+from kazoo.protocol.states import ZnodeStat
 
 WRITES = "/lab/writes"
 SHARED = "/lab/shared"
@@ -97,34 +98,12 @@ class _Writer:
         server = self._server()
         reply = self._client.create_async(path, data.encode(), ephemeral=kind == "ephemeral", include_data=True)
         _, stat = reply.get(timeout=_ANSWER_S)
-        self._keep(
-            Acknowledged(
-                writer=self._name,
-                kind=kind,
-                path=path,
-                data=data,
-                zxid=stat.czxid,
-                version=stat.version,
-                time=time.time(),
-                server=server,
-            )
-        )
+        self._keep(kind, path, data, stat, server)
 
     def _set(self, path: str, data: str) -> None:
         server = self._server()
         stat = self._client.set_async(path, data.encode()).get(timeout=_ANSWER_S)
-        self._keep(
-            Acknowledged(
-                writer=self._name,
-                kind="set",
-                path=path,
-                data=data,
-                zxid=stat.mzxid,
-                version=stat.version,
-                time=time.time(),
-                server=server,
-            )
-        )
+        self._keep("set", path, data, stat, server)
 
     def _server(self) -> str:
         """The server of the next operation. Once the answer has come, the connection may be gone."""
@@ -135,7 +114,9 @@ class _Writer:
             return ""
         return f"{host}:{port}"
 
-    def _keep(self, line: Acknowledged) -> None:
+    def _keep(self, kind: str, path: str, data: str, stat: ZnodeStat, server: str) -> None:
+        zxid = stat.mzxid if kind == "set" else stat.czxid
+        line = Acknowledged(self._name, kind, path, data, zxid, stat.version, time.time(), server)
         self._record.write(msgspec.json.encode(line) + b"\n")
         self._record.flush()
 

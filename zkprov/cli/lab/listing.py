@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 import click
@@ -30,7 +29,7 @@ def list_(output: str) -> None:
     For each lab, it shows the release, how many servers are up, the load, the connect string and the inventory.
     The exit code is 0, also if there is no lab or a lab is damaged.
     """
-    print_document(list_of(Lab.list()), output, _show)
+    print_document(LabList(tuple(map(_summary_of, Lab.list()))), output, _show)
 
 
 def _show(document: LabList) -> None:
@@ -56,12 +55,8 @@ def _lines(lab: LabSummary) -> list[str]:
     ]
 
 
-def list_of(labs: Sequence[Lab]) -> LabList:
-    """The document of `lab list`. A lab that cannot be read is part of it, with its problem."""
-    return LabList(tuple(_summary_of(lab) for lab in labs))
-
-
 def _summary_of(lab: Lab) -> LabSummary:
+    """A lab that cannot be read is listed too, with its problem."""
     summary = LabSummary(lab.name, str(lab.inventory_path), servers_up=len(lab.processes()))
     try:
         if lab.read() is None:

@@ -58,7 +58,7 @@ def break_(ctx: click.Context, listed: bool, stop_writers: bool, name: str) -> N
     elif stop_writers:
         from zkprov.lab.writers import stop_writers as stop
 
-        folder = _open(name).folder
+        folder = Lab.open(name).folder
         click.echo(f"lab {name}: {stop(folder)} test clients stopped; their writes: {folder}/writers")
     else:
         raise click.UsageError("name a scenario; zkprov lab break --list explains them", ctx)
@@ -90,7 +90,7 @@ def _scenario_command(name: str) -> click.Command:
 
         with working(f"simulating {shape.name}"):
             incident = break_lab(name, shape, release=release)
-        print_document(incident, output, lambda _: _print_incident(_open(name), incident))
+        print_document(incident, output, lambda _: _print_incident(Lab.open(name), incident))
 
     return make
 
@@ -134,7 +134,7 @@ def _add_server_command(
     def command(name: str, server_id: int) -> None:
         from zkprov.lab import outage
 
-        lab = _open(name)
+        lab = Lab.open(name)
         getattr(outage, verb)(lab, server_id)
         host = lab.host(server_id).name
         click.echo(f"{host} {result}")
@@ -156,9 +156,3 @@ _add_server_command(
     result="was killed",
     next_step=lambda _: Verb.LAB_UP.suggest(purpose="starts it again"),
 )
-
-
-def _open(name: str) -> Lab:
-    from zkprov.lab.lab import Lab
-
-    return Lab.open(name)

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 import msgspec
+from msgspec.structs import replace
 
 from zkprov.checks.topology.server_reports import is_standalone
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb
 from zkprov.operations.discover.plan import InventoryDraft, WrongValue
-from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, running_release
+from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, id_in_files, running_release
 from zkprov.reports.text import console, labelled, paragraph, table
 from zkprov.reports.words import counted
 
@@ -66,21 +67,20 @@ def found_servers(members: Sequence[Member]) -> tuple[FoundServer, ...]:
 
 
 def _found(member: Member) -> FoundServer:
+    server = FoundServer(
+        host=member.name,
+        id=id_in_files(member),
+        client_port=for_clients(member).get("client_port"),
+        release=running_release(member),
+    )
     setup = member.setup
-    port = for_clients(member).get("client_port")
-    release = running_release(member)
     if setup is None:
-        server_id = member.line.id if member.line else None
-        return FoundServer(host=member.name, id=server_id, client_port=port, release=release)
-
+        return server
     if container := setup.container:
-        return FoundServer(
-            host=member.name,
-            id=member.line.id if member.line else setup.my_id,
-            client_port=port,
+        return replace(
+            server,
             config_dir=setup.config_dir if container.has_mounted_file else "",
             unit=container.unit,
-            release=release,
             container=container.name,
             image=container.image,
             compose_file=next(iter(container.compose_files), ""),
@@ -89,16 +89,7 @@ def _found(member: Member) -> FoundServer:
     script = "" if setup.unit or setup.has_unknown_start else setup.script
     if setup.supervised:
         script = SUPERVISOR
-    return FoundServer(
-        host=member.name,
-        id=member.line.id if member.line else setup.my_id,
-        client_port=port,
-        config_dir=setup.config_dir,
-        unit=setup.unit,
-        script=script,
-        user=setup.user,
-        release=release,
-    )
+    return replace(server, config_dir=setup.config_dir, unit=setup.unit, script=script, user=setup.user)
 
 
 def new_document(

@@ -127,7 +127,7 @@ class Security(msgspec.Struct):
 def values_of(member: Member, live: Members | None) -> Values:
     """What is known of one member. A value that equals the default is included, one that is unknown is not."""
     values: Values = {}
-    server_id = _id_in_files(member)
+    server_id = id_in_files(member)
     if server_id is None and member.facts:
         server_id = member.facts.id
     if server_id is not None:
@@ -152,7 +152,7 @@ def values_of(member: Member, live: Members | None) -> Values:
     return values | _reported_folders(member)
 
 
-def _id_in_files(member: Member) -> int | None:
+def id_in_files(member: Member) -> int | None:
     """The id in its server line, otherwise in its file `myid`."""
     if member.line:
         return member.line.id
@@ -483,7 +483,7 @@ def _preferred_name(member: Member) -> str:
 
 
 def _numbered_name(member: Member, position: int) -> str:
-    server_id = _id_in_files(member)
+    server_id = id_in_files(member)
     number = position if server_id is None else server_id
     return f"zk{number}"
 

@@ -234,7 +234,7 @@ class CiAccount:
     @property
     def bad_gates(self) -> tuple[GateRow, ...]:
         """The gates that failed, and required gates that are unknown."""
-        return tuple(g for g in self.gates if _stops(g))
+        return tuple(gate for gate in self.gates if gate.is_problem)
 
     @property
     def suites(self) -> tuple[Suite, ...]:
@@ -274,14 +274,10 @@ class CiAccount:
         return [Case(f"{s.number} {s.title}", CaseOutcome.SKIPPED, why, number=s.number) for s in self.plan.steps]
 
 
-def _stops(gate: GateRow) -> bool:
-    return gate.verdict is Verdict.FAIL or (gate.verdict is Verdict.UNKNOWN and gate.required)
-
-
 def _gate_case(gate: GateRow) -> Case:
     if gate.verdict is Verdict.PASS:
         return Case(f"gate {gate.gate}", CaseOutcome.PASSED, gate.summary)
-    if not _stops(gate):
+    if not gate.is_problem:
         return Case(f"gate {gate.gate}", CaseOutcome.SKIPPED, f"unknown: {gate.summary}")
     return Case(f"gate {gate.gate}", CaseOutcome.FAILED, str(gate.verdict), failure=_of_gate(gate))
 

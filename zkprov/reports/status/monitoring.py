@@ -12,9 +12,8 @@ from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition, Overall
 from zkprov.checks.verdict import HazardKind
-from zkprov.model.survey.ledger_entries import OPEN_RUN
 from zkprov.model.text.printable import printable
-from zkprov.reports.status.document import EnsembleRow, StatusDocument
+from zkprov.reports.status.document import StatusDocument
 
 if TYPE_CHECKING:
     from prometheus_client import Gauge
@@ -142,7 +141,8 @@ def _add_survey(gauges: _Gauges, document: StatusDocument, time_s: float, *, wit
     gauge("voters_spare", "Voters that may fail before the quorum is lost; -1 without a quorum.", head.spare)
     unfinished = head.unfinished is not None
     gauge("unfinished_run", "1 if a run was interrupted and has not been resumed or aborted.", unfinished)
-    gauge("run_step", "The step of a run that is running or was interrupted; 0 without such a run.", _run_step(head))
+    step = document.open_run.step if document.open_run else 0
+    gauge("run_step", "The step of a run that is running or was interrupted; 0 without such a run.", step)
     gauge("servers_asked", "Known servers.", head.asked)
     gauge("servers_answering", "Known servers that answer.", head.answered)
     gauge("servers_beside", "Servers outside the ensemble that claim to be part of it.", len(head.rogues))
@@ -167,10 +167,3 @@ def _add_hazards(gauges: _Gauges, document: StatusDocument, *, are_starts_read: 
     for kind in HazardKind:
         if are_starts_read or kind not in HAZARDS_OF_START:
             gauges.set(document.ensemble.name, "hazard", what, kind in seen, kind=kind.value)
-
-
-def _run_step(head: EnsembleRow) -> int:
-    # the document closes the ledger's entry after the step, where the ledger has a comma
-    entry = (head.run or "").replace("}", ",")
-    open_run = OPEN_RUN.match(entry)
-    return int(open_run[2]) if open_run else 0

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.gates.data_consistency import zxid_of
 from zkprov.checks.gates.membership import SERVED_IN_PART
 from zkprov.checks.health import Health
 from zkprov.checks.topology.observer_masters import leader_followed, observer_master
@@ -69,7 +70,7 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
     zab = facts.zabstate.value
     member_id = topology.member_id(facts)
     leader = member_id if leads(facts) else leader_followed(facts, topology.survey)
-    zxid = _zxid(facts)
+    zxid = zxid_of(facts)
     words = facts.srvr, facts.mntr, facts.conf, facts.cons
     asked = (*words, facts.zabstate, facts.leader, facts.hash, facts.config, facts.identity, facts.disk)
     latest = max(fact.at for fact in asked)
@@ -107,11 +108,6 @@ def _mode(facts: ServerFacts) -> str | None:
     if mntr := facts.mntr.value:
         return mntr.get("zk_server_state", "")[:20] or None
     return None
-
-
-def _zxid(facts: ServerFacts) -> int | None:
-    source = facts.srvr.value or facts.zabstate.value
-    return source.zxid if source else None
 
 
 def _history(facts: ServerFacts) -> str | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from zkprov.inventory.ansible import VAULTED, UncachedAnswer, decrypt
-from zkprov.inventory.templated_values import check_not_masked, holds_template, rendered_secret, without_final_breaks
+from zkprov.inventory.templated_values import check_not_masked, holds_template, rendered_secrets, without_final_breaks
 from zkprov.inventory.variable_names import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, SECRETS
 from zkprov.model.errors import BadInput
 
@@ -51,8 +51,8 @@ class _HostSecrets:
     def render(self, variable: str, value: Any) -> Any:
         if not holds_template(value):
             return value
-        rendered = rendered_secret(self._answer.without_secrets(), self._host, variable, self._path)
-        return without_final_breaks(rendered, value)
+        rendered = rendered_secrets(self._answer.without_secrets(), {self._host: [variable]}, self._path)
+        return without_final_breaks(rendered[self._host][variable], value)
 
     def password(self, name: str, value: Any) -> str | None:
         """`value` as one line of text, never empty; None if it is not set.

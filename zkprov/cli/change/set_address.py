@@ -7,13 +7,8 @@ from typing import NamedTuple
 import click
 
 from zkprov.cli.options import completion
-from zkprov.cli.options.general import with_options
 from zkprov.cli.runs.change_command import ChangeDefinition
 from zkprov.cli.runs.planning import ChangeInput, PlanningOutcome
-
-_options = with_options(
-    click.argument("server", metavar="SERVER", shell_complete=completion.hosts),
-)
 
 
 class SetAddressArguments(NamedTuple):
@@ -28,7 +23,7 @@ def _make_plan(args: SetAddressArguments, change: ChangeInput) -> PlanningOutcom
 
 _definition = ChangeDefinition(
     name="set-address",
-    own_options=_options,
+    own_options=click.argument("server", metavar="SERVER", shell_complete=completion.hosts),
     own_arguments=SetAddressArguments,
     make_plan=_make_plan,
     risks=("stranded-clients",),

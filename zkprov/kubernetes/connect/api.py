@@ -164,14 +164,13 @@ class KubernetesApi:
             return _rejection_in(answer)
         return DryRun(self._object_in(answer, Permission("patch", resource)))
 
-    def may(self, verb: str, resource: Resource, subresource: str = "", *, name: str = "") -> bool | None:
-        """Whether zkprov has a permission, for all objects or for that with `name`; None if the cluster does not tell."""
+    def may(self, verb: str, resource: Resource, *, name: str) -> bool | None:
+        """Whether zkprov has a permission for the object with `name`; None if the cluster does not tell."""
         attributes = {
             "namespace": self.namespace,
             "verb": verb,
             "group": resource.group,
             "resource": resource.plural,
-            "subresource": subresource,
             "name": name,
         }
         review = {
@@ -179,7 +178,7 @@ class KubernetesApi:
             "kind": "SelfSubjectAccessReview",
             "spec": {"resourceAttributes": attributes},
         }
-        permission = Permission(verb, resource, subresource)
+        permission = Permission(verb, resource)
         answer = self._request(f"may zkprov {permission}", _ACCESS_REVIEWS, body=review)
         if not answer.is_success:
             return None

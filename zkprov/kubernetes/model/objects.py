@@ -72,9 +72,9 @@ def _has_data(managed_fields: Document) -> bool:
     return any(field in (managed_fields.get("fieldsV1") or ()) for field in ("f:data", "f:binaryData", "f:stringData"))
 
 
-def needed_objects(spec: PodSpec, container: str = "") -> tuple[Reference, ...]:
+def needed_objects(spec: PodSpec) -> tuple[Reference, ...]:
     """The ConfigMaps and Secrets that the ZooKeeper container uses. Raises `NoZooKeeperContainer`."""
-    return tuple(sorted({use.reference for use in uses_of(spec, zookeeper_container(spec, container))}))
+    return tuple(sorted({use.reference for use in uses_of(spec, zookeeper_container(spec))}))
 
 
 def objects_of_pod(spec: PodSpec) -> set[Reference]:

@@ -199,15 +199,8 @@ def read_pod(document: Document) -> Pod:
     return convert(document, Pod)
 
 
-def zookeeper_container(spec: PodSpec, name: str = "") -> Container:
-    """The container that runs ZooKeeper, or the one called `name`. Raises `NoZooKeeperContainer`."""
-    names = ", ".join(container.name for container in spec.containers) or "none"
-    if name:
-        for container in spec.containers:
-            if container.name == name:
-                return container
-        raise NoZooKeeperContainer(f"the pod has no container {name} (it has: {names})")
-
+def zookeeper_container(spec: PodSpec) -> Container:
+    """The container that runs ZooKeeper. Raises `NoZooKeeperContainer`."""
     signs: tuple[Callable[[Container], bool], ...] = (
         lambda container: _has_port(container, _ELECTION_PORT),
         lambda container: not _SIDECAR_NAME.search(f"{container.name} {_image_name(container)}"),
@@ -219,6 +212,7 @@ def zookeeper_container(spec: PodSpec, name: str = "") -> Container:
     for has_sign in signs:
         candidates = [container for container in candidates if has_sign(container)] or candidates
     if len(candidates) != 1:
+        names = ", ".join(container.name for container in spec.containers) or "none"
         raise NoZooKeeperContainer(f"cannot determine which container runs ZooKeeper (the pod has: {names})")
     return candidates[0]
 

@@ -8,14 +8,12 @@ from pathlib import Path
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.inventory.read import read_inventory
+from zkprov.inventory.source_files import VARIABLE_FOLDERS
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.discover.plan import Wish, WrongValue, wrong_values
 from zkprov.operations.discover.request import DiscoveredEnsemble
 from zkprov.operations.discover.values import Gap
-
-BESIDE = ("group_vars", "host_vars")
-"""Folders whose values replace those of an inventory beside them."""
 
 
 def read_text_as_inventory(text: str, group: str, out: Path | None) -> Inventory:
@@ -50,7 +48,7 @@ def write_inventory(
     unfinished = out.with_name(f".{out.stem}-{os.getpid()}.yml")
     try:
         _write_private(unfinished, text)
-        if any((out.parent / name).is_dir() for name in BESIDE):
+        if any((out.parent / name).is_dir() for name in VARIABLE_FOLDERS):
             wrong_anyway = _wrong_values_in(read_text_as_inventory(text, wish.group, out), found, wish)
             wrong_in_place = _wrong_values_in(_read(unfinished, wish.group, out), found, wish)
             replaced = tuple(value for value in wrong_in_place if value not in wrong_anyway)

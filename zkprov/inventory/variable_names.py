@@ -14,5 +14,4 @@ SECRETS = (PASSWORD, QUORUM_SASL, SASL, SASL_USERS, *BECOME_PASSWORDS)
 
 
 def is_read(variable: str) -> bool:
-    """Whether zkprov reads the variable."""
     return variable.startswith("zkprov_") or variable in ACCESS or variable in BECOME_PASSWORDS

@@ -63,7 +63,6 @@ def client_of(host: InventoryHost) -> tuple[str, str] | None:
 
 
 def variables(host: InventoryHost) -> dict[str, Any]:
-    """The inventory variables for the SASL of a lab."""
     group: dict[str, Any] = {}
     if host.quorum_sasl:
         group |= {"zkprov_quorum_sasl": True, "zkprov_quorum_sasl_password_file": str(_folder(host) / QUORUM_FILE)}

@@ -24,7 +24,6 @@ class ChangeDocument(msgspec.Struct, frozen=True):
 
 
 def as_json(document: object) -> str:
-    """The document as indented JSON."""
     return msgspec.json.format(json_with_advice(document), indent=2).decode()
 
 

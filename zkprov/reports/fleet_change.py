@@ -130,7 +130,6 @@ def _word(code: int) -> str:
 
 
 def _for_ensemble(suggestions: Suggestions, ensemble: str, inventory: str) -> Suggestions:
-    """The suggestions for one ensemble of the inventory."""
 
     def select(command: Command) -> Command:
         return command if command.has("E") else command.with_options(**selecting(inventory, ensemble))

@@ -16,7 +16,6 @@ LONGEST_MESSAGE = 300
 
 
 def zkprov_command_line(words: Sequence[str], journal: Path) -> list[str]:
-    """The command line that calls this installation of zkprov."""
     return this_zkprov(["--journal", str(journal), *words])
 
 

@@ -59,7 +59,6 @@ def remember_source(ctx: click.Context, param: click.Parameter, value: T) -> T:
 
 
 def target_option(*names: str, help: str, **more: Any) -> Callable[[F], F]:
-    """An option that selects the ensemble."""
     return click.option(*names, callback=remember, help=help, **more)
 
 

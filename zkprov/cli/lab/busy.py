@@ -83,7 +83,6 @@ def fill_with_progress(lab: Lab, data: Data) -> str:
 
 
 def load_text(status: LoadStatus) -> str:
-    """The load and its state in one line."""
     writes = "1 write" if status.writes_per_s == 1 else f"{status.writes_per_s:,} writes"
     sessions = "1 session" if status.sessions == 1 else f"{status.sessions:,} sessions"
     asked = f"{writes} a second from {sessions}"

@@ -30,7 +30,6 @@ def add_verbose_option(command: click.Command) -> None:
 
 
 def is_verbose_option(word: str) -> bool:
-    """Whether the word is `--verbose`, `-v`, `-vv` and so on."""
     return re.fullmatch("--verbose|-v+", word) is not None
 
 

@@ -94,7 +94,6 @@ class ChangeDefinition(Generic[A]):
     unchanged: str = NOTHING_TO_DO
 
     def build_plan_command(self) -> click.Command:
-        """The command `zkprov plan NAME`."""
         help_text = f"{self.plan_help}\n\n`zkprov help {self.name}` explains the change and its arguments."
 
         @click.command(self.name, help=help_text)
@@ -107,7 +106,6 @@ class ChangeDefinition(Generic[A]):
         return command
 
     def build_run_command(self) -> click.Command:
-        """The command `zkprov NAME`."""
         _, summary = COMMANDS[self.name]
         options_for_fleet = [fleet_change_options] if self.supports_fleet else []
         options_for_drift = [drift_option] if self.finds_drift else []

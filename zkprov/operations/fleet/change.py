@@ -83,7 +83,6 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         end_all([child for child in self._children if child.code is None])
 
     def _next_folder(self) -> Path:
-        """The folder of the process that is started next."""
         return self._folder / str(len(self._children))
 
     def _start(self, name: str, arguments: Sequence[str]) -> ChildZkprov:

@@ -78,7 +78,6 @@ class RunActivity:
             self._phase = activity.phase
 
     def _follow_step(self, number: int, body: EventBody | None, now: float) -> None:
-        """Notes which step is in progress, or that none is."""
         match body:
             case StepBegun(step=name, host=host):
                 self._host = host

@@ -59,7 +59,6 @@ def templates() -> Environment:
 
 
 def page(report: RunReport) -> str:
-    """The whole document."""
     longest = sorted(report.pauses, key=lambda p: -p.lasted_s)[: MOST_ROWS // 8]
     return (
         templates()

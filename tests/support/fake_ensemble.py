@@ -14,9 +14,9 @@ import msgspec
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import DiskReader, PlaySettings
-from zkprov.ensemble.servers.protocol import Questions
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.survey.facts import Fact, Survey
+from zkprov.observe.questions import Questions
 
 
 class FixedServers:

@@ -11,14 +11,13 @@ from zkprov.checks.cluster.time_limits import cut_short
 from zkprov.checks.silence.unheard import may_answer_next_time, silent_servers
 from zkprov.checks.topology.topology import topology_of
 from zkprov.ensemble.machines.compose_hosts import ComposeHosts
-from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.targets import SurveyTargets
 from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.survey.facts import KEEPER, FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.observe.questions import WORDS
+from zkprov.observe.questions import WORDS, Questions
 from zkprov.observe.target import Target
 
 MOST_SURVEYS = 3

@@ -49,13 +49,15 @@ ASKED_WRONGLY = frozenset({FactOutcome.CLOSED, FactOutcome.JUNK, FactOutcome.TRU
 """Outcomes of a question to an AdminServer that has another URL, or another protocol."""
 
 
-class SurveyScope(NamedTuple):
-    """What a survey asks besides `srvr`, the AdminServer and the disk; see `survey.take_survey`."""
+class Questions(NamedTuple):
+    """What one survey asks. `survey.take_survey` explains the fields."""
 
-    sessions: bool
-    words: Collection[str]
-    discover: bool
-    dependents: Sequence[Dependent]
+    targets: Sequence[Target]
+    ensemble: str
+    want_sessions: bool = True
+    words: Collection[str] = WORDS
+    discover: bool = True
+    dependents: Sequence[Dependent] = ()
 
 
 class Asked(NamedTuple):
@@ -70,15 +72,15 @@ class Asked(NamedTuple):
 class SurveyRound:
     """Asks all servers of one survey at once. `number` is always that of a target in `Answers`."""
 
-    def __init__(self, held: Sessions, timeout_s: float, scope: SurveyScope, disks: DiskReadings) -> None:
+    def __init__(self, held: Sessions, timeout_s: float, questions: Questions, disks: DiskReadings) -> None:
         self._disks = disks
         self._sessions = held
         self._crowded = frozenset(held.crowded)
         self._timeout_s = timeout_s
-        self._want_sessions = scope.sessions
-        self._words_asked = [word for word in WORDS if word in scope.words]
-        self._discover = scope.discover
-        self._dependents = scope.dependents
+        self._want_sessions = questions.want_sessions
+        self._words_asked = [word for word in WORDS if word in questions.words]
+        self._discover = questions.discover
+        self._dependents = questions.dependents
         self._answers = Answers()
         self._targets = self._answers.targets
         self._facts = self._answers.facts

@@ -19,7 +19,7 @@ from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.limits import SLOW_HOST_S
 from zkprov.model.survey.facts import ClientSession, ServerFacts, Survey
 from zkprov.observe.disk_readings import DiskReadings
-from zkprov.observe.questions import WORDS, SurveyRound, SurveyScope
+from zkprov.observe.questions import WORDS, Questions, SurveyRound
 from zkprov.observe.sessions import Loop, Sessions
 from zkprov.observe.target import Target
 
@@ -55,33 +55,16 @@ def take_survey(  # noqa: PLR0913 - independent keyword options, each with a def
     session_timeout_s = min(10.0, max(4.0, 2 * timeout_s))
     holder = Sessions(timeout_s=session_timeout_s) if sessions is None else nullcontext(sessions)
     with holder as held:
-        request = SurveyRequest(
-            targets=targets,
-            ensemble=ensemble,
-            sessions=held,
-            want_sessions=want_sessions,
-            words=words,
-            discover=discover,
-            dependents=dependents,
-        )
+        request = SurveyRequest(Questions(targets, ensemble, want_sessions, words, discover, dependents), held)
         return held.run(_survey(request, timeout_s, clock), _longest_s(timeout_s))
 
 
 class SurveyRequest(NamedTuple):
-    """The arguments of one survey, as in `take_survey`."""
-
-    targets: Sequence[Target]
-    ensemble: str
+    questions: Questions
     sessions: Sessions
-    want_sessions: bool = True
-    words: Collection[str] = WORDS
-    discover: bool = True
-    dependents: Sequence[Dependent] = ()
 
 
-def take_surveys(
-    requests: Sequence[SurveyRequest], loop: Loop, *, timeout_s: float = 3.0, clock: Callable[[], float] = time.time
-) -> tuple[Survey, ...]:
+def take_surveys(requests: Sequence[SurveyRequest], loop: Loop, *, timeout_s: float = 3.0) -> tuple[Survey, ...]:
     """Like `take_survey`, for many ensembles at once, whose sessions all use `loop`.
 
     Each survey has `timeout_s` from its first question. At most `AT_ONCE` are started together, and
@@ -95,7 +78,7 @@ def take_surveys(
 
     async def one(request: SurveyRequest, slots: asyncio.Semaphore) -> Survey:
         async with slots:
-            taken = asyncio.create_task(_survey(request, timeout_s, clock))
+            taken = asyncio.create_task(_survey(request, timeout_s, time.time))
             await asyncio.wait({taken}, timeout=timeout_s / 2)
         return await taken
 
@@ -118,22 +101,20 @@ async def _survey(request: SurveyRequest, timeout_s: float, clock: Callable[[], 
 async def _ask_all(request: SurveyRequest, timeout_s: float, clock: Callable[[], float], disks: DiskReadings) -> Survey:
     began = clock()
     started = time.monotonic()
-    scope = SurveyScope(
-        sessions=request.want_sessions, words=request.words, discover=request.discover, dependents=request.dependents
-    )
-    questions = SurveyRound(request.sessions, timeout_s, scope, disks)
-    servers, shared, local_ends, resolved = await questions.ask(request.targets)
-    own = request.sessions.own_ids
+    questions, sessions = request
+    survey_round = SurveyRound(sessions, timeout_s, questions, disks)
+    servers, shared, local_ends, resolved = await survey_round.ask(questions.targets)
+    own = sessions.own_ids
     took = time.monotonic() - started
     servers = tuple(_without_own(s, own, local_ends) for s in servers)
     if debug_log.is_on():
-        _log_survey(request.ensemble, servers, took)
+        _log_survey(questions.ensemble, servers, took)
     return Survey(
-        request.ensemble,
+        questions.ensemble,
         began,
         round(took, 3),
         servers,
-        dependents=tuple(request.dependents),
+        dependents=tuple(questions.dependents),
         shared=shared,
         resolved=resolved,
     )

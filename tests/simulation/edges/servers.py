@@ -22,7 +22,6 @@ from zkprov.connect.kazoo_client import no_session
 from zkprov.connect.keyring import Keyring
 from zkprov.ensemble.canary.pauses import WritePause
 from zkprov.ensemble.servers.client_look import ALLOW_CONS, _may_have_clients, _why_unlisted
-from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.view import EnsembleView
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun
@@ -33,6 +32,7 @@ from zkprov.model.survey.client_look import ClientSurvey, Connected
 from zkprov.model.survey.facts import IN_WORDS, ClientSession, Fact, FactOutcome, Mode, ServerFacts, Survey
 from zkprov.model.survey.znode_stats import Reading, Znode
 from zkprov.observe.dependents import Found
+from zkprov.observe.questions import Questions
 
 CONNECT_S = 8.0
 """How long the real `connect` tries to open a session."""

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from zkprov.connect.dial import MORE_S, Dialer, QuestionFailed
-from zkprov.ensemble.servers.protocol import MARGIN_S, SESSION_S, Questions, RunCanary
+from zkprov.ensemble.servers.protocol import MARGIN_S, SESSION_S, RunCanary
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.dependents import Found, find_dependents
+from zkprov.observe.questions import Questions
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 

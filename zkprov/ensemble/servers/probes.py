@@ -6,11 +6,12 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
-from zkprov.ensemble.servers.protocol import Questions, Servers
+from zkprov.ensemble.servers.protocol import Servers
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.logins import AcceptedLogins
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, ServerFacts
+from zkprov.observe.questions import Questions
 from zkprov.observe.target import Target
 from zkprov.system.tasks import Tasks
 

@@ -6,12 +6,12 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
-from zkprov.observe.questions import WORDS
+from zkprov.observe.questions import Questions
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -30,23 +30,11 @@ if TYPE_CHECKING:
     from zkprov.model.survey.client_look import ClientSurvey
     from zkprov.model.survey.facts import Fact, Survey
     from zkprov.observe.dependents import Found
-    from zkprov.observe.target import Target
 
 SESSION_S = 6.0
 """The session timeout of clients that make changes. A killed run holds the lock no longer than this."""
 MARGIN_S = 30.0
 """Extra time for the event loop on a slow machine."""
-
-
-class Questions(NamedTuple):
-    """What one survey asks. `observe.survey.take_survey` explains the fields."""
-
-    targets: Sequence[Target]
-    ensemble: str
-    want_sessions: bool = True
-    words: Collection[str] = WORDS
-    discover: bool = True
-    dependents: Sequence[Dependent] = ()
 
 
 class Reader(Protocol):

@@ -9,11 +9,11 @@ import msgspec
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.topology.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.servers.protocol import Questions
 from zkprov.model.errors import ZkprovError
 from zkprov.model.survey.clients import Clients, ServerSessions, is_uneven
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.survey.server_settings import leads_without_clients
+from zkprov.observe.questions import Questions
 from zkprov.observe.target import Target
 from zkprov.operations.connect_string.plan import choose_servers, client_addresses_differ, why_no_string
 from zkprov.operations.connect_string.request import wanted_by

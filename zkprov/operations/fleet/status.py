@@ -166,4 +166,4 @@ async def _end_sessions(ensembles: Sequence[_WatchedEnsemble]) -> None:
 
 
 def _request(ensemble: Ensemble) -> SurveyRequest:
-    return SurveyRequest(sessions=ensemble.sessions, **ensemble.surveys.questions(clients=False)._asdict())
+    return SurveyRequest(ensemble.surveys.questions(clients=False), ensemble.sessions)

@@ -14,10 +14,10 @@ from tests.support.pace import patient
 from tests.support.plans import plan
 from tests.support.surveys import healthy, members
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.servers.protocol import Questions
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role
 from zkprov.model.survey.clients import UNEVEN, Clients, ServerSessions, client_lines, is_uneven
 from zkprov.model.survey.facts import ClientSession, Fact, FactOutcome, Survey
+from zkprov.observe.questions import Questions
 from zkprov.operations.connect_string import after_change
 from zkprov.operations.connect_string.plan import client_addresses_differ
 

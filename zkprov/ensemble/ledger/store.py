@@ -169,7 +169,6 @@ class Ledger:
     def of(
         cls, ensemble: Ensemble, client: KazooClient, stop: threading.Event | None = None, fixed: Members | None = None
     ) -> Ledger:
-        """The ledger of `ensemble`, through one of its clients."""
         system = LedgerSystem(ensemble.clock, ensemble.ids, ensemble.servers.take_lock)
         return cls(client, has_identity=ensemble.credentials.has_identity, stop=stop, fixed=fixed, system=system)
 
@@ -422,11 +421,8 @@ class Ledger:
 
     def forget_runs(self) -> None:
         """Delete the run, the lock, the pause and the brokers to restart. In restored data, they are out of date."""
-        from kazoo.exceptions import NoNodeError
-
-        with self._requests.translating_errors(LOCK), contextlib.suppress(NoNodeError):
-            for holder in self._requests.ask(lambda: self._client.get_children_async(LOCK)):
-                self._requests.delete(f"{LOCK}/{holder}")
+        for holder in self._requests.children(LOCK):
+            self._requests.delete(f"{LOCK}/{holder}")
         for path in (RUN, PAUSED, BROKERS):
             self._requests.delete(path)
 

@@ -61,10 +61,6 @@ class SideSeen(msgspec.Struct, frozen=True):
     def ids(self) -> frozenset[int]:
         return frozenset(s.id for s in self.servers if s.id is not None)
 
-    @property
-    def clients(self) -> int:
-        return sum(len(s.clients) for s in self.servers)
-
 
 class SideEvidence(msgspec.Struct, frozen=True):
     """One kind of evidence.

@@ -147,17 +147,17 @@ class HostReader:
     # -- the server's process
 
     def jvm(self) -> Fact[Jvm]:
-        return self._ask_about_server("jvm", Jvm)
+        return self._fact("jvm", Call("jvm", self._server_arguments()), Jvm)
 
     def capacity(self) -> Fact[HostCapacity]:
-        return self._ask_about_server("capacity", HostCapacity)
+        return self._fact("capacity", Call("capacity", self._server_arguments()), HostCapacity)
 
-    def _ask_about_server(self, program: str, answer_type: type[T]) -> Fact[T]:
+    def _fact(self, question: str, call: Call, answer_type: type[T]) -> Fact[T]:
         try:
-            answer = self.ask(Call(program, self._server_arguments()), answer_type)
+            answer = self.ask(call, answer_type)
         except UnreachableError as error:
-            return self._unread(program, error)
-        return Fact(f"{program}@{self.host.name}", FactOutcome.OK, answer)
+            return self._unread(question, error)
+        return Fact(f"{question}@{self.host.name}", FactOutcome.OK, answer)
 
     def first_failure(self, within_s: float) -> ServerFailure | None:
         """Why the server fails, by what it has logged within this time; None if there is no error, or no access."""
@@ -171,11 +171,7 @@ class HostReader:
     def server_state(self) -> Fact[ServerState]:
         """What the host knows about a server that does not serve."""
         arguments: reads.State = {**self._log_arguments(), "client_port": self.host.client_port}
-        try:
-            state = self.ask(Call("server_state", arguments, NEXT_START_S), ServerState)
-        except UnreachableError as error:
-            return self._unread("state", error)
-        return Fact(f"state@{self.host.name}", FactOutcome.OK, state)
+        return self._fact("state", Call("server_state", arguments, NEXT_START_S), ServerState)
 
     def _log_arguments(self) -> reads.Logs:
         transactions = f"{self.host.data_log_dir}/version-2"

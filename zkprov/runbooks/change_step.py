@@ -217,7 +217,7 @@ class Changes:
         if run is not None:
             # no operator is there to try again, so it waits for a member that is rebooting
             options += ["--step-timeout", f"{run.plan.options.step_timeout_s:.3f}s"]
-            return ["resume", *runner.target, *options, "--run", plan_id]
+            return ["resume", *runner.target, *options, "--", plan_id]
         return ["apply", *runner.target, "--yes", f"--as={runner.who}", *options, "--", str(self._plan_file(plan_id))]
 
     def _plan_file(self, plan_id: str) -> Path:

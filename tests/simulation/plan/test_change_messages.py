@@ -34,7 +34,7 @@ def test_a_restart_whose_second_server_rejects_its_files_keeps_the_first() -> No
 def test_after_its_time_a_killed_restart_only_starts_the_stopped_server() -> None:
     scene = Scene("healthy 3", "restart", "at before restart zk1: crash zk1; kill", "wait 15s")
     (run,) = scene.recorded_runs
-    expect(scene.play("resume --run another"), 5, run.id)
+    expect(scene.play("resume another"), 5, run.id)
     expect(scene.play("resume --until 2020-01-01T00:00:00Z"), 7, "too little time before")
     assert scene.acts == ["restart zk1"] and all(scene.releases)
     expect(scene.play("resume --until 2020-01-01T00:00:00Z"), 5, "not started, because it must pause by")

@@ -128,7 +128,7 @@ class TestKilled:
         [words] = stand.called
         assert words[0] == "resume" and words[words.index("--until") + 1].startswith("2026-12-01T03:00:00.")
         assert words[words.index("--step-timeout") + 1] == "60.000s"  # without it, resume does not wait for a member
-        assert words[-2:] == ["--run", ADD.id], "and no other run that may stand by now"
+        assert words[-2:] == ["--", ADD.id], "and no other run that may stand by now"
         assert rested.windows == 1, "that was no window"
 
     def test_a_run_killed_in_the_middle_of_a_server_continues_however_little_time_is_left(self, stand: Stand) -> None:

@@ -26,7 +26,6 @@ from zkprov.cli.options.general import output_option, was_typed
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.target import TargetOptions, target_options
 from zkprov.cli.runs.monitoring_options import (
-    errors_as_plugin_result,
     listen_option,
     metrics_options,
     notify_option,
@@ -254,7 +253,6 @@ class CheckArguments(NamedTuple):
     help="With --statefulset: check whether this manifest may be applied. - reads it from standard input.",
 )
 @metrics_options
-@errors_as_plugin_result
 @report_options
 @fleet_options
 @pass_arguments(CheckArguments)

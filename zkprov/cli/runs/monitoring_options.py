@@ -1,20 +1,17 @@
-"""Options that pass the health of an ensemble on: `--notify`, `--metrics-file`, `--listen`, and the output of a plugin."""
+"""Options that pass the health of an ensemble on: `--notify`, `--metrics-file` and `--listen`."""
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator
-from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import TYPE_CHECKING
 
 import click
 
-from zkprov.cli.common.arguments import arguments_from
-from zkprov.cli.common.output import check_writable, exit_with, warn
+from zkprov.cli.common.output import check_writable, warn
 from zkprov.cli.common.suggested import F, absolute_sources
 from zkprov.cli.options.general import was_typed
-from zkprov.model.errors import ZkprovError
 from zkprov.system.whole_files import replace_file
 
 if TYPE_CHECKING:
@@ -196,27 +193,3 @@ def notifying(receiver: Receiver) -> Iterator[Callable[[Message], None]]:
                 sender.finish(threading.Event(), AT_EXIT_S)
     finally:
         sender.report_lost()
-
-
-class _OutputOption(NamedTuple):
-    output: str
-
-
-def errors_as_plugin_result(command: F) -> F:
-    """Prints the errors of `check --output nagios` as a plugin's result, with its exit codes."""
-
-    @wraps(command)
-    def as_plugin(**values: object) -> object:
-        if arguments_from(_OutputOption, values).output != "nagios":
-            return command(**values)
-        from zkprov.reports.status.monitoring import nagios_failed
-
-        try:
-            return command(**values)
-        except (ZkprovError, click.UsageError) as error:
-            message = str(error) if isinstance(error, ZkprovError) else error.format_message()
-            line, exit_code = nagios_failed(message)
-            click.echo(line)
-            exit_with(exit_code)
-
-    return cast(F, as_plugin)

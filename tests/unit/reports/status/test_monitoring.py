@@ -14,7 +14,8 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.support.alerts import RULES
 from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.incidents.incident import Shape
-from zkprov.cli import zkprov
+from zkprov.cli import run_command_line, zkprov
+from zkprov.cli.common.surroundings import Surroundings
 from zkprov.cli.runs.monitoring_options import Outlets
 from zkprov.model.errors import BadInput
 from zkprov.reports.status.document import StatusDocument, status_document
@@ -63,10 +64,10 @@ class TestNagios:
         first = nagios(changed)[0].splitlines()[0]
         assert first.count("|") == 1 and "a/b c" in first
 
-    def test_error_is_reported_as_unknown(self, tmp_path: Path) -> None:
+    def test_error_is_reported_as_unknown(self, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
         missing = str(tmp_path / "none.yml")
-        done = CliRunner().invoke(zkprov, ["-i", missing, "check", "--output", "nagios"])
-        assert done.exit_code == 3 and done.output.startswith("ZOOKEEPER UNKNOWN - "), done.output
+        assert run_command_line(["-i", missing, "check", "--output", "nagios"], Surroundings()) == 3
+        assert capsys.readouterr().out.startswith("ZOOKEEPER UNKNOWN - ")
 
 
 class TestMetrics:
@@ -144,6 +145,6 @@ class TestOptions:
         words = ["check", "--connect", "127.0.0.1:1", "--metrics-file", str(tmp_path / "none" / "x.prom")]
         assert isinstance(CliRunner().invoke(zkprov, words).exception, BadInput)
 
-    def test_nagios_output_refuses_several_ensembles(self) -> None:
-        code, said = self.run("check", "--all", "--output", "nagios")
-        assert code == 3 and "one ensemble only" in said
+    def test_nagios_output_refuses_several_ensembles(self, capsys: pytest.CaptureFixture[str]) -> None:
+        assert run_command_line(["check", "--all", "--output", "nagios"], Surroundings()) == 3
+        assert "one ensemble only" in capsys.readouterr().out

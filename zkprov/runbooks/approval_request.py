@@ -75,7 +75,7 @@ def covered_steps(
             covered.append(CoveredStep(step.name, step.verb, lines))
             continue
 
-        planning = book.step(str(step.values["plan"])) if step.verb == "apply" else step
+        planning = book.planning_step(step)
         planned = record.step(planning.name)
         if planned.outcome in UNFINISHED and pending_change:
             lines += _unplanned_lines(planning, verbs, pending_change)

@@ -78,18 +78,13 @@ def timeline_of(
 
 
 def reboots(book: Runbook, step: RunbookStep) -> bool:
-    return step.verb != "plan" and is_true(_planning_step(book, step).values.get("reboot"))
-
-
-def _planning_step(book: Runbook, step: RunbookStep) -> RunbookStep:
-    """The step with the options of the change: for `apply`, an earlier `plan`."""
-    return book.step(str(step.values["plan"])) if step.verb == "apply" else step
+    return step.verb != "plan" and is_true(book.planning_step(step).values.get("reboot"))
 
 
 def _server_s(book: Runbook, step: RunbookStep, measured: Mapping[str, float]) -> float:
     """How long the step may take for one server. `measured`: see `Journal.longest_steps`."""
     if reboots(book, step):
-        timeout = _planning_step(book, step).values.get("reboot-timeout")
+        timeout = book.planning_step(step).values.get("reboot-timeout")
         return measured.get("reboot", seconds_of(timeout, default=Options().reboot_timeout_s))
     return max((seconds for kind, seconds in measured.items() if kind != "reboot"), default=UNMEASURED_SERVER_S)
 

@@ -13,7 +13,6 @@ from zkprov.checks.health import Health
 from zkprov.checks.silence.absent_members import suggest_bringing_back
 from zkprov.checks.silence.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.start.member_states import not_serving
-from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
 from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.ways_on import ways_on
@@ -74,9 +73,3 @@ def steps_for_hosts(survey: Survey, names: Collection[str]) -> list[Suggestion]:
     silent = [facts.name for facts in survey.servers if facts.name in names and facts.is_silent]
     hung = [manual_step(f"{name} may hang: look at its process") for name in silent if survey.disk(name)]
     return [*suggest_reaching(unread_hosts(survey, names)), *hung]
-
-
-def rebuild_fences(survey: Survey) -> dict[str, str]:
-    """Host → the recovery or restore that has its fence, also if that has moved all files aside."""
-    holders = {facts.name: (facts.disk.value or facts.disk).fence for facts in survey.servers}
-    return {name: run for name, run in holders.items() if run.startswith((FENCE, RESTORE_FENCE))}

@@ -15,7 +15,7 @@ from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.plan_file import load_plan
 from zkprov.engine.journal.store import Run
 from zkprov.model.errors import ZkprovError
-from zkprov.model.exit_codes import ExitCode
+from zkprov.model.exit_codes import HAS_CHANGES, ExitCode
 from zkprov.model.survey.clients import client_lines
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES
@@ -30,8 +30,6 @@ from zkprov.system.clock import Clock
 from zkprov.system.subprocesses import ProgramResult
 
 SOURCES = ("templates", "playbooks")
-PENDING = 10
-"""The exit code of a command with `--detailed-exitcode` whose plan has steps."""
 MOST_KILLS = 3
 """How often the command may be killed before its step fails."""
 
@@ -98,7 +96,7 @@ class Changes:
         ended = runner.run_zkprov([*verb.command, *runner.target, *options, *verb.words(without_kind(step.values))])
         runner.checkpoint()
 
-        if ended.exit_code == PENDING:
+        if ended.exit_code == HAS_CHANGES:
             return load_plan(self._draft)
         self._draft.unlink(missing_ok=True)
         if ended.exit_code == 0:

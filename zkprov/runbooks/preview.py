@@ -6,10 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
-from zkprov.model.exit_codes import ExitCode
+from zkprov.model.exit_codes import HAS_CHANGES, ExitCode
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal, refusal_of_failure
-from zkprov.runbooks.change_step import PENDING
 from zkprov.runbooks.commands import change_output, last_line
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.verbs import StepVerb, VerbKind, without_kind
@@ -66,7 +65,7 @@ def planned_changes(
 
 def _change_of(name: str, planning: ProgramResult, summarize: Callable[[Plan], Sequence[str]]) -> PlannedChange:
     output = change_output(planning.output)
-    if planning.exit_code in (0, PENDING):
+    if planning.exit_code in (0, HAS_CHANGES):
         plan = output.plan
         titles = tuple(plan.title_of(step) for step in plan.steps) if plan else ()
         return PlannedChange(name, steps=len(titles), titles=titles, summary=tuple(summarize(plan)) if plan else ())

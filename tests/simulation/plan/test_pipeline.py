@@ -21,8 +21,7 @@ from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.support.process import Process
 from tests.simulation.support.scene import Scene
 from tests.simulation.world.tree import CONFIG
-from zkprov.cli.options.run import EXIT_HAS_CHANGES
-from zkprov.model.exit_codes import ExitCode
+from zkprov.model.exit_codes import HAS_CHANGES, ExitCode
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 COMMAND = re.compile(r"\bzkprov ((?:plan|show|apply|resume|abort|report)\b[^>;\n]*)")
@@ -92,7 +91,7 @@ class Pipeline:
 
     def change(self, *shown: str, cancel_at: str = "") -> None:
         """Takes the edited inventory from the review to the next search for drift. `cancel_at`: a point of the run."""
-        assert self.run_job("drift").exit_code == EXIT_HAS_CHANGES, self.scene.last
+        assert self.run_job("drift").exit_code == HAS_CHANGES, self.scene.last
         self.review(*shown)
         if cancel_at:
             self.cancel_apply(cancel_at)
@@ -182,4 +181,4 @@ def test_a_cancelled_change_is_aborted_by_another_job(commands: dict[str, list[s
     assert aborted.exit_code == 0, aborted
     pipeline.assert_report_is_kept()
     assert pipeline.scene.stage.members() == "{1,2,3}" and not pipeline.scene.fenced
-    assert pipeline.run_job("drift").exit_code == EXIT_HAS_CHANGES
+    assert pipeline.run_job("drift").exit_code == HAS_CHANGES

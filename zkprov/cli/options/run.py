@@ -17,9 +17,6 @@ from zkprov.cli.options.param_type import ParamType
 STDOUT = "-"
 """The value of `--events` that means stdout."""
 
-EXIT_HAS_CHANGES = 10
-"""With `--detailed-exitcode`: there is something to change."""
-
 
 class PlanOnlyOptions(NamedTuple):
     """The values of `plan_options`. `out`: the file to save the plan to."""

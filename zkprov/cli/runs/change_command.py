@@ -18,7 +18,6 @@ from zkprov.cli.common.confirm import ask_to_apply, require_acceptance_of_unknow
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.options.general import Decorator, with_options
 from zkprov.cli.options.run import (
-    EXIT_HAS_CHANGES,
     PlanOnlyOptions,
     RunOptions,
     drift_option,
@@ -39,7 +38,7 @@ from zkprov.cli.runs.plan_output import (
 )
 from zkprov.cli.runs.planning import ChangeInput, Planner, PlanningOutcome, WaitingPlanner, make_checked_plan
 from zkprov.cli.runs.run_command import run_with_journal
-from zkprov.model.exit_codes import ExitCode
+from zkprov.model.exit_codes import HAS_CHANGES, ExitCode
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -148,7 +147,7 @@ def plan_only(args: PlanArguments, planner: Planner, unchanged: str = NOTHING_TO
 
     if plan_file is not None and output == "text":
         print_how_to_apply(plan_file, args.target)
-    exit_with(EXIT_HAS_CHANGES if args.plan.detailed_exitcode else ExitCode.DONE)
+    exit_with(HAS_CHANGES if args.plan.detailed_exitcode else ExitCode.DONE)
 
 
 def plan_and_run(args: ChangeArguments, planner: Planner, unchanged: str = NOTHING_TO_DO) -> NoReturn:
@@ -185,7 +184,7 @@ def _plan_and_run_once(args: ChangeArguments, planner: WaitingPlanner, unchanged
             # a program that reads events from stdout cannot parse a plan
             if not options.streams_events:
                 _print_without_running(ensemble, survey, plan, options.output, is_saved=False)
-            exit_with(EXIT_HAS_CHANGES if options.detailed_exitcode else ExitCode.DONE)
+            exit_with(HAS_CHANGES if options.detailed_exitcode else ExitCode.DONE)
 
         # planning may have used up a part of the time to wait
         options = options._replace(lock_timeout_s=planner.left_s)

@@ -12,10 +12,8 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.model.errors import BadInput
-from zkprov.model.exit_codes import ExitCode
+from zkprov.model.exit_codes import HAS_CHANGES, ExitCode
 
-_HAS_CHANGES = 10
-"""The exit code of `--detailed-exitcode` if there is something to change."""
 WORST = (
     ExitCode.UNSAFE,
     ExitCode.FAILED,
@@ -24,7 +22,7 @@ WORST = (
     ExitCode.STALE_PLAN,
     ExitCode.BUSY,
     ExitCode.WRONG_USAGE,
-    _HAS_CHANGES,
+    HAS_CHANGES,
     ExitCode.DONE,
 )
 """Exit codes, the worst first: danger, unexpected errors, unfinished runs, then what may be tried later."""
@@ -135,7 +133,7 @@ def dry_run_exit_code(refusals: Sequence[int], *, has_plans: bool, detailed: boo
     """That of the first refusal. Otherwise 10 if there is something to change and `--detailed-exitcode` asks for that."""
     if refusals:
         return refusals[0]
-    return _HAS_CHANGES if has_plans and detailed else ExitCode.DONE
+    return HAS_CHANGES if has_plans and detailed else ExitCode.DONE
 
 
 def exit_code(ended: Sequence[tuple[str, int]], *, whole: bool) -> int:

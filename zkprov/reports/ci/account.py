@@ -17,7 +17,7 @@ from zkprov.engine.journal.event_kinds import Fixing, ProgressMade, Undoing
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInputs, ZkprovError
-from zkprov.model.exit_codes import ExitCode
+from zkprov.model.exit_codes import HAS_CHANGES, ExitCode
 from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import refusal_of
@@ -26,8 +26,6 @@ from zkprov.reports.run.reader import RunReader
 from zkprov.reports.status.document import GateRow, StatusDocument
 from zkprov.reports.words import commented
 
-CHANGES_PENDING = 10
-"""The exit code of a plan that has steps. It is no failure."""
 MEANINGS: dict[int, str] = {
     ExitCode.DONE: "done",
     ExitCode.FAILED: "failed",
@@ -37,7 +35,7 @@ MEANINGS: dict[int, str] = {
     ExitCode.BUSY: "busy or paused",
     ExitCode.STALE_PLAN: "stale",
     ExitCode.INTERRUPTED: "interrupted",
-    CHANGES_PENDING: "changes are pending",
+    HAS_CHANGES: "changes are pending",
 }
 """Exit codes in a word or two."""
 FAILING = frozenset(range(ExitCode.FAILED, ExitCode.INTERRUPTED + 1))

@@ -103,7 +103,7 @@ def recovery(stored: Json, *, has_first_config: bool, has_moved_data: bool) -> J
 def runbook_record(stored: Json) -> Json:
     """The run of a runbook. Before 1.13.5, only the text of `why` named the step that made it fail."""
     match stored:
-        case {"state": "failed", "why": str(why), "steps": list(steps)} if "failed_step" not in stored:
+        case {"state": "failed", "why": str(why), "steps": list(steps)} if stored.get("failed_step") is None:
             for number, step in enumerate(steps, start=1):
                 if (
                     isinstance(step, dict)

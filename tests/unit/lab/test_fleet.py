@@ -128,11 +128,11 @@ def test_a_damaged_lab_is_an_error_of_its_own_in_the_fleet(running: set[str]) ->
 def test_the_status_command_selects_the_lab(running: set[str], monkeypatch: pytest.MonkeyPatch) -> None:
     lab = Lab.open("b")
     with click.Context(zkprov):
-        assert status_words(lab) == "zkprov status -E b"
+        assert str(status_words(lab)) == "zkprov status -E b"
         running.remove("a")
-        assert status_words(lab) == "zkprov status"
+        assert str(status_words(lab)) == "zkprov status"
         monkeypatch.setenv("ZKPROV_INVENTORY", "production.yml")
-        assert status_words(lab) == f"zkprov status -i {lab.inventory_path} -E b"
+        assert str(status_words(lab)) == f"zkprov status -i {lab.inventory_path} -E b"
 
 
 def test_list_says_that_there_is_no_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -51,7 +51,7 @@ def test_an_unfinished_change_prevents_a_new_run(stand, call):
         stand.go(TEXT, **call)
     _fix, retry, give_up = (suggestion.text for suggestion in caught.value.next)
     assert retry.endswith("runbook run r.yml -i hosts -E kafka --retry")
-    assert give_up.endswith(f"abort -i hosts -E kafka --playbooks=. {ROLL.id}")
+    assert give_up.endswith(f"abort {ROLL.id} -i hosts -E kafka --playbooks .")
     assert len(stand.records.all()) == 1 and not stand.called
 
 
@@ -64,7 +64,7 @@ def test_an_edited_runbook_is_not_told_to_retry(stand):
     failed(stand)
     with pytest.raises(StaleError) as caught:
         stand.go(TEXT.replace("playbooks: .", "playbooks: ., settle: 1s"))
-    assert f"resume -i hosts -E kafka --playbooks=. {ROLL.id}" in caught.value.remedy
+    assert f"resume {ROLL.id} -i hosts -E kafka --playbooks ." in caught.value.remedy
 
 
 @pytest.mark.parametrize("text", [TEXT, TEXT.replace("name: roll", "name: roll, on_failure: continue")])

@@ -140,7 +140,7 @@ class TestSteps:
                 "{name: x, probe: {command: [/no/such]}}",
             )
         )
-        assert ended.steps[0].said == "not finished within 0 s" and ended.why.startswith("x: exit code 127")
+        assert ended.steps[0].said == "not finished within 0.2 s" and ended.why.startswith("x: exit code 127")
 
     def test_a_probe_gets_its_variables_and_runs_without_a_shell(self, scene: Scene) -> None:
         command = (

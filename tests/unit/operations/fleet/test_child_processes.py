@@ -19,20 +19,21 @@ from tests.support.inventories import own_cache, write
 from tests.support.pace import patient
 from tests.support.plans import plan
 from tests.unit.operations.fleet.test_plan import FLEET
+from zkprov.checks.blocker import Blocker
 from zkprov.cli import zkprov
 from zkprov.engine.child_process import ChangeOutput, ChildZkprov
 from zkprov.engine.journal.result import Result
-from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.suggestion import Verb, manual_step, suggestion_lines
 from zkprov.operations.fleet import change as fleet_change
 from zkprov.operations.fleet.change import EnsembleResult, Fleet, Planned
 from zkprov.operations.fleet.plan import FleetOptions
 from zkprov.plan.difference import Difference
 from zkprov.plan.forecast import Forecast
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.refusal import Refusal
+from zkprov.plan.refusal import Refusal, refusal_of
 from zkprov.plan.run_state import State
 from zkprov.reports.fleet_change import FleetChangeDocument, rows_of, show_planned
-from zkprov.stored.advice import read_with_advice
+from zkprov.stored.advice import read_suggestion, read_with_advice
 from zkprov.system import this_zkprov
 
 pytestmark = pytest.mark.programs
@@ -82,7 +83,13 @@ def fakes(monkeypatch: pytest.MonkeyPatch) -> type[Fake]:
 
 def ended(code: int, headline: str, *following: str) -> tuple[int, ChangeOutput]:
     return code, ChangeOutput(
-        result=Result("4f1c00", State.DONE if not code else State.STOPPED, code, headline, next=following)
+        result=Result(
+            "4f1c00",
+            State.DONE if not code else State.STOPPED,
+            code,
+            headline,
+            next=tuple(map(read_suggestion, following)),
+        )
     )
 
 
@@ -135,9 +142,15 @@ def test_typed_options_are_passed_unchanged_to_the_process_that_needs_them(
 
 
 def test_the_commands_of_a_refused_plan_select_its_ensemble(capsys: pytest.CaptureFixture[str]) -> None:
-    refusal = Refusal("R8", "no leader", (), (("", "wait"), ("zkprov restart --only zk1", "again")))
+    advice = (manual_step("wait"), Verb.RESTART.suggest(only="zk1", purpose="again"))
+    refusal = refusal_of(Blocker("R8", "no leader", next=advice))
     show_planned(
-        [Planned("beta", 4, refusal=refusal, headline="no leader")], set(), set(), (), "a.yml", show_plan=print
+        [Planned("beta", 4, refusal=refusal, headline="no leader", next=advice)],
+        set(),
+        set(),
+        (),
+        "a.yml",
+        show_plan=print,
     )
     assert "zkprov restart --only zk1 -i a.yml -E beta  # again" in capsys.readouterr().err
 

@@ -33,6 +33,7 @@ from zkprov.ensemble.surveys.readiness import why_not_during_run
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import Command
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.listening import listening_addresses
@@ -78,12 +79,16 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
     if not plan.steps:
         return plan
     topology = observation.topology
-    return _in_turn(
+    command = traits_of(plan).command(plan)
+    refusal = (
+        _refuse_silence(plan, topology, command)
+        or _refuse_forgetful(plan, topology, command)
+        or refuse_unremovable(plan, topology.survey, command)
+        or refuse_last_known_server(plan, topology, command)
+        or refuse_backup(plan, topology, command)
+    )
+    return refusal or _in_turn(
         plan,
-        partial(_check_silence, topology),
-        partial(_check_kept_config, topology),
-        partial(_check_removable, topology),
-        partial(_check_backup, topology),
         partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation, traits=traits_of(plan)),
@@ -109,7 +114,7 @@ def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) ->
         partial(_check_readiness, topology, readiness),
         partial(_with_waived, topology, starts.result(), readiness),
         partial(with_possible_election, ensemble, topology),
-        partial(_check_server_settings, topology),
+        partial(with_server_settings, topology=topology, command=traits_of(plan).command(plan)),
         partial(_check_clients, observation, clients),
     )
 
@@ -123,34 +128,22 @@ def _in_turn(plan: Plan, *checks: Callable[[Plan], Plan | Blocker]) -> Plan | Bl
     return plan
 
 
-def _check_silence(topology: Topology, plan: Plan) -> Plan | Blocker:
+def _refuse_silence(plan: Plan, topology: Topology, command: Command) -> Blocker | None:
     """The repair of a split lets the operator confirm a silent server instead. A start stops no server."""
     if plan.split is not None:
-        return plan
+        return None
     if plan.only_starts and all(process_of(topology.survey, name) == STOPPED for name in plan.hosts):
-        return plan
-    return refuse_silence(topology, plan.options.accepted, traits_of(plan).command(plan)) or plan
+        return None
+    return refuse_silence(topology, plan.options.accepted, command)
 
 
-def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Blocker:
+def _refuse_forgetful(plan: Plan, topology: Topology, command: Command) -> Blocker | None:
     """The planners refuse most such plans earlier, before they advise anything else."""
     changes_members = any(step.kind in RECONFIGURING for step in plan.steps)
     if not changes_members and plan.kind not in (PlanKind.ADOPT, PlanKind.CONVERT, PlanKind.REPAIR):
-        return plan
+        return None
     leavers = [step.host for step in plan.steps if step.kind is StepKind.REMOVE]
-    return refuse_forgetful_members(topology, traits_of(plan).command(plan), leavers) or plan
-
-
-def _check_removable(topology: Topology, plan: Plan) -> Plan | Blocker:
-    command = traits_of(plan).command(plan)
-    refusal = refuse_unremovable(plan, topology.survey, command)
-    if refusal is None and any(step.kind is StepKind.REMOVE for step in plan.steps):
-        refusal = refuse_last_known_server(plan, topology, command)
-    return refusal or plan
-
-
-def _check_backup(topology: Topology, plan: Plan) -> Plan | Blocker:
-    return refuse_backup(plan, topology, traits_of(plan).command(plan)) or plan
+    return refuse_forgetful_members(topology, command, leavers)
 
 
 def _check_new_folders(ensemble: Ensemble, plan: Plan) -> Plan | Blocker:
@@ -202,10 +195,6 @@ def _with_waived(
     for risk in risks_of_plan(plan, topology, readiness) if readiness else ():
         causes |= risk.causes
     return msgspec.structs.replace(plan, waived=tuple(sorted(causes)))
-
-
-def _check_server_settings(topology: Topology, plan: Plan) -> Plan | Blocker:
-    return with_server_settings(plan, topology, traits_of(plan).command(plan))
 
 
 def annotate_plan(

@@ -34,7 +34,7 @@ from zkprov.plan.plan import Moved, Plan
 from zkprov.plan.restarts import switches_release, target_release
 from zkprov.plan.rules.kept_config import note_on_other_id, refuse_unfit_container
 from zkprov.plan.rules.new_service import NewContainer
-from zkprov.plan.rules.refusals import AGAIN
+from zkprov.plan.rules.refusals import AGAIN, refuse_until_passed
 from zkprov.plan.rules.server_lines import line_notes
 from zkprov.plan.rules.start_checks import with_start_checks
 from zkprov.plan.step import Step
@@ -87,14 +87,8 @@ class _Checker:
 
     def _check_move(self, moved: Moved) -> Blocker | None:
         failed = self._first_failure(self._gates(moved.host, moved.to))
-        if failed is None:
-            return None
-        return Blocker(
-            rule=Rule.ASK_EVERY_SERVER,
-            what=f"{moved.host} and the members cannot use its new address yet",
-            evidence=tuple(map(str, failed.evidence)),
-            next=(*failed.next, Suggestion(self._command, AGAIN)),
-        )
+        what = f"{moved.host} and the members cannot use its new address yet"
+        return refuse_until_passed(failed, what, self._command) if failed else None
 
     def _check_new_server(self, part: Plan, step: Step) -> Blocker | None:
         """Refuses a new server that could not start or join. `step`: the one that starts the server with an empty disk."""
@@ -114,12 +108,7 @@ class _Checker:
             trial = pool.submit(self._refuse_start, name, files)
             gates = self._gates_of_new_server(step, server, files)
         if failed := self._first_failure(gates):
-            return Blocker(
-                rule=Rule.ASK_EVERY_SERVER,
-                what=f"{name} and the members are not ready for each other",
-                evidence=tuple(map(str, failed.evidence)),
-                next=(*failed.next, Suggestion(self._command, AGAIN)),
-            )
+            return refuse_until_passed(failed, f"{name} and the members are not ready for each other", self._command)
         if refusal := trial.result():
             return refusal
 

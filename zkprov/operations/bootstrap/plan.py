@@ -6,7 +6,6 @@ again.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from enum import StrEnum
 
 import msgspec
@@ -25,8 +24,8 @@ from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Verb, manual_step, only_if, step_then
 from zkprov.model.survey.facts import FactOutcome, Survey
+from zkprov.operations.bootstrap import advice
 from zkprov.plan.rules.admission import empty_host_blocker, folders_text
-from zkprov.plan.rules.refusals import with_advice
 
 FENCE = "bootstrap-"
 """Begins the fences of a bootstrap. The host of the first server follows."""
@@ -102,7 +101,7 @@ def plan_bootstrap(health: Health, inventory: Inventory, holder: str | None) -> 
     has_our_fence = holder == plan.run
     planned = _adapt_to_servers(plan, health, inventory, has_our_fence=has_our_fence)
     if isinstance(planned, Blocker) and holder is not None and holder.startswith(FENCE) and not has_our_fence:
-        return _refuse_other_bootstrap(holder, founder.name, planned)
+        return advice.explain_other_bootstrap(holder.removeprefix(FENCE), founder.name, planned)
     return planned
 
 
@@ -139,7 +138,7 @@ def _adapt_to_servers(
         if ledger is not None and not missing:
             return None
         if with_member:
-            return _refuse_existing(live, missing)
+            return advice.explain_existing(live, missing)
     return _adapt_to_disks(plan, health, inventory, has_our_fence=has_our_fence)
 
 
@@ -151,7 +150,7 @@ def _adapt_to_disks(
     If an absent host has a server or data, an ensemble of this group exists already.
     """
     if not has_our_fence and (members := starting_members(health, inventory)):
-        return _refuse_starting(members)
+        return advice.explain_starting(members)
     if refusal := _refuse_unread_absent_hosts(health, inventory):
         return refusal
     for host in inventory.hosts:
@@ -159,7 +158,7 @@ def _adapt_to_disks(
             continue
         if host.is_absent and not has_server_or_data(host, health):
             continue
-        if refusal := _refuse_unless_bare(host, health):
+        if refusal := empty_host_blocker(host, health.topology):
             return refusal
     return _after_earlier_attempt(founder_of(inventory), plan, health) if has_our_fence else plan
 
@@ -253,68 +252,6 @@ def _refuse_other_data(host: InventoryHost, members: Members | None) -> Blocker:
         evidence=("it has no configuration" if members is None else f"its members are {members}",),
         next=(Verb.STATUS.suggest(purpose="shows all servers"), stop),
     )
-
-
-def _refuse_other_bootstrap(holder: str, host: str, refusal: Blocker) -> Blocker:
-    """`holder`: the fence of the other bootstrap on `host`. `refusal`: what would be refused without that fence."""
-    other = holder.removeprefix(FENCE)
-    fence = f"its first server is {other}, and it has a fence on {host}"
-    return Blocker(
-        Rule.ASK_EVERY_SERVER,
-        "another bootstrap is running on these hosts",
-        evidence=(fence, f"found: {refusal.headline}", *refusal.evidence),
-        next=(
-            Verb.STATUS.suggest(purpose="shows its progress"),
-            Verb.BOOTSTRAP.suggest(
-                purpose=f"again, when it has ended; to continue it, list {other} as the first voter"
-            ),
-        ),
-        code=ExitCode.BUSY,
-    )
-
-
-def _refuse_starting(members: Members) -> Blocker:
-    return Blocker(
-        Rule.ASK_EVERY_SERVER,
-        "servers run on these hosts, but none serves yet",
-        evidence=(f"their members are {members}; after a start or an election this takes a moment",),
-        next=(
-            Verb.STATUS.suggest(purpose="shows these servers"),
-            Verb.BOOTSTRAP.suggest(purpose="again, when they serve; it then continues"),
-        ),
-    )
-
-
-def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Blocker:
-    if not missing:
-        return Blocker(
-            Rule.LIVE_CONFIG,
-            "these hosts are already an ensemble, which zkprov did not create",
-            evidence=(f"its members are {live}; there is no zkprov ledger",),
-            next=(Verb.ADOPT.suggest(purpose="prepares it for changes by zkprov"),),
-        )
-
-    # one `add-node` adds servers of one role only
-    additions = []
-    for role in (Role.PARTICIPANT, Role.OBSERVER):
-        of_role = [host.name for host in missing if host.role is role]
-        if of_role:
-            additions.append(Verb.ADD_NODE.suggest(of_role, purpose="adds missing hosts"))
-    names = ", ".join(host.name for host in missing)
-    return Blocker(
-        Rule.LIVE_CONFIG,
-        "the ensemble already exists",
-        evidence=(f"its members are {live}; not a member: {names}",),
-        next=tuple(additions),
-    )
-
-
-def _refuse_unless_bare(host: InventoryHost, health: Health) -> Blocker | None:
-    facts = health.topology.survey.by_name(host.name)
-    refusal = with_advice(empty_host_blocker(host, health.topology), Verb.BOOTSTRAP.command())
-    if refusal is None and facts is not None and facts.disk.outcome not in (FactOutcome.OK, FactOutcome.ABSENT):
-        return _refuse_unread(host, str(facts.disk))
-    return refusal
 
 
 def _refuse_unread(host: InventoryHost, why: str) -> Blocker:

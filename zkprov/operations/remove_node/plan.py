@@ -18,39 +18,37 @@ from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named, why_may_be_up
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.time_limits import number_of
-from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
-from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import how_to_find_server, why_not_its_disk
 from zkprov.checks.health import Health
 from zkprov.checks.silence.broken_members import is_out_of_reach
 from zkprov.checks.stop.rule import quorum_allows_stop
-from zkprov.checks.topology.names import listed, names_in
+from zkprov.checks.topology.names import listed
 from zkprov.checks.topology.topology import Topology
-from zkprov.checks.verdict import first_stop
 from zkprov.checks.vote.leader_handover import why_may_stall
 from zkprov.checks.vote.taking import last_voter, why_vote_must_stay
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.model.text.durations import duration_text
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
+from zkprov.operations.remove_node import advice
 from zkprov.plan.commands import leaver_names
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
 from zkprov.plan.rules.refusals import AGAIN, refuse_maybe_running, with_advice
-from zkprov.plan.rules.ways_out import replace_members
-from zkprov.plan.step_kinds import LEAVING, StepKind
+from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
 
 ATTEST_WHEN = "when that disk is wiped; --destroyed if it no longer exists"
+
+_Stage = tuple[NamedServer, Callable[[Draft, NamedServer, Server], None], bool]
 
 
 class RemoveRequest(Request, frozen=True):
@@ -68,10 +66,7 @@ def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) ->
     draft = Draft(health, inventory, request)
     servers = in_removal_order(member_named(health.topology, name) for name in request.names)
     if refusal := append_removals(draft, servers):
-        with_others = _suggest_removing_others(health, request, servers)
-        repeated = replace_members(health) if with_others else ()
-        suggestions = (*(step for step in refusal.next if step not in repeated), *with_others)
-        return refusal._replace(next=suggestions)
+        return advice.with_other_lost_members(refusal, draft, servers)
     return draft.as_plan(PlanKind.REMOVE)
 
 
@@ -80,8 +75,8 @@ def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Blocker | N
     if refusal := draft.refuse_for_state() or _refuse_servers(draft, servers):
         return refusal
 
-    reasons: list[Blocker] = []
-    for named, append_steps in _stages(draft, servers):
+    blockers: list[Blocker] = []
+    for named, append_steps, settles in _stages(draft, servers):
         if leaver := _never_stopped(named, draft.health.topology, draft.inventory):
             _append_retirement(draft, leaver)
             continue
@@ -89,30 +84,30 @@ def append_removals(draft: Draft, servers: Sequence[NamedServer]) -> Blocker | N
         if server is None:
             return with_advice(Blocker(Rule.NONE, f"{named.name} is not a member of {draft.members}"), draft.command)
 
-        reasons += _why_vote_must_stay(draft, named, server, draft.members.without(server.id))
-        # a reason that remains after all newcomer periods is more important
-        if lasting := [reason for reason in reasons if reason.rule != Rule.NEWCOMERS]:
-            return with_advice(lasting[0], draft.command)
+        blockers += _why_vote_must_stay(draft, named, server, draft.members.without(server.id))
+        if any(map(advice.outlasts_waiting, blockers)):
+            break
         append_steps(draft, named, server)
+        if settles:
+            draft.settle()
         if refusal := refuse_two_quorums(draft.steps):
             return refusal
-    return with_advice(reasons[0], draft.command) if reasons else _refuse_stranded_observers(draft)
+    return advice.most_telling(blockers, draft) if blockers else _refuse_stranded_observers(draft)
 
 
-def _stages(
-    draft: Draft, servers: Sequence[NamedServer]
-) -> Iterator[tuple[NamedServer, Callable[[Draft, NamedServer, Server], None]]]:
-    """Each server, with what appends its next steps. A voter that first becomes an observer has two stages."""
+def _stages(draft: Draft, servers: Sequence[NamedServer]) -> Iterator[_Stage]:
+    """Each server, what appends its next steps, and whether a wait follows. A voter that first observes has two stages.
+
+    No wait follows the removal of a member that is down: it moves no client, and leaves the same voters in sync.
+    """
     running = [named for named in servers if named.up and named.is_member]
     if not _observe_first(draft, running):
-        yield from ((named, _append_removal_and_wait) for named in servers)
+        yield from ((named, _append_removal, named.up) for named in servers)
         return
     voters = [named for named in running if named.id in draft.members.voters]
-    yield from ((named, _append_removal_and_wait) for named in servers if named not in running)
-    yield from ((named, _append_demotion_and_wait) for named in voters[:-1])
-    yield from ((named, _append_demotion) for named in voters[-1:])
-    yield from ((named, _append_removal) for named in running[:-1])
-    yield running[-1], _append_removal_and_wait
+    yield from ((named, _append_removal, False) for named in servers if named not in running)
+    yield from ((named, _append_demotion, named != voters[-1]) for named in voters)
+    yield from ((named, _append_removal, named == running[-1]) for named in running)
 
 
 def _observe_first(draft: Draft, running: Sequence[NamedServer]) -> bool:
@@ -132,16 +127,15 @@ def _may_have_clients(member: ServerFacts) -> bool:
 
 def append_demotion(draft: Draft, named: NamedServer, server: Server) -> Blocker | None:
     """Like `append_removals`, for a voter that remains a member."""
-    observer = server.with_role(Role.OBSERVER)
-    after = draft.members.with_server(observer)
-    if reasons := _why_vote_must_stay(draft, named, server, after):
-        return with_advice(reasons[0], draft.command)
+    after = draft.members.with_server(server.with_role(Role.OBSERVER))
+    if blockers := _why_vote_must_stay(draft, named, server, after):
+        return advice.most_telling(blockers, draft)
 
     leaver = Leaver(_host_of(draft, named), server, up=True)
     draft.leavers.append(leaver)
     if server.id == draft.leader:
         _plan_election(draft, leaver, is_removed=False)
-    _append_reconfig(draft, StepKind.DEMOTE, leaver, observer, after)
+    _append_reconfig(draft, StepKind.DEMOTE, leaver, server)
     draft.settle()
     return _refuse_stranded_observers(draft) or refuse_two_quorums(draft.steps)
 
@@ -162,16 +156,6 @@ def _refuse_servers(draft: Draft, servers: Sequence[NamedServer]) -> Blocker | N
 def _refuse_stranded_observers(draft: Draft) -> Blocker | None:
     had_follower = any(len(step.before.voters) > 1 for step in draft.steps)
     return refuse_observers_without_follower(draft.health.topology, draft.members) if had_follower else None
-
-
-def _suggest_removing_others(health: Health, request: RemoveRequest, servers: Sequence[NamedServer]) -> Suggestions:
-    """If the hosts of two members are lost, neither can be started, nor removed without the other."""
-    others_down = [facts.name for facts in health.topology.members if not facts.up and facts.name not in request.names]
-    removes_only_running = all(server.up for server in servers)
-    if not others_down or removes_only_running or first_stop(health.gates) != health.gate(Gate.MEMBERS_ANSWER):
-        return ()
-    command = request.command.with_arguments(others_down)
-    return (Suggestion(command, "removes these too, if they will not come back"),)
 
 
 def excused_leavers(leavers: Sequence[NamedServer]) -> frozenset[int]:
@@ -274,7 +258,7 @@ def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after:
     if not server.votes:
         return []
     periods = periods_for_removal(draft)
-    reasons = why_vote_must_stay(
+    blockers = why_vote_must_stay(
         before=draft.members,
         after=after,
         in_sync=draft.in_sync,
@@ -284,15 +268,7 @@ def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after:
         overrides=set(draft.options.overrides),
         name=named.name,
     )
-    ageing = sorted(periods.keys() - draft.never_ageing)
-    times = [f"{draft.names.get(one, one)} is a newcomer for another {duration_text(periods[one])}" for one in ageing]
-    reasons = [one._replace(evidence=(*one.evidence, *times)) if one.rule == Rule.NEWCOMERS else one for one in reasons]
-    only_demoted = {leaver.server.id for leaver in draft.leavers} & draft.members.ids
-    leaving = [step for step in draft.steps if step.kind in LEAVING and step.server not in only_demoted]
-    removed = ", ".join(dict.fromkeys(step.host or f"server {step.server}" for step in leaving))
-    if not removed:
-        return reasons
-    return [reason._replace(what=f"after the removal of {removed}: {reason.what}") for reason in reasons]
+    return [advice.explain_vote(blocker, draft, periods) for blocker in blockers]
 
 
 def _host_of(draft: Draft, named: NamedServer) -> str:
@@ -304,33 +280,17 @@ def _append_demotion(draft: Draft, named: NamedServer, server: Server) -> None:
     """For a voter that a later step removes."""
     leaver = Leaver(_host_of(draft, named), server, up=True)
     hands_over = named.part == "leader" and not _plan_election(draft, leaver, is_removed=False)
-    observer = server.with_role(Role.OBSERVER)
-    kind = StepKind.HAND_OVER if hands_over else StepKind.DEMOTE
-    _append_reconfig(draft, kind, leaver, observer, draft.members.with_server(observer))
-
-
-def _append_demotion_and_wait(draft: Draft, named: NamedServer, server: Server) -> None:
-    _append_demotion(draft, named, server)
-    draft.settle()
+    _append_reconfig(draft, StepKind.HAND_OVER if hands_over else StepKind.DEMOTE, leaver, server)
 
 
 def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
     keeps_running = is_out_of_reach(draft.health.topology.member(server.id))
     former_line = draft.live.get(server.id) or server
     leaver = Leaver(_host_of(draft, named), former_line, up=named.up, keeps_running=keeps_running)
-    without_it = draft.members.without(server.id)
     if named.part == "leader" and server.votes and not _plan_election(draft, leaver, is_removed=True):
-        observer = server.with_role(Role.OBSERVER)
-        _append_reconfig(draft, StepKind.HAND_OVER, leaver, observer, draft.members.with_server(observer))
-    _append_reconfig(draft, StepKind.REMOVE, leaver, server, without_it)
+        _append_reconfig(draft, StepKind.HAND_OVER, leaver, server)
+    _append_reconfig(draft, StepKind.REMOVE, leaver, server)
     _append_retirement(draft, leaver)
-
-
-def _append_removal_and_wait(draft: Draft, named: NamedServer, server: Server) -> None:
-    _append_removal(draft, named, server)
-    # the removal of a member that is down moves no client, and leaves the same voters in sync
-    if named.up:
-        draft.settle()
 
 
 def _plan_election(draft: Draft, leader: Leaver, *, is_removed: bool) -> bool:
@@ -367,23 +327,27 @@ def why_must_keep_running(health: Health, inventory: Inventory, name: str) -> st
     return next(map(str, quorum_allows_stop(health, [name]).reasons), "")
 
 
-def _append_reconfig(draft: Draft, kind: StepKind, leaver: Leaver, line: Server, after: Members) -> None:
-    """Appends a step that changes the configuration to `after`. `line`: the leaver's line, for the proof."""
-    proofs = prove_step(draft.health.topology, draft.members, after, line)
-    step = draft.next_step(kind, leaver.server.id, leaver.host, after, proofs)
-    draft.append(step, undo=f"{leaver.host or leaver.server.id} keeps its role")
+def _append_reconfig(draft: Draft, kind: StepKind, leaver: Leaver, server: Server) -> None:
+    """Appends a step that removes the server, or only its vote. `server`: its line after the steps so far."""
+    line = server if kind is StepKind.REMOVE else server.with_role(Role.OBSERVER)
+    after = draft.members.without(server.id) if kind is StepKind.REMOVE else draft.members.with_server(line)
+    draft.append(draft.proved_step(kind, line, leaver.host, after), undo=f"{leaver.host or server.id} keeps its role")
 
 
 def _append_retirement(draft: Draft, leaver: Leaver) -> None:
     draft.leavers.append(leaver)
     draft.append(draft.next_step(StepKind.RETIRE, leaver.server.id, leaver.host, draft.members))
+    name = listed([leaver.server.id], draft.names)
     if leaver.keeps_running:
-        name = listed([leaver.server.id], names_in(draft.health.topology))
         draft.warnings.append(
             f"the host of {name} gives no answer, so its server keeps running; switch it off afterwards (R7)"
         )
     elif not leaver.up:
-        draft.notes.append(_note_of_stopped(draft.health.topology, leaver))
+        condition = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
+        danger = "can vote" if leaver.server.votes else "keeps the configuration"
+        draft.notes.append(
+            f"R7: {name} is down; {condition}, its disk {danger} until you confirm it wiped or destroyed"
+        )
 
 
 def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory) -> Leaver | None:
@@ -398,14 +362,6 @@ def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory)
             )
             return Leaver(host.name, line, up=named.up)
     return None
-
-
-def _note_of_stopped(topology: Topology, leaver: Leaver) -> str:
-    """What a plan says about the disk of a leaver that is down."""
-    name = listed([leaver.server.id], names_in(topology))
-    condition = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
-    danger = "can vote" if leaver.server.votes else "keeps the configuration"
-    return f"R7: {name} is down; {condition}, its disk {danger} until you confirm it wiped or destroyed"
 
 
 def _remove_node(plan: Plan) -> Command:

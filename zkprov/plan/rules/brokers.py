@@ -34,11 +34,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.plan.commands import joiner_names, leaver_names
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
-from zkprov.plan.rules.refusals import (
-    AFTER_THAT,
-    AGAIN,
-    with_advice,
-)
+from zkprov.plan.rules.refusals import AFTER_THAT, AGAIN
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -98,10 +94,9 @@ def with_brokers(
 
     if blocker := brokers_blocker(plan, clusters, inventory.hosts, has_hook=False):
         if brokers_blocker(plan, clusters, inventory.hosts, has_hook=True):
-            return with_advice(blocker, _command(plan))
+            return blocker
         if not has_hook:
-            suggestions = (*blocker.next[:-1], USE_HOOK, _suggest_override(plan))
-            return with_advice(blocker._replace(next=suggestions), _command(plan))
+            return blocker._replace(next=(*blocker.next[:-1], USE_HOOK, _suggest_override(plan)))
         plan = plan.with_notes(ASKED_AGAIN)
     unchecked = (*plan.unchecked, *unknown_connect_strings(clusters))
     return msgspec.structs.replace(plan, brokers=counts, unchecked=unchecked)

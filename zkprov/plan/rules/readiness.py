@@ -29,7 +29,7 @@ from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.model.survey.own_line import starts_with_real_address
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
-from zkprov.plan.rules.refusals import AGAIN, with_advice
+from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import ADDING, TAKING_VOTE, StepKind
 
@@ -135,4 +135,4 @@ def refuse_risk(risk: Blocker, command: Command) -> Blocker:
     again = () if is_suggested else (Suggestion(command, AGAIN),)
     suggestions = (*risk.next, *again, manual_step(f"if you know that it would work, add {waiver}"))
     exit_code = ExitCode.UNSAFE if endangers_quorum else ExitCode.NOT_HEALTHY
-    return with_advice(risk._replace(next=suggestions, code=exit_code), command)
+    return risk._replace(next=suggestions, code=exit_code)

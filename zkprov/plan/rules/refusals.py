@@ -99,14 +99,13 @@ def _refuse_closed_folder(topology: Topology, command: Command) -> Blocker | Non
 
 def _refuse_blocked(blocker: Blocker, health: Health, command: Command) -> Blocker:
     """Refuse to change an ensemble that is unsafe or has no leader. `blocker`: one of `current_blockers`."""
-    refusal = with_advice(blocker, command)
     if danger := first_danger(health.gates):
         # the danger may come from an edit that no container has yet
         edits = [gate.next for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
-        return refusal._replace(next=(*(edits[0] if edits else ()), SHOW_SERVERS, *danger.next))
-    evidence = refusal.evidence or (health.gate(Gate.ONE_LEADER).summary,)
+        return blocker._replace(next=(*(edits[0] if edits else ()), SHOW_SERVERS, *danger.next))
+    evidence = blocker.evidence or (health.gate(Gate.ONE_LEADER).summary,)
     suggestions = (SHOW_SERVERS, *_how_to_get_leader(health), Suggestion(command, AGAIN))
-    return refusal._replace(evidence=evidence, next=suggestions)
+    return blocker._replace(evidence=evidence, next=suggestions)
 
 
 def _how_to_get_leader(health: Health) -> Suggestions:
@@ -134,12 +133,12 @@ def refuse_static(topology: Topology, command: Command) -> Blocker | None:
     gate = dynamic(topology, Purpose.LOOK)
     if gate.verdict is not Verdict.FAIL:
         return None
-    return Blocker(
-        rule=Rule.DYNAMIC_CONFIG,
-        what="ZooKeeper cannot change members here yet",
-        evidence=tuple(map(str, gate.evidence)),
-        next=(*gate.next, Suggestion(command, AGAIN)),
-    )
+    return refuse_until_passed(gate, "ZooKeeper cannot change members here yet", command, Rule.DYNAMIC_CONFIG)
+
+
+def refuse_until_passed(gate: GateResult, what: str, command: Command, rule: Rule = Rule.ASK_EVERY_SERVER) -> Blocker:
+    """Like `refuse_by_gate`, with its own headline, and only the gate's own advice."""
+    return Blocker(rule, what, tuple(map(str, gate.evidence)), (*gate.next, Suggestion(command, AGAIN)))
 
 
 def refuse_by_gate(gate: GateResult, command: Command, starts: Suggestions = ()) -> Blocker:

@@ -24,6 +24,7 @@ from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AFTER_THAT
+from zkprov.plan.step_kinds import StepKind
 
 
 def refuse_line(host: InventoryHost, server: Server, topology: Topology) -> Blocker | None:
@@ -102,7 +103,7 @@ def refuse_last_known_server(plan: Plan, topology: Topology, command: Command) -
 
     While a member is down, the lines cannot be corrected, and the removal may be the repair.
     """
-    warning = mixed_lines_warning(topology)
+    warning = mixed_lines_warning(topology) if any(step.kind is StepKind.REMOVE for step in plan.steps) else ""
     keeps_a_port = any(server.client for server in plan.final.servers)
     if not warning or keeps_a_port or not all(facts.serving for facts in topology.members):
         return None

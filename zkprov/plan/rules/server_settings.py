@@ -77,13 +77,8 @@ def _with_time_for_sasl(plan: Plan, topology: Topology) -> Plan:
         (number_of(facts, "syncLimit", SYNC_LIMIT) * tick_s(facts) for facts in topology.members), default=0.0
     )
     delay_s = 3 * timeout_s
-    limit_s = plan.options.step_timeout_s + delay_s
-    note = (
-        f"while quorum SASL changes, a member may need {duration_text(delay_s)} more to join; "
-        f"the time limit of a step is therefore {duration_text(limit_s)}"
-    )
-    options = msgspec.structs.replace(plan.options, step_timeout_s=limit_s)
-    return msgspec.structs.replace(plan, options=options).with_notes(note)
+    why = f"while quorum SASL changes, a member may need {duration_text(delay_s)} more to join"
+    return _with_more_time(plan, delay_s, why)
 
 
 def _with_time_for_observers(plan: Plan, topology: Topology) -> Plan:
@@ -94,11 +89,13 @@ def _with_time_for_observers(plan: Plan, topology: Topology) -> Plan:
     delay_s = max(map(observer_delay_s, topology.members), default=0.0)
     if delay_s < NOTICEABLE_S:
         return plan
+    why = f"an observer waits up to {duration_text(delay_s)} before it joins ({', '.join(OBSERVER_DELAYS)})"
     # a joiner connects once before it is a member, and again afterwards
-    limit_s = plan.options.step_timeout_s + 2 * delay_s
-    note = (
-        f"an observer waits up to {duration_text(delay_s)} before it joins ({', '.join(OBSERVER_DELAYS)}); "
-        f"the time limit of a step is therefore {duration_text(limit_s)}"
-    )
+    return _with_more_time(plan, 2 * delay_s, why)
+
+
+def _with_more_time(plan: Plan, more_s: float, why: str) -> Plan:
+    limit_s = plan.options.step_timeout_s + more_s
+    note = f"{why}; the time limit of a step is therefore {duration_text(limit_s)}"
     options = msgspec.structs.replace(plan.options, step_timeout_s=limit_s)
     return msgspec.structs.replace(plan, options=options).with_notes(note)

@@ -16,9 +16,7 @@ from zkprov.model.text.sizes import MIB, short_size
 from zkprov.plan.commands import with_override
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.next_start import NextStart
-from zkprov.plan.rules.refusals import (
-    AFTER_THAT,
-)
+from zkprov.plan.rules.refusals import AFTER_THAT
 
 RULE = Rule.DATA_FITS
 TIGHT = 1.5

@@ -24,9 +24,7 @@ from zkprov.model.text.durations import duration_text
 from zkprov.plan.commands import with_override
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.next_start import NextStart
-from zkprov.plan.rules.refusals import (
-    AFTER_THAT,
-)
+from zkprov.plan.rules.refusals import AFTER_THAT
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import STARTING_EMPTY, SYNCING, TAKING_VOTE, StepKind
 

@@ -93,7 +93,7 @@ def append_new_hosts(
         of_ensemble
         or _refuse_ids_seen_elsewhere(draft, joiners)
         or append_joiners(draft, joiners)
-        or _refuse_stranded_observers(draft, hosts, role)
+        or refuse_observers_without_follower(draft.health.topology, draft.members, hosts)
     )
 
 
@@ -204,12 +204,6 @@ def refuse_period(draft: Draft, role: Role) -> Blocker | None:
 def _refuse_ids_seen_elsewhere(draft: Draft, joiners: Sequence[Joiner]) -> Blocker | None:
     refusals = (refuse_id_seen_elsewhere(joiner, draft.health, draft.inventory, draft.command) for joiner in joiners)
     return next(filter(None, refusals), None)
-
-
-def _refuse_stranded_observers(draft: Draft, hosts: Sequence[InventoryHost], role: Role) -> Blocker | None:
-    if role is not Role.OBSERVER:
-        return None
-    return refuse_observers_without_follower(draft.health.topology, draft.members, hosts)
 
 
 def _joiner_notes(draft: Draft) -> list[str]:

@@ -172,8 +172,7 @@ def excused_leavers(leavers: Sequence[NamedServer]) -> frozenset[int]:
 def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, command: Command) -> Blocker | None:
     """R7: if zkprov reaches the host of a running server, the files there must be its own."""
     topology = health.topology
-    live = topology.live
-    server = live.get(leaver.id) if live is not None and leaver.id is not None else None
+    server = topology.live_server(leaver.id) if leaver.id is not None else None
     if server is None:
         return None
 

@@ -44,7 +44,7 @@ class _KnownIds(NamedTuple):
     """The records of which ids are in use, or were."""
 
     live: Members
-    ledger: LedgerEntries | None
+    ledger: LedgerEntries
     inventory: Inventory
     planned: set[int]
     """The ids of the joiners that the same plan adds earlier."""
@@ -64,14 +64,15 @@ def joiner_of(
 
     known = _KnownIds(
         live=topology.live or Members(()),
-        ledger=ledger_in(topology),
+        ledger=ledger_in(topology) or LedgerEntries(),
         inventory=inventory,
         planned={joiner.server.id for joiner in earlier},
     )
     try:
         server_id = _choose_id(host, known, topology)
     except BadInput as error:
-        return _refuse_without_free_id(error)
+        taken = f"ids in {error.place}, of members and removed servers, and on disks are taken"
+        return Blocker(Rule.EMPTY_JOINER, error.problem, (taken,), error.next)
 
     client = client_part_of_joiner(host, topology)
     server = Server(id=server_id, addresses=host.server_addresses, role=role, client=client)
@@ -140,8 +141,6 @@ def _choose_id(host: InventoryHost, known: _KnownIds, topology: Topology) -> int
 
 def _id_before_recovery(host: InventoryHost, known: _KnownIds) -> int | None:
     """The id that the host had until a recovery or a restore moved its data aside, if no other server wants it."""
-    if known.ledger is None:
-        return None
     wanted = {*known.live.ids, *known.planned, *(other.id for other in known.inventory.hosts)}
     for retired in known.ledger.retired:
         if retired.host == host.name and retired.was_cleared_by_recovery and retired.id not in wanted:
@@ -175,15 +174,6 @@ def free_id(
     raise BadInput(f"no id from 1 to {USUAL_IDS[-1]} is free", place=inventory.path, remedy=remedy)
 
 
-def _refuse_without_free_id(error: BadInput) -> Blocker:
-    return Blocker(
-        rule=Rule.EMPTY_JOINER,
-        what=f"{error.problem}",
-        evidence=(f"ids in {error.place}, of members and removed servers, and on disks are taken",),
-        next=error.next,
-    )
-
-
 def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds) -> Blocker | None:
     """Refuse the id of a member, or of an earlier joiner of the same plan."""
     if member := known.live.get(server_id):
@@ -202,15 +192,14 @@ def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds) -> 
 
 def _refuse_id_of_removed_server(host: InventoryHost, server_id: int, known: _KnownIds) -> Blocker | None:
     """Refuse an id that the ledger knows, unless an operator has confirmed that its disk is wiped or destroyed."""
-    if known.ledger is None:
-        return None
     retired = next((entry for entry in known.ledger.retired if entry.id == server_id), None)
     if retired is not None and retired.is_confirmed_gone:
         return None
 
     suggestions = [_suggest_other_id(host.name)]
     if retired is not None:
-        evidence = _describe_removal(retired)
+        place = f": {retired.where}" if retired.where else ""
+        evidence = f"server {retired.id} was removed from {retired.host}, {retired.fate}{place}"
         suggestions.insert(0, _suggest_attesting(retired, known.inventory))
     elif server_id in known.ledger.members:
         evidence = f"/zkprov/members/{server_id} has it as a voter, but it is no member now"
@@ -222,13 +211,6 @@ def _refuse_id_of_removed_server(host: InventoryHost, server_id: int, known: _Kn
         evidence=(evidence,),
         next=tuple(suggestions),
     )
-
-
-def _describe_removal(retired: Retired) -> str:
-    text = f"server {retired.id} was removed from {retired.host}, {retired.fate}"
-    if retired.where:
-        text += f": {retired.where}"
-    return text
 
 
 def _suggest_attesting(retired: Retired, inventory: Inventory) -> Suggestion:
@@ -318,7 +300,8 @@ def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventor
 
     server_id = joiner.server.id
     sightings = ids_seen(topology, host).get(server_id, [])
-    if _is_confirmed_gone(server_id, ledger_in(topology)):
+    ledger = ledger_in(topology) or LedgerEntries()
+    if any(retired.id == server_id and retired.is_confirmed_gone for retired in ledger.retired):
         sightings = [sighting for sighting in sightings if sighting.is_own_id]
     if not sightings:
         return None
@@ -332,12 +315,6 @@ def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventor
         evidence=tuple(evidence),
         next=(_suggest_other_id(joiner.host), _suggest_freeing_id(sightings, command, topology, inventory)),
     )
-
-
-def _is_confirmed_gone(server_id: int, ledger: LedgerEntries | None) -> bool:
-    if ledger is None:
-        return False
-    return any(retired.id == server_id and retired.is_confirmed_gone for retired in ledger.retired)
 
 
 def _suggest_freeing_id(

@@ -21,7 +21,7 @@ def refuse_observers_without_follower(
 ) -> Blocker | None:
     """Refuse the configuration `after` if it has one voter, and observers that need a follower.
 
-    `joiners`: the hosts of new observers. They take the setting from the members.
+    `joiners`: the hosts of new servers. They take the setting from the members.
     """
     if len(after.voters) > 1:
         return None

@@ -139,12 +139,8 @@ def refuse_lone_quorum(after: Members, server_id: int, name: str) -> Blocker | N
     seat = after.seat(server_id)
     if seat is None or not newcomers_rule(after, {server_id}):
         return None
-    return Blocker(
-        rule=Rule.NEWCOMERS,
-        what=f"{NEW_MAJORITY}",
-        evidence=(f"{name} alone would be a quorum: {after.seats}",),
-        next=(_suggest_lower_weight(seat),),
-    )
+    evidence = f"{name} alone would be a quorum: {after.seats}"
+    return Blocker(Rule.NEWCOMERS, NEW_MAJORITY, (evidence,), (_suggest_lower_weight(seat),))
 
 
 def _suggest_lower_weight(seat: Seat) -> Suggestion:

@@ -277,3 +277,11 @@ class TestFilesThatOnlyZkprovReads:
 def test_a_runbook_names_the_cause(content: str | bytes, message: str) -> None:
     with pytest.raises(BadInput, match=message):
         yaml_reader.read(Path(saved("book.yml", content)))
+
+
+@pytest.mark.parametrize(
+    "joined", ["zkprov_id=1~zkprov_super_password=c4nary", "ansible_host=10.0.0.1~ansible_become_password=c4nary"]
+)
+def test_a_password_that_is_joined_to_another_value_is_not_shown(write, joined: str) -> None:
+    problem = refused(write(f"[zk]\nzk1 {joined}\n".replace("~", "\u00a0"), "hosts.ini"))
+    assert "hosts.ini:2: the line has a no-break space" in str(problem) and "c4nary" not in str(problem)

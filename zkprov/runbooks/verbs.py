@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import Command, Verb
 from zkprov.model.text.durations import EXAMPLES, duration_s
 from zkprov.runbooks.receivers import COMMAND_REMEDY, is_command, receiver_in
 
@@ -78,6 +79,21 @@ class StepVerb(msgspec.Struct, frozen=True):
 
     def option(self, name: str) -> Option | None:
         return next((option for option in self.options if option.name == name), None)
+
+    def suggested(self, values: Mapping[str, Value]) -> Command:
+        """The command with these values, for an operator."""
+        command = (
+            Verb.PLAN.command(self.command[1:])
+            if self.command[0] == Verb.PLAN
+            else Verb(" ".join(self.command)).command()
+        )
+        for option in (option for option in self.options if option.name in values):
+            items = [str(item) for item in as_list(values[option.name])]
+            if option.argument:
+                command = command.with_arguments(*items)
+            else:
+                command = command.with_options(**{option.name: is_true(values[option.name]) if option.flag else items})
+        return command
 
     def words(self, values: Mapping[str, Value]) -> list[str]:
         """The words after `command`. A value cannot become an option, whatever is in it."""

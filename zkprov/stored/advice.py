@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import shlex
+from itertools import takewhile
 from typing import TypeVar
 
 import msgspec
@@ -12,6 +14,7 @@ from zkprov.model.suggestion import GAP, Advice, Command, Precondition, Suggesti
 from zkprov.model.text.shell import ShellCommand
 
 T = TypeVar("T")
+_VARIABLE = re.compile(r"([A-Z_]+)=(.*)")
 _OPTION = re.compile(r"--?(?P<name>\w[\w-]*)(?:=(?P<value>.*))?")
 
 
@@ -45,16 +48,19 @@ def read_suggestion(line: str) -> Suggestion:
 
 
 def read_command(text: str) -> Command | ShellCommand | None:
-    """The command with exactly this text. Any that `Command` would write differently remains a text, and gets no options."""
-    try:
-        command = _command_of(shlex.split(text))
-    except ValueError:
-        command = None
-    return command if str(command) == text else ShellCommand(text) or None
+    """The command with the words of this text. Any that `Command` cannot express remains a text, and gets no options."""
+    with contextlib.suppress(ValueError):
+        words = shlex.split(text)
+        command = _command_of(words)
+        if shlex.split(str(command)) == words:
+            return command
+    return ShellCommand(text) or None
 
 
 def _command_of(words: list[str]) -> Command:
     """Raises `ValueError` for an unknown verb."""
+    variables = tuple((word[1], word[2]) for word in takewhile(bool, map(_VARIABLE.fullmatch, words)) if word)
+    words = words[len(variables) :]
     length = 3 if " ".join(words[1:3]) in list(Verb) else 2
     verb = Verb(" ".join(words[1:length]))
     arguments: list[str] = []
@@ -66,4 +72,4 @@ def _command_of(words: list[str]) -> Command:
             options[-1] = (options[-1][0], word)
         else:
             arguments.append(word)
-    return Command(verb, tuple(arguments), tuple(options))
+    return Command(verb, tuple(arguments), tuple(options), variables=variables)

@@ -12,6 +12,7 @@ from click.testing import CliRunner
 import zkprov
 from tests.unit.runbooks.test_runs import PASS, WINDOW, steps
 from zkprov.cli import zkprov as command
+from zkprov.cli.runbook.verbs import verbs
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.notify.authorities import BUNDLE_VARIABLES
@@ -116,3 +117,9 @@ def test_the_trial_fails_for_what_would_fail_in_the_window(tmp_path, monkeypatch
     words = ["--journal", str(tmp_path / "journal.db"), "runbook", "run", str(book), "--scheduled", "--dry-run"]
     done = CliRunner().invoke(command, words, catch_exceptions=False)
     assert done.exit_code == code and text in done.output, done.output
+
+
+def test_a_step_is_suggested_as_its_command() -> None:
+    assert all(verb.suggested({}).words == verb.command for verb in verbs().values() if verb.command)
+    restart = verbs()["restart"].suggested({"config": True, "reboot": False, "accept": ["next-start"]})
+    assert sorted(restart.options) == [("accept", "next-start"), ("config", None)]

@@ -15,9 +15,10 @@ from zkprov.cli.runbook.verbs import verbs
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.inventory.sources import selecting
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.text.shell import shell_command
 from zkprov.reports.text import show_error
+from zkprov.runbooks.commands import command_to_type
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.prerequisites import first_checks, missing_access, missing_programs
 from zkprov.runbooks.schedule import secrets_file
@@ -57,7 +58,8 @@ def _problems(book: Runbook, inventory: Inventory, preview: Preview) -> Iterator
         if ended.exit_code:
             click.echo(ended.output + ended.messages, err=True)
             problem = f"the step ends with exit code {ended.exit_code}"
-            yield NotHealthyError(problem, place=step.name, remedy=Suggestion(shell_command("zkprov {:text}", words)))
+            again = verb.suggested(step.values).with_options(**selecting(inventory.path, inventory.ensemble))
+            yield NotHealthyError(problem, place=step.name, remedy=Suggestion(command_to_type(again, journal)))
 
     playbooks = configured_value(click.get_current_context(), "playbooks")
     with surroundings().ensemble(inventory, SURVEY_S, playbooks=Path(playbooks) if playbooks else None) as ensemble:

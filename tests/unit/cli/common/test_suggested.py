@@ -22,7 +22,7 @@ from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.lock import busy_with
 from zkprov.hosts.transport import problem_of
 from zkprov.model.errors import BadInput
-from zkprov.model.suggestion import Suggestion, Verb, as_super_user, manual_step, step_then, suggestion_lines
+from zkprov.model.suggestion import Verb, manual_step, step_then, suggestion_lines
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.plan.refusal import refusal_of
 from zkprov.plan.run_state import State
@@ -63,17 +63,13 @@ def context(**typed: str) -> click.Context:
         ("zkprov status -i other.yml", "zkprov status -i other.yml"),
         ("zkprov status, then zkprov resume", "zkprov status, then zkprov resume"),
         ("start the server", "start the server"),
+        ("ZKPROV_SUPER_PASSWORD=… zkprov grant    once", f"ZKPROV_SUPER_PASSWORD=… zkprov grant{ADDED}    once"),
+        ("zkprov recover --dead zk2='a b'", f"zkprov recover --dead 'zk2=a b'{ADDED}"),
     ],
 )
 def test_commands_get_the_typed_inventory(text: str, shown: str) -> None:
     with context(**TARGET):
         assert completed(text) == shown
-
-
-def test_a_command_with_a_variable_gets_the_typed_options() -> None:
-    with context(**TARGET):
-        (shown,) = completion.completed([Suggestion(as_super_user(Verb.GRANT.command()))])
-    assert shown.text == f"ZKPROV_SUPER_PASSWORD=… zkprov grant{ADDED}"
 
 
 def test_commands_of_a_refusal_get_the_typed_options() -> None:

@@ -32,10 +32,11 @@ from zkprov.model.survey.facts import Fact, FactOutcome, Survey
 from zkprov.model.survey.own_line import with_own_addresses
 from zkprov.observe.host.container import new_container
 from zkprov.operations.add_node.containers import request_in_containers
+from zkprov.operations.restart.advice import with_unlisted_server
 from zkprov.operations.restart.new_member import host_to_create
 from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
 from zkprov.operations.restart.recreation_steps import check_definitions
-from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
+from zkprov.operations.restart.static_change import awaited_before_plan
 from zkprov.plan.plan import Options
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_static_removal
 from zkprov.plan.rules.new_service import NewContainer

@@ -33,12 +33,14 @@ from zkprov.model.suggestion import Command, Suggestion, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import (
+    RESTART_WITH_CONFIG,
     files_to_write,
     refuse_unapplied,
     remaining_differences,
     unapplied_lines,
 )
 from zkprov.operations.member_arguments import live_members, present_members
+from zkprov.operations.restart.advice import with_unlisted_server
 from zkprov.operations.restart.cut_off import refuse_cut_off
 from zkprov.operations.restart.member_change import member_changes, protection_changes
 from zkprov.operations.restart.new_member import host_to_create
@@ -55,14 +57,13 @@ from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots
 from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.operations.restart.security_rounds import rounds_of
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
-from zkprov.operations.restart.static_change import awaited_before_plan, stopped_pods, with_unlisted_server
+from zkprov.operations.restart.static_change import awaited_before_plan, stopped_pods
 from zkprov.plan.plan import Options, Plan, Unchanged
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.system.clock import sleep
 from zkprov.terminal.line import working
 
-CONFIGURE_ALL = Verb.RESTART.command(config=True)
 SURVEY_EVERY_S = 1.0
 NEW_POD_FACTOR = 5
 """A new pod may take so many times `--step-timeout`, because it needs a node, a volume and its image first."""
@@ -245,7 +246,7 @@ def _with_changed_files(
         return refuse_unapplied(drift.hosts) or Unchanged(unapplied_lines(drift.hosts))
 
     members = member_changes(health.topology, drift)
-    if refusal := refuse_cut_off(members, CONFIGURE_ALL):
+    if refusal := refuse_cut_off(members, RESTART_WITH_CONFIG):
         return refusal
     rounds = rounds_of(members, files)
     if len(rounds) > 1 and (not request.every or request.options.reboot):
@@ -255,7 +256,7 @@ def _with_changed_files(
             evidence=(
                 f"a member with the new zoo.cfg could not connect to the others; all need {len(rounds)} restarts",
             ),
-            next=(Suggestion(CONFIGURE_ALL, "changes all members, one at a time"),),
+            next=(Suggestion(RESTART_WITH_CONFIG, "changes all members, one at a time"),),
             code=ExitCode.UNSAFE,
         )
     # the plan refuses members that are not in the inventory

@@ -28,10 +28,10 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, Command, Suggestion, Verb, manual_step, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.restart.advice import refuse_by_objection, refuse_without_new_server, ways_to_continue
 from zkprov.plan.plan import Plan
-from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS
 
 
 def is_being_removed(change: ChangeByOne | None, server_id: int | None) -> bool:
@@ -74,24 +74,9 @@ def blocker_during_change(health: Health, server_id: int, plan: Plan) -> GateRes
         return None
     for objection in objections_to_stop(change, {server_id}, in_sync_during_change(health), health.newcomers):
         if objection.rule is Rule.SPARE_VOTER:
-            remedy = (ABORT, _override(change, Verb.RESTART.command())) if _needs_election(change) else (SHOW_SERVERS,)
             what = f"without {change.name_of(server_id)}: {objection.what}"
-            return objection._replace(what=what, next=remedy).as_gate(Gate.STOP)
+            return objection._replace(what=what, next=ways_to_continue(change)).as_gate(Gate.STOP)
     return None
-
-
-def _needs_election(change: ChangeByOne) -> bool:
-    """Whether servers are locked out although they have the new members, and the next election would let them in."""
-    return change.grows and bool(change.locked_out - change.outdated)
-
-
-def _override(change: ChangeByOne, command: Command) -> Suggestion:
-    purpose = "may stop all writes meanwhile"
-    if _needs_election(change):
-        purpose = "causes that election and finishes the change; writes stop until all have joined"
-    elif change.shrinks and change.extra not in change.running:
-        purpose = f"or continues without {change.name_of(change.extra)}; writes stop while a server restarts"
-    return suggest_override(command, purpose)
 
 
 def unexpected_members(health: Health) -> Blocker | None:
@@ -130,8 +115,8 @@ def refuse_during_change(
             if objection.rule in overrides:
                 continue
             if objection.rule is Rule.SPARE_VOTER and awaits_new_server(change, {member.id}, in_sync):
-                return _refuse_without_new_server(health.topology, change, objection, command)
-            return _refusal(change, member, objection, command)
+                return refuse_without_new_server(health.topology, change, objection, command)
+            return refuse_by_objection(change, member, objection, command)
         change = change.after_restart(member.id)
         in_sync |= {member.id}
     return None
@@ -155,33 +140,6 @@ def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequen
     )
 
 
-def with_unlisted_server(refusal: Blocker, topology: Topology, command: Command) -> Blocker:
-    """The refusal with its real cause, if that is a server of the change that zkprov cannot see."""
-    change = topology.change
-    if change is None or not change.is_extra_unlisted or refusal.rule not in (Rule.SPARE_VOTER, Rule.ASK_EVERY_SERVER):
-        return refusal
-    address = change.extra_server.address.host
-    addresses = [server.address.host for server in change.smaller.servers]
-    recreations = (recreation_of(topology, facts.name) for facts in topology.members)
-    projects = [(found.source, found.project) for found in recreations if found and found.project]
-    shared = next(((source, project) for source, project in projects if project.inner_addresses(addresses)), None)
-
-    until = "; it must run until the others have restarted" if change.shrinks else ""
-    first = manual_step(f"add it to the inventory{until}")
-    if shared is not None and (service := shared[1].service_at(address)):
-        first = Verb.ADD_NODE.suggest(service.name, purpose="names what its service lacks")
-    elif shared is not None and change.shrinks:
-        first = manual_step(f"put the service {address} back into {shared[0]}{until}")
-    elif shared is not None:
-        first = manual_step(f"add the service {address} to {shared[0]}")
-    override = (_override(change, command),) if refusal.rule is Rule.SPARE_VOTER else ()
-    return refusal._replace(
-        what=f"{change.name_of(change.extra)} is not in the inventory",
-        evidence=(str(change), "zkprov must see that server in sync before it restarts another one"),
-        next=(first, Suggestion(command, AFTER_THAT), *override),
-    )
-
-
 def _refuse_removed(change: ChangeByOne, member: Leaver) -> Blocker:
     return Blocker(
         Rule.ASK_EVERY_SERVER,
@@ -190,31 +148,6 @@ def _refuse_removed(change: ChangeByOne, member: Leaver) -> Blocker:
         next=(Verb.RESTART.suggest(purpose="restarts the other members"),),
         code=ExitCode.UNSAFE,
     )
-
-
-def _refuse_without_new_server(
-    topology: Topology, change: ChangeByOne, objection: Blocker, command: Command
-) -> Blocker:
-    name = change.name_of(change.extra)
-    rollback = f"restore the members {change.smaller}, and stop {name}"
-    if any(facts.is_recreated for facts in topology.members):
-        rollback = "apply the former manifest"
-    again = Suggestion(command, AFTER_THAT)
-    recreations = (recreation_of(topology, facts.name) for facts in topology.members)
-    if any(recreation and recreation.project for recreation in recreations):
-        again = Verb.RESTART.suggest(purpose=f"first starts {name}, unless its container runs")
-    suggestions = (SHOW_SERVERS, again, manual_step(f"or give up this change: {rollback}"))
-    return Blocker(Rule.SPARE_VOTER, f"the new server {name} is not in sync", objection.evidence, suggestions)
-
-
-def _refusal(change: ChangeByOne, member: Leaver, objection: Blocker, command: Command) -> Blocker:
-    evidence = (objection.what, *objection.evidence)
-    again = (SHOW_SERVERS, Suggestion(command, AFTER_THAT))
-    if objection.rule is Rule.NEWCOMERS:
-        return Blocker(Rule.NEWCOMERS, "the change of members must wait for newcomers", evidence, again)
-    override = _override(change, command)
-    what = f"{member.name} cannot be restarted at this point of the change of members"
-    return Blocker(Rule.SPARE_VOTER, what, evidence, (override,) if _needs_election(change) else (*again, override))
 
 
 def with_change(plan: Plan, change: ChangeByOne, health: Health) -> Plan:

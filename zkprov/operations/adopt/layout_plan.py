@@ -31,7 +31,6 @@ from zkprov.plan.difference import Difference
 from zkprov.plan.step import CORRECTED, CURRENT
 
 OWN_UNIT = "`zkprov help start/adopt supervisord-rclocal-and-cron`"
-KEEP_UNIT = Verb.ADOPT.suggest(keep_unit=True, purpose="or, to leave units and releases as they are")
 
 
 class LayoutChange(msgspec.Struct, frozen=True):
@@ -41,7 +40,7 @@ class LayoutChange(msgspec.Struct, frozen=True):
     `releases`: the releases that the members run one after another; only the present one if it is new enough
     `moves`: host → how its server is started now, for each host whose unit must start `current`
     `install`: release → the hosts that do not have it yet
-    `postponed`: why units stay as they are although they should change. It is the answer if nothing else is missing.
+    `postponed`: why units stay as they are although they should change. That is the answer if nothing else is missing.
     `moves_later`: the hosts whose zoo.cfg the adoption moves once the obstacles are removed
     `obstacles`: what only the operator can remove; nothing changes until then
     """
@@ -53,15 +52,13 @@ class LayoutChange(msgspec.Struct, frozen=True):
     lines: tuple[str, ...] = ()
     differences: tuple[Difference, ...] = ()
     notes: tuple[str, ...] = ()
-    postponed: Blocker | None = None
+    postponed: tuple[Blocker, ...] = ()
     moves_later: frozenset[str] = frozenset()
     obstacles: tuple[Blocker, ...] = ()
 
     @property
     def upgrades(self) -> bool:
-        if self.old is None or not self.releases:
-            return False
-        return self.releases[-1] != self.old
+        return bool(self.releases) and self.releases[-1] != self.old
 
     def layout_after(self, host: str) -> str:
         """`Step.layout` of the host's first restart."""
@@ -225,12 +222,9 @@ def _own_commands_note(hosts: Sequence[InventoryHost]) -> tuple[str, ...]:
 def _postponed(obstacles: tuple[Blocker, ...]) -> LayoutChange:
     """No change of units, because of obstacles that do not hinder the rest of the adoption."""
     evidence = tuple(line for obstacle in obstacles for line in obstacle.evidence)
-    suggestions = tuple(suggestion for obstacle in obstacles for suggestion in obstacle.next)
     why = " and ".join(obstacle.what for obstacle in obstacles)
     notes = (f"the units stay as they are, because {why}", *evidence, "when that is fixed, run zkprov adopt again")
-    again = Verb.ADOPT.suggest(purpose="after that")
-    refusal = obstacles[0]._replace(evidence=evidence, next=(*suggestions, again, KEEP_UNIT))
-    return LayoutChange(notes=notes, postponed=refusal)
+    return LayoutChange(notes=notes, postponed=obstacles)
 
 
 def _available_releases(hosts: Sequence[InventoryHost], layouts: Mapping[str, Layout]) -> frozenset[Release]:

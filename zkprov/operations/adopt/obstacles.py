@@ -1,4 +1,4 @@
-"""What only the operator can solve before an adoption. One refusal names all of it."""
+"""What only the operator can solve before an adoption."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from zkprov.model.inventory.hosts import STOPPED, SUPER_PASSWORD, Inventory
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.findings import AdoptionGaps, member_disks
 from zkprov.operations.adopt.layout_plan import LayoutChange, member_hosts
@@ -24,7 +25,6 @@ from zkprov.plan.rules.refusals import AGAIN
 
 COMMAND = Verb.ADOPT.command()
 ONCE_FIXED = Suggestion(COMMAND, AGAIN)
-MAKE_READABLE = manual_step("make it readable: check zkprov_config_dir and the access to the host")
 CLOSED_FOLDER = "`zkprov help start/adopt if-zookeeper-cannot-write-next-to-zoocfg`"
 
 
@@ -36,46 +36,16 @@ def common_obstacles(
         # the other obstacles are about a zoo.cfg that no container would keep
         return [forgetful]
     rewritten = {member.host for member in gaps.members if member.restart or member.host in change.moves}
+    unread = [facts for facts in topology.members if facts.disk.value is None]
     refusals = (
         _refuse_not_in_inventory(topology, live, inventory),
-        _refuse_unread(topology),
+        refuse_unread(unread) if unread else None,
         _refuse_other_zoo_cfg(topology),
         _refuse_no_right(topology, gaps),
         _refuse_closed_folders(topology, inventory, change),
         refuse_other_manager(inventory, rewritten, (*change.lines, *gaps.lines)),
     )
     return [refusal for refusal in refusals if refusal is not None]
-
-
-def join_obstacles(obstacles: Sequence[Blocker]) -> Blocker:
-    """One refusal for at least one obstacle. Several obstacles are numbered."""
-    if len(obstacles) == 1:
-        (only,) = obstacles
-        if any(step.command == COMMAND for step in only.next):
-            return only
-        return only._replace(next=(*only.next, ONCE_FIXED))
-
-    evidence = []
-    suggestions = []
-    for number, obstacle in enumerate(obstacles, 1):
-        evidence.append(f"{number}. {obstacle}")
-        evidence += [f"   {line}" for line in obstacle.evidence]
-        suggestions += _numbered_suggestions(obstacle, number)
-    return Blocker(
-        Rule.NONE,
-        f"{len(obstacles)} obstacles must be removed before the adoption",
-        evidence=tuple(evidence),
-        next=(*dict.fromkeys(suggestions), ONCE_FIXED),
-        code=max(obstacle.exit_code for obstacle in obstacles),
-    )
-
-
-def _numbered_suggestions(obstacle: Blocker, number: int) -> list[Suggestion]:
-    """The suggestions without the final `zkprov adopt`. The first one names the number of the obstacle."""
-    own = [step for step in obstacle.next if step.command != COMMAND]
-    if own:
-        own[0] = own[0].with_purpose(f"for {number}: {own[0].purpose}")
-    return own
 
 
 def refuse_old_release(topology: Topology) -> Blocker | None:
@@ -126,15 +96,11 @@ def _refuse_not_in_inventory(topology: Topology, live: Members, inventory: Inven
     )
 
 
-def _refuse_unread(topology: Topology) -> Blocker | None:
-    evidence = tuple(f"{facts.name}: {facts.disk}" for facts in topology.members if facts.disk.value is None)
-    if not evidence:
-        return None
+def refuse_unread(unread: Sequence[ServerFacts]) -> Blocker:
+    evidence = tuple(f"{facts.name}: {facts.disk}" for facts in unread)
+    make_readable = manual_step("make it readable: check zkprov_config_dir and the access to the host")
     return Blocker(
-        Rule.ASK_EVERY_SERVER,
-        "the zoo.cfg of a member cannot be read",
-        evidence=evidence,
-        next=(MAKE_READABLE, ONCE_FIXED),
+        Rule.ASK_EVERY_SERVER, "the zoo.cfg of a member cannot be read", evidence, (make_readable, ONCE_FIXED)
     )
 
 

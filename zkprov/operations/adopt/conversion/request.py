@@ -13,7 +13,7 @@ from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.conversion.plan import ConversionRequest, plan_conversion
-from zkprov.operations.adopt.layout_request import read_layout
+from zkprov.operations.adopt.layout_request import read_layouts
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 
@@ -25,7 +25,6 @@ def request_conversion(
     facts = lone_standalone(survey)
     if facts is None or ensemble.inventory.host(facts.name) is None:
         return None
-    switches_releases = ensemble.inventory_host(facts.name).installs_releases
     request = ConversionRequest(
         provenance,
         options,
@@ -33,7 +32,7 @@ def request_conversion(
         ports=_try_ports(ensemble, facts),
         no_right=_why_no_right(ensemble, facts),
         with_password=bool(super_settings(ensemble.inventory)),
-        layouts={facts.name: read_layout(ensemble, survey, facts.name)} if switches_releases else {},
+        layouts=read_layouts(ensemble, survey, [ensemble.inventory_host(facts.name)]),
         keep_unit=keep_unit,
     )
     return plan_conversion(survey, ensemble.inventory, request)

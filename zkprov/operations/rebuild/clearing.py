@@ -24,12 +24,10 @@ from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.operations.rebuild.advice import refuse_unconfirmed
 from zkprov.operations.rebuild.confirmations import (
-    REPLACE_WHY,
     Attested,
     confirmed_as_lost,
-    confirming,
-    describe_missing,
     match_confirmations,
 )
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
@@ -128,7 +126,7 @@ def plan_clearing(
     unused = {copy.name: f"{STATE}: {ABSENT}" for copy in possible_members if copy in needed and _is_absent(copy)}
     reasons = unused | _still_valid(replaces.recovery.gone if replaces else (), needed) | reasons
     if any(copy.name not in reasons for copy in needed):
-        return _refuse_unconfirmed([copy for copy in needed if copy.name not in unused], reasons, command)
+        return refuse_unconfirmed([copy for copy in needed if copy.name not in unused], reasons, command)
     return Clearing(
         cleared=tuple(cleared),
         gone=tuple(confirmed_as_lost(copy, reasons[copy.name]) for copy in named if copy.name in reasons),
@@ -258,19 +256,3 @@ def _refuse_undecided(cleared: Iterable[Copy], again: Suggestion) -> Blocker | N
 def _still_valid(earlier: Collection[LostVoter], needed: Sequence[Copy]) -> dict[str, str]:
     """Host → reason, where the operator would confirm the same now: the same server and host, lost in the same way."""
     return {lost.host: lost.why for lost in earlier if lost in (confirmed_as_lost(copy, lost.why) for copy in needed)}
-
-
-def _refuse_unconfirmed(needed: Sequence[Copy], reasons: dict[str, str], command: Command) -> Blocker:
-    confirmed = [copy for copy in needed if copy.name in reasons]
-    missing = [copy for copy in needed if copy.name not in reasons]
-    outside = ", ".join(copy.name for copy in missing if copy.kind is CopyKind.OUTSIDE)
-    return Blocker(
-        Rule.ONE_QUORUM,
-        "a server could come back with its data",
-        evidence=(*map(describe_missing, missing), "such a server may have newer writes, or help elect another leader"),
-        next=(
-            manual_step("if you can, make these hosts reachable, and mount their disks"),
-            *([manual_step(f"set {STATE}: {ABSENT} for those that are unused: {outside}")] if outside else []),
-            Suggestion(confirming(command, [*confirmed, *missing], reasons), f"otherwise; {REPLACE_WHY}"),
-        ),
-    )

@@ -12,14 +12,11 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery, Survivor
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, only_if
 from zkprov.model.survey.facts import Survey
+from zkprov.operations.rebuild.advice import refuse_lost_copy
 from zkprov.operations.rebuild.confirmations import (
-    REPLACE_WHY,
     Attested,
     confirmed_as_lost,
-    confirming_again,
     match_confirmations,
 )
 from zkprov.operations.rebuild.progress import health_without_unrelated, is_silent, serving_elsewhere, with_stages
@@ -43,7 +40,7 @@ def with_new_losses(
         if keys_of_first & attested.wiped.keys():
             begun = begun.without_copy()
         elif not serving_elsewhere(begun, health_without_unrelated(recovery, survey).topology.survey):
-            return _refuse_lost_copy(recovery)
+            return refuse_lost_copy(recovery)
 
     restore = recovery.restore
     if restore is None:
@@ -164,38 +161,3 @@ def new_confirmations(recovery: Recovery, reasons: Mapping[str, str], fate: str)
         if gone.fate == fate:
             known |= {gone.host, str(gone.server.id)}
     return {key: why for key, why in reasons.items() if key not in known}
-
-
-def suggest_giving_up(recovery: Recovery, name: str) -> Suggestions:
-    """The command that confirms this host as dead. It repeats those of other servers, which may not be recorded yet."""
-    others = [gone for gone in recovery.gone if gone.host != name]
-    command = confirming_again(recovery.command, others).with_options(dead=f"{name}=WHY")
-    return only_if(f"you give up {name} and its data, switch it off for good, then", command)
-
-
-def _refuse_lost_copy(recovery: Recovery) -> Blocker:
-    """The operator must confirm that the first server has lost its disk. If that is only not mounted, it may have newer writes."""
-    name = recovery.host
-    return Blocker(
-        Rule.EMPTY_JOINER,
-        f"{name} has lost the data that the {recovery.noun} has given it",
-        evidence=("the backup can be restored again; later writes are then lost",),
-        next=(
-            *only_if(f"the disk of {name} is only not mounted, mount it, then", recovery.command),
-            Suggestion(recovery.command.with_options(wiped=f"{name}=WHY"), f"otherwise; {REPLACE_WHY}"),
-        ),
-    )
-
-
-def suggest_former_data(begun: UnfinishedRecovery) -> Suggestions:
-    """How to return to the data that the other hosts had before a restore; empty if there is none."""
-    recovery = begun.recovery
-    labels = {name: label for name, label in begun.emptied.items() if name in recovery.others}
-    if not labels:
-        return () if begun.moving else only_if("no backup is left, return to the former data", Verb.ABORT.command())
-    folders = ", ".join(f"*.{label}" for label in sorted(set(labels.values())))
-    return (
-        manual_step(f"if no backup is left, move the folders {folders} back on one host: {' or '.join(labels)}"),
-        Suggestion(recovery.command, "notices that data, and ends the restore"),
-        Verb.RECOVER.suggest(purpose="then rebuilds the ensemble from it"),
-    )

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.survey.facts import Survey
 
 UNSEEN_ELECTIONS = 1000
@@ -20,7 +21,6 @@ UNSEEN_ELECTIONS = 1000
 CLOCK_BEGINS = 1_767_225_600
 """2026-01-01. With the hours since then as its epoch, a zxid stays exact as a floating-point number for 200 years."""
 _DYNAMIC = "zoo.cfg.dynamic"
-_POINTER = "dynamicConfigFile"
 
 
 def first_epoch(highest_seen: int, now: float) -> int:
@@ -42,8 +42,8 @@ def highest_epoch(survey: Survey) -> int:
 def with_version(files: Mapping[str, str], config_dir: str, epoch: int, counter: int = 0) -> dict[str, str]:
     """A new server's files, with this zxid as their version. ZooKeeper reads it from the name of the dynamic file."""
     name = f"{_DYNAMIC}.{epoch << 32 | counter:x}"
-    lines = [line for line in files["zoo.cfg"].splitlines() if not line.lstrip().startswith(_POINTER)]
-    lines.append(f"{_POINTER}={config_dir}/{name}")
+    lines = [line for line in files["zoo.cfg"].splitlines() if not line.lstrip().startswith(POINTER)]
+    lines.append(f"{POINTER}={config_dir}/{name}")
 
     versioned = dict(files)
     versioned[name] = versioned.pop(_DYNAMIC)

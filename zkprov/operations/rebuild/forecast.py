@@ -13,7 +13,6 @@ from msgspec.structs import replace
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import removed_copy
-from zkprov.checks.copies.copy import was_read
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.topology.topology import Topology, topology_of
@@ -24,20 +23,19 @@ from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.host.certificates import Stores
 from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.host.jvm import Jvm
-from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, manual_step
+from zkprov.model.suggestion import Command
 from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, Srvr
 from zkprov.model.survey.ledger_entries import RECOVERED, LedgerEntries, LedgerMember, Retired
 from zkprov.operations.add_node.plan import AddRequest, append_new_hosts, disks_in_the_way
 from zkprov.operations.draft import Draft
-from zkprov.operations.rebuild.confirmations import REPLACE_WHY, Attested, confirming
+from zkprov.operations.rebuild.advice import refuse_rebuild, refuse_removed_disks
+from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.joins import joins_of
 from zkprov.operations.rebuild.retired import retired_after
 from zkprov.plan.plan import Options
 from zkprov.plan.provenance import Provenance
-from zkprov.plan.rules.refusals import AGAIN
 
 HIGHEST_VERSION = 2**62
 """Stands for the version of the first server's configuration, which is higher than all others."""
@@ -84,7 +82,7 @@ class Forecast:
         entries = retired_after(recovery, self._earlier, _moved_to).values()
         removed = [entry for entry in entries if removed_copy(entry, self._topology).name not in of_members]
         if disks := disks_in_the_way(removed, is_allowed_without):
-            return self._refuse_disks(disks, command)
+            return refuse_removed_disks(self._topology, disks, command)
         return refuse_rebuild(recovery, planned, command)
 
     def _given_up(self, recovery: Recovery, attested: Attested) -> Iterator[Retired]:
@@ -93,21 +91,6 @@ class Forecast:
             for fate, named in (("destroyed", attested.dead), ("wiped", attested.wiped)):
                 if name in recovery.dead_others and named.keys() & {name, entry.host, str(entry.id)}:
                     yield replace(entry, fate=fate, reason=recovery.dead_others[name])
-
-    def _refuse_disks(self, disks: Sequence[Retired], command: Command) -> Blocker:
-        copies = [removed_copy(disk, self._topology) for disk in disks]
-        steps = [
-            f"delete {disk.where or 'its data'} on {disk.host}"
-            if was_read(copy.facts)
-            else f"if you can, list {disk.host} in the inventory, and make it reachable"
-            for disk, copy in zip(disks, copies, strict=True)
-        ]
-        return Blocker(
-            Rule.ONE_QUORUM,
-            "a removed server and an added one could elect a second leader",
-            evidence=tuple(f"{copy.name}: removed, but its disk is not confirmed as gone" for copy in copies),
-            next=(*map(manual_step, steps), Suggestion(confirming(command, copies, {}), REPLACE_WHY)),
-        )
 
     def _plan_additions(self, recovery: Recovery) -> Draft | Blocker:
         """For all former members, also those that a later `add-node` adds."""
@@ -160,15 +143,6 @@ class Forecast:
             ledger=Fact("ledger", FactOutcome.OK, ledger),
             disk=Fact("disk", FactOutcome.OK, disk),
         )
-
-
-def refuse_rebuild(recovery: Recovery, of_addition: Blocker, command: Command) -> Blocker:
-    without = manual_step(f"or, to do without a host, set {STATE}: {ABSENT} there")
-    return of_addition._replace(
-        what=f"{', '.join(recovery.others)} could not be added afterwards",
-        evidence=(of_addition.headline, *of_addition.evidence),
-        next=(*(step for step in of_addition.next if not step.command), without, Suggestion(command, AGAIN)),
-    )
 
 
 def _moved_to(name: str) -> str:

@@ -24,9 +24,10 @@ from zkprov.operations.add_node.new_places import refuse_future_servers
 from zkprov.operations.add_node.request import check_resolves
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, settings_in
 from zkprov.operations.draft import Draft
+from zkprov.operations.rebuild.advice import refuse_rebuild
 from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.first_host import apply_kept_setup, first_files
-from zkprov.operations.rebuild.forecast import LABEL, FirstServer, Forecast, refuse_rebuild
+from zkprov.operations.rebuild.forecast import LABEL, FirstServer, Forecast
 from zkprov.operations.rebuild.former_setup import has_own_setup, protection_change, read_former_jvm
 from zkprov.plan.kinds import PlanKind
 from zkprov.remote.read.jvm import describe_flags

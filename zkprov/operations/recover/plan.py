@@ -7,7 +7,6 @@ moved aside, or confirmed as lost (`rebuild/clearing.py`).
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import combinations, islice
 
 import msgspec
 
@@ -17,7 +16,7 @@ from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.copies.all_copies import BeyondSurvey, copies_of, newest_configuration, newest_first
 from zkprov.checks.copies.contradiction import why_not_lost
-from zkprov.checks.copies.copy import Copy, CopyKind, has_empty_disk, newest_on, was_read
+from zkprov.checks.copies.copy import Copy, CopyKind, newest_on, was_read
 from zkprov.checks.copies.dropped import lost_by_election
 from zkprov.checks.copies.table import copies_table, describe_surplus
 from zkprov.checks.gates.rivals import has_quorum_of_old_disks
@@ -25,37 +24,32 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.silence.unread_hosts import suggest_reaching
 from zkprov.checks.start.advice import ways_to_quorum
 from zkprov.checks.topology.topology import Topology
-from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import Recovery, Survivor
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Verb, manual_step
-from zkprov.model.survey.facts import ServerFacts, Survey
-from zkprov.model.survey.ledger_entries import RECOVERED
+from zkprov.model.suggestion import Verb
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import utc
 from zkprov.operations.rebuild.clearing import Clearing, later_members, plan_clearing, superseded_notes
-from zkprov.operations.rebuild.confirmations import (
-    BACKUPS,
-    describe_missing,
-)
 from zkprov.operations.rebuild.one_quorum import prove_one_quorum
 from zkprov.operations.rebuild.unfit_hosts import fit_hosts_first, unfit_notes
+from zkprov.operations.recover.advice import (
+    RECOVER,
+    refuse_damaged,
+    refuse_groups,
+    refuse_half_disk,
+    refuse_unread,
+    refuse_unsafe,
+    refuse_without_configuration,
+    refuse_without_data,
+)
 from zkprov.operations.recover.arguments import RecoverRequest
 from zkprov.operations.recover.kept_copy import choose_copy
-from zkprov.operations.recover.unusable_disks import RECOVER, refuse_damaged, refuse_half_disk, refuse_unread
-from zkprov.plan.rules.refusals import refuse_for_state
+from zkprov.plan.rules.refusals import SHOW_SERVERS, refuse_for_state
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ServerUnderProof
-
-STATUS = Verb.STATUS.suggest(purpose="shows all servers")
-NO_DATA = "no member has any data left"
-MOUNT = manual_step("if a disk is only not mounted, mount it")
-MOVE_BACK = manual_step(f"if no backup is left after a restore, move the folders *.{RECOVERED}* back on one voter")
-MOST_SETS_TRIED = 5000
-"""How many sets of missing servers are tried, the smallest first, to find one that completes a quorum."""
 
 
 def plan_recovery(
@@ -74,7 +68,7 @@ def plan_recovery(
 
     base = newest_configuration(survey, inventory.hosts)
     if base is None:
-        return _refuse_without_configuration(survey)
+        return refuse_without_configuration(survey)
     return _RecoveryPlanner(health.topology, base, known, inventory, request).plan()
 
 
@@ -97,17 +91,18 @@ class _RecoveryPlanner:
         self.voters = [copy for copy in self.usable if copy.kind is CopyKind.VOTER]
 
     def plan(self) -> Recovery | Blocker:
-        refusal = self._refuse_needless() or self._refuse_unusable_disk() or self._refuse_groups()
-        if refusal:
+        if refusal := self._refuse_needless() or self._refuse_unusable_disk():
             return refusal
+        if self.base.hierarchical:
+            return refuse_groups(self.base, self.copies, list(map(self._survivor, self.usable)))
         if not self.usable and all(copy.is_empty for copy in self.copies.members):
-            return self._refuse_without_data()  # no confirmation could lead to a recovery
+            return refuse_without_data(self.copies)  # no confirmation could lead to a recovery
 
         clearing = plan_clearing(self.copies, self.base, self.request.attested, self.request.unconfirmed_command)
         if isinstance(clearing, Blocker):
             return clearing
         if not self.usable:
-            return self._refuse_without_data()
+            return refuse_without_data(self.copies)
         kept = choose_copy(self.copies, self.usable, self.request)
         return kept if isinstance(kept, Blocker) else self._rebuild(kept, clearing)
 
@@ -144,7 +139,7 @@ class _RecoveryPlanner:
             Rule.ASK_EVERY_SERVER,
             f"a quorum {verb} its data: {', '.join(copy.name for copy in ready)}",
             evidence=tuple(evidence),
-            next=(*(steps or suggest_reaching([copy.name for copy in alive])), STATUS),
+            next=(*(steps or suggest_reaching([copy.name for copy in alive])), SHOW_SERVERS),
         )
 
     def _may_start_be_refused(self) -> bool:
@@ -172,15 +167,6 @@ class _RecoveryPlanner:
             damaged.append(self._survivor(copy))
         sound = [self._survivor(copy) for copy in self.usable if copy.is_member]
         return refuse_damaged(damaged, sound, self.inventory) if damaged else None
-
-    def _refuse_without_data(self) -> Blocker:
-        return Blocker(
-            Rule.ASK_EVERY_SERVER,
-            NO_DATA,
-            evidence=tuple(map(describe_missing, self.copies.members)),
-            next=(MOUNT, BACKUPS, MOVE_BACK),
-            code=ExitCode.UNSAFE,
-        )
 
     def _rebuild(self, kept: Copy, clearing: Clearing) -> Recovery | Blocker:
         founder = kept.line.with_role(Role.PARTICIPANT)
@@ -229,35 +215,6 @@ class _RecoveryPlanner:
         if lower and kept.host and kept.host.quorum_sasl:
             yield f"with quorum SASL, {', '.join(lower)} may need a zkprov_id above {kept.line.id} to join again"
 
-    def _refuse_groups(self) -> Blocker | None:
-        """Refuse to rebuild an ensemble with quorum groups, and name the servers that would complete a quorum."""
-        if not self.base.hierarchical:
-            return None
-        evidence = [f"has data: {self._survivor(copy)}" for copy in self.usable]
-        evidence.append(f"these are not a quorum: {self.base.quorums.describe()}")
-
-        suggestions = []
-        if needed := self._fewest_for_quorum():
-            names = ", ".join(copy.name for copy in needed)
-            result = "that completes a quorum, and nothing is lost"
-            suggestions.append(manual_step(f"if possible, bring {names} back with their disks: {result}"))
-        suggestions.append(
-            manual_step("or rebuild it manually, without groups: `zkprov help repair/quorum-loss quorum-groups`")
-        )
-        what = "zkprov cannot rebuild an ensemble with quorum groups"
-        return Blocker(Rule.DYNAMIC_CONFIG, what, evidence=tuple(evidence), next=tuple(suggestions))
-
-    def _fewest_for_quorum(self) -> tuple[Copy, ...]:
-        """The fewest servers that would complete a quorum if they came back; empty if none are found."""
-        surviving_ids = frozenset(copy.line.id for copy in self.voters)
-        without_data = [copy for copy in self.copies.of_kind(CopyKind.VOTER) if copy not in self.voters]
-        sizes = range(1, len(without_data) + 1)
-        candidates = (servers for size in sizes for servers in combinations(without_data, size))
-        for servers in islice(candidates, MOST_SETS_TRIED):
-            if self.base.quorums.contains_quorum(surviving_ids | {copy.line.id for copy in servers}):
-                return servers
-        return ()
-
 
 def _with_former_disk(copy: Copy) -> ServerUnderProof:
     """A disk that was moved aside could be put back."""
@@ -265,48 +222,20 @@ def _with_former_disk(copy: Copy) -> ServerUnderProof:
     return ServerUnderProof(f"{copy.name} (moved aside)", copy.line.id, configs, reconfig_enabled=True)
 
 
-def _refuse_without_configuration(survey: Survey) -> Blocker:
-    unread = [facts for facts in survey.servers if not has_empty_disk(facts)]
-    if not unread:
-        return Blocker(Rule.ASK_EVERY_SERVER, NO_DATA, next=(MOUNT, RECOVER, BACKUPS, MOVE_BACK))
-    return Blocker(
-        Rule.ASK_EVERY_SERVER,
-        "no disk has a readable configuration",
-        evidence=tuple(f"{facts.name}: {facts.disk}" for facts in unread),
-        next=(manual_step("make the files on these hosts readable"), RECOVER, BACKUPS, MOVE_BACK),
-    )
-
-
 def _refuse_while_serving(health: Health, serving: list[ServerFacts]) -> Blocker | None:
     """Refuse to rebuild an ensemble that serves, unless it is healthy: then there is nothing to do."""
     if health.condition is Condition.UNSAFE:
-        return _refuse_unsafe(health)
+        return refuse_unsafe(health)
     if health.spare >= 0:
         return None
     return Blocker(
         Rule.ASK_EVERY_SERVER,
         "a server still serves, so the quorum is not lost for good",
         evidence=tuple(map(_describe_serving, serving[:5])),
-        next=(STATUS, Verb.HEAL.suggest(plan=True, purpose="repairs a split")),
+        next=(SHOW_SERVERS, Verb.HEAL.suggest(plan=True, purpose="repairs a split")),
     )
 
 
 def _describe_serving(facts: ServerFacts) -> str:
     srvr = facts.srvr.value
     return f"{facts.name} serves as {srvr.mode}" if srvr else f"{facts.name} serves"
-
-
-def _refuse_unsafe(health: Health) -> Blocker:
-    if health.incidents:
-        danger = str(health.incidents[0])
-        evidence = health.incidents[0].evidence
-    else:
-        gate = next(gate for gate in health.gates if gate.unsafe and gate.verdict is Verdict.FAIL)
-        danger = f"{gate.gate}: {gate.summary}"
-        evidence = gate.evidence
-    return Blocker(
-        Rule.ONE_QUORUM,
-        f"the ensemble has a quorum, but is unsafe: {danger}",
-        evidence=tuple(map(str, evidence[:5])),
-        next=(Verb.HEAL.suggest(plan=True, purpose="compares the sides and shows the repair"), STATUS),
-    )

@@ -21,11 +21,11 @@ from zkprov.checks.topology.server_reports import config_on_disk
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.repair.recovery import Recovery, Restore, needs_sending
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
@@ -34,13 +34,13 @@ from zkprov.operations.rebuild.first_epoch import highest_epoch
 from zkprov.operations.rebuild.one_quorum import prove_one_quorum
 from zkprov.operations.rebuild.progress import serves, surveyed_config
 from zkprov.operations.rebuild.unfit_hosts import can_start, fit_hosts_first, refuse_unfit, unfit_notes
+from zkprov.operations.restore.advice import NEW_ENSEMBLE, OTHER_BACKUPS, suggest_leaving_out
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import former_members, newest_known_config
+from zkprov.plan.rules.refusals import SHOW_SERVERS
 
 RESERVE = 100_000_000
 """Bytes that must stay free, because a full disk can cause a split (ZOOKEEPER-3701)."""
-STATUS = Verb.STATUS.suggest(purpose="shows all servers")
-OTHER_BACKUPS = Verb.BACKUP_LIST.suggest(purpose="shows other backups")
 
 
 def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Blocker:
@@ -55,7 +55,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
         return Blocker(
             Rule.ASK_EVERY_SERVER,
             "neither a disk nor the backup names the members",
-            next=(STATUS, OTHER_BACKUPS),
+            next=(SHOW_SERVERS, OTHER_BACKUPS),
             code=ExitCode.UNSAFE,
         )
     if base.hierarchical:
@@ -126,23 +126,16 @@ class _RestorePlanner:
 
         returning = sorted((copy for copy in clearing.cleared if copy.is_member), key=order_of_start)
         if not returning:
+            what = "no member is left that could load the backup"
             return Blocker(
-                Rule.ASK_EVERY_SERVER,
-                "no member is left that could load the backup",
-                evidence=tuple(map(str, clearing.gone)),
-                next=(
-                    manual_step(
-                        "create a new ensemble, and restore into it: `zkprov help repair/quorum-loss all-hosts-are-gone`"
-                    ),
-                ),
-                code=ExitCode.UNSAFE,
+                Rule.ASK_EVERY_SERVER, what, tuple(map(str, clearing.gone)), (NEW_ENSEMBLE,), code=ExitCode.UNSAFE
             )
         first = next((copy for copy in returning if can_start(copy.name, request.unfit)), returning[0])
         others = clearing.joiners(first)
         needed = (first.name, *others) if serves(self.health) or not can_start(first.name, request.unfit) else ()
         if unfit := [name for name in needed if not can_start(name, request.unfit)]:
-            without = manual_step(f"or, to restore without {', '.join(unfit)}, set {STATE}: {ABSENT} there")
-            return refuse_unfit(unfit, request.unfit, *([] if first.name in unfit else [without]), request.again)
+            without = () if first.name in unfit else (suggest_leaving_out(*unfit),)
+            return refuse_unfit(unfit, request.unfit, *without, request.again)
         if refusal := _refuse_unreadable(first, request) or _refuse_without_space(first, returning, request):
             return refusal
 
@@ -239,18 +232,6 @@ def _restore(request: RestoreRequest, health: Health, base: Members, cleared: Se
         unrelated=earlier.unrelated,
         fence=request.replaces.recovery.run,
         emptied=request.replaces.emptied,
-    )
-
-
-def refuse_without_name(request_command: Command, recovery: Recovery) -> Blocker:
-    """The refusal for `--yes` without NAME while the ensemble serves, or could be started."""
-    state = "the ensemble serves" if recovery.restored_from.served else "a start would lose nothing"
-    return Blocker(
-        Rule.NONE,
-        f"{state}, so --yes needs the name of the backup",
-        evidence=recovery.notes[:1],
-        next=(Suggestion(request_command.with_options(yes=True), "restores the newest backup"), OTHER_BACKUPS, STATUS),
-        code=ExitCode.WRONG_USAGE,
     )
 
 

@@ -25,9 +25,8 @@ from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.inventory.hosts import ABSENT, STATE
 from zkprov.model.repair.recovery import Recovery
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.model.survey.facts import HistoryIdentity, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.rebuild.fences import read_fences
@@ -39,6 +38,7 @@ from zkprov.operations.rebuild.reading import decode_retired, read_beyond_survey
 from zkprov.operations.rebuild.release import with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.request import release_on
+from zkprov.operations.restore.advice import suggest_leaving_out
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.plan import plan_restore
 from zkprov.plan.rules.readiness import refuse_risk
@@ -142,7 +142,7 @@ def _refuse_broken_links(
     final = Members.of(recovery.founder, *lines.values())
     readiness = Readiness(links=try_links(ensemble, topology))
     for name, line in lines.items():
-        without = manual_step(f"or, to restore without {name}, set {STATE}: {ABSENT} there")
+        without = suggest_leaving_out(name)
         seen = check_reachability(ensemble, topology.survey, name, Members.of(recovery.founder), line)
         if gate := first_stop([preflight(seen)]):
             return refuse_by_gate(msgspec.structs.replace(gate, next=(*gate.next, without)), request.command)

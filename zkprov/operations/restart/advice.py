@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Mapping, Set
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import UNSAFE, Leaver, first_evidence
@@ -13,14 +13,15 @@ from zkprov.checks.health import Health
 from zkprov.checks.start.advice import ways_to_quorum
 from zkprov.checks.start.member_states import MemberState
 from zkprov.checks.topology.change_by_one import ChangeByOne
+from zkprov.checks.topology.releases import MissingSetting
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import GateResult
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, Command, Suggestion, Suggestions, Verb, manual_step, suggest_override
 from zkprov.operations.draft import Draft
-from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.plan.plan import Restarted
 from zkprov.plan.rules.refusals import AFTER_THAT, AGAIN, SHOW_SERVERS, bring_back, refuse_unread_disk
 from zkprov.plan.rules.ways_out import rebuild_static_members, replace_members
@@ -64,17 +65,32 @@ def refuse_disk(topology: Topology, member: Restarted, disk: Disk | None, proble
     return Blocker(Rule.EMPTY_JOINER, what, evidence=(f"{name}: {problem}",), next=(*first_steps, add_again))
 
 
-def ways_to_spare_voter(draft: Draft, name: str, in_sync: Set[int], command: Command) -> Suggestions:
-    """What to do if the voters in sync are no quorum without the member `name`."""
+def ways_to_spare_voter(draft: Draft, in_sync: Set[int], command: Command, *, is_recreated: bool) -> Suggestions:
+    """What to do if the voters in sync are no quorum without a member. `is_recreated`: whether it gets a new container."""
     voters = draft.members.voters
-    first_steps = bring_back(voters - in_sync, draft.names, command)
+    first: Suggestions = ()
     if len(voters) == 1:
-        first_steps = (Verb.ADD_NODE.suggest("HOST", "HOST", purpose="adds two voters first"),)
-    elif len(voters) > 2 and voters <= in_sync:
-        change_groups = manual_step("change the groups or weights, so that the others are a quorum")
-        # a restart gives no container other groups
-        first_steps = () if recreated_by_restart(draft.health.topology, name) else (change_groups,)
-    return *first_steps, *replace_members(draft.health), suggest_override(command, "stops all writes meanwhile")
+        first = (Verb.ADD_NODE.suggest("HOST", "HOST", purpose="adds two voters first"),)
+    elif len(voters) == 2 or not voters <= in_sync:
+        first = bring_back(voters - in_sync, draft.names, command)
+    elif not is_recreated:  # a restart gives no container other groups
+        first = (manual_step("change the groups or weights, so that the others are a quorum"),)
+    return *first, *replace_members(draft.health), suggest_override(command, "stops all writes meanwhile")
+
+
+def refuse_missing_setting(release: Release, missing: MissingSetting, correction: str, command: Command) -> Blocker:
+    """`correction`: how the operator adds the line that the release needs."""
+    suggestions = [manual_step(correction), Suggestion(command, AGAIN)]
+    if risk := missing.concern.accept:
+        suggestions.append(Suggestion(command.with_options(accept=risk), "if this affects none of your clients"))
+    evidence = (str(missing.concern), *missing.evidence)
+    return Blocker(Rule.NONE, f"{release} needs a line in zoo.cfg first", evidence, tuple(suggestions))
+
+
+def refuse_unreadable(release: Release, features: Mapping[str, str], command: Command) -> Blocker:
+    """`features`: what the older release cannot read → how the operator removes it."""
+    fixes = (*dict.fromkeys(map(manual_step, features.values())), Suggestion(command, AGAIN))
+    return Blocker(Rule.NONE, f"{release} cannot read the data or configuration of the members", tuple(features), fixes)
 
 
 # Without a quorum

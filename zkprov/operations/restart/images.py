@@ -21,6 +21,7 @@ from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, manual_step
+from zkprov.operations.restart.advice import refuse_missing_setting, refuse_unreadable
 from zkprov.plan.rules.refusals import AGAIN
 
 
@@ -109,20 +110,16 @@ class ImageCheck:
         missing = needs_setting(self._topology, target, in_new_containers=True)
         if missing is None or missing.concern.accept in self._accepted:
             return None
-        concern = missing.concern
-        suggestions = [manual_step(f"set {concern.unless} in {recreation.source}"), Suggestion(self._command, AGAIN)]
-        if concern.accept:
-            suggestions.append(self._accepting(concern.accept, "if this affects none of your clients"))
-        evidence = (str(concern), *missing.evidence)
-        return Blocker(Rule.NONE, f"{target} needs a line in zoo.cfg first", evidence, tuple(suggestions))
+        return refuse_missing_setting(
+            target, missing, f"set {missing.concern.unless} in {recreation.source}", self._command
+        )
 
     def _refuse_downgrade(self, old: Release, target: Release, recreation: Recreation) -> Blocker | None:
         step = may_downgrade(old, target)
         if not step.allowed:
             return self._refuse_path(step.reason, step.via, recreation)
         if unread := dict(unreadable_features(self._topology, target)):
-            fixes = (*dict.fromkeys(map(manual_step, unread.values())), Suggestion(self._command, AGAIN))
-            return Blocker(Rule.NONE, f"{target} cannot read the members' data or configuration", tuple(unread), fixes)
+            return refuse_unreadable(target, unread, self._command)
         if OTHER_RELEASE in self._accepted:
             return None
         return Blocker(

@@ -41,7 +41,8 @@ from zkprov.operations.sync.remaining import remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import plan_restarts
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import COMMAND
-from zkprov.operations.upgrade.release_switch import SwitchRequest, refuse_mixed, release_lines
+from zkprov.operations.upgrade.advice import refuse_mixed, release_lines
+from zkprov.operations.upgrade.release_switch import SwitchRequest
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Request
@@ -191,7 +192,7 @@ def _refuse_until_one_release(health: Health, comparison: Comparison) -> Blocker
     running = running_releases(health.topology)
     changes_configuration_first = bool(comparison.excused or comparison.moved or comparison.never_stopped)
     if changes_configuration_first and len(set(running.values())) > 1:
-        return refuse_mixed(health, running)
+        return refuse_mixed(health)
     return None
 
 
@@ -207,7 +208,7 @@ def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> B
     return Blocker(
         rule=Rule.NONE,
         what=f"the inventory has {target}, which is older than the running release",
-        evidence=release_lines(health, running),
+        evidence=release_lines(health),
         next=(
             manual_step(f"to keep {newest}, set zkprov_release: {newest} in {inventory.path}"),
             Suggestion(

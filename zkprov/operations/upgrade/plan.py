@@ -6,29 +6,24 @@ A downgrade goes one step back, and only if the older release can read the prese
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.topology.releases import needs_setting, unreadable_features
-from zkprov.model.exit_codes import ExitCode
+from zkprov.checks.topology.releases import kerberos_servers, needs_setting, running_releases, unreadable_features
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
-from zkprov.operations.upgrade.release_switch import (
-    ReleasePath,
-    SwitchRequest,
-    refuse_mixed,
-    release_lines,
-    steps_to_one_release,
-)
+from zkprov.model.suggestion import Command, Verb, manual_step
+from zkprov.operations.draft import Draft
+from zkprov.operations.restart.advice import refuse_missing_setting, refuse_unreadable
+from zkprov.operations.upgrade.advice import refuse_mixed, release_lines
+from zkprov.operations.upgrade.release_switch import ReleasePath, SwitchRequest, without_admin_line
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import target_release
-from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.traits import Permit, Traits
 
 
@@ -37,7 +32,7 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
 
     @property
     def command(self) -> Command:
-        return Verb.UPGRADE.command(to=str(self.target), accept=self.accepts)
+        return Verb.UPGRADE.command(to=str(self.target), accept=list(self.options.accepted))
 
     def notes(self, old: Release) -> Iterator[str]:
         path = upgrade_path(old, self.target, self.known)
@@ -47,39 +42,27 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
         for before, release in itertools.pairwise((old, *path)):
             yield from (f"{before} to {release}: {note}" for note in may_upgrade(before, release).notes)
 
-    def path(self, health: Health, running: Mapping[int, Release], others: Sequence[Release]) -> ReleasePath:
+    def path(self, draft: Draft, others: Sequence[Release]) -> ReleasePath:
         """Like `_direct_path`, but also refused if a release needs a line in zoo.cfg that is missing.
 
         The operator may accept to upgrade without it.
         """
-        path = self._direct_path(health, running, others)
+        path = self._direct_path(draft.health, others)
         if isinstance(path, Blocker):
             return path
+        with_kerberos = kerberos_servers(draft.inventory)
+        edited = without_admin_line(draft)
         for release in path:
-            found = needs_setting(
-                health.topology, release, with_kerberos=self.with_kerberos, edited=self.without_admin_line
-            )
-            if found is None:
-                continue
-            concern, members = found
-            if concern.accept in self.options.accepted:
-                continue
-            line = f"add {concern.unless} to zoo.cfg of each member; the upgrade restarts it with that line"
-            suggestions = [manual_step(line), Suggestion(self.command, AGAIN)]
-            if concern.accept:
-                suggestions.append(
-                    Suggestion(self.command.with_options(accept=concern.accept), "if this affects none of your clients")
+            missing = needs_setting(draft.health.topology, release, with_kerberos=with_kerberos, edited=edited)
+            if missing and missing.concern.accept not in self.options.accepted:
+                add_line = (
+                    f"add {missing.concern.unless} to zoo.cfg of each member; the upgrade restarts it with that line"
                 )
-            return Blocker(
-                Rule.NONE,
-                f"{release} needs a line in zoo.cfg first",
-                evidence=(str(concern), *members),
-                next=tuple(suggestions),
-            )
+                return refuse_missing_setting(release, missing, add_line, self.command)
         return path
 
-    def _direct_path(self, health: Health, running: Mapping[int, Release], others: Sequence[Release]) -> ReleasePath:
-        evidence = release_lines(health, running)
+    def _direct_path(self, health: Health, others: Sequence[Release]) -> ReleasePath:
+        evidence = release_lines(health)
         target = self.target
         if others[-1] > target:
             reasons = (*evidence, "an older release may not read what a newer one has written")
@@ -93,13 +76,12 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
                 Rule.NONE, f"zkprov does not upgrade to {target}", evidence=(str(bad), *evidence), next=(better,)
             )
         if len(others) > 1:
-            return refuse_mixed(health, running)
-        return self._path_from(others[0], health, running)
+            return refuse_mixed(health)
+        return self._path_from(others[0], health)
 
-    def _path_from(self, old: Release, health: Health, running: Mapping[int, Release]) -> ReleasePath:
+    def _path_from(self, old: Release, health: Health) -> ReleasePath:
         """`old`: the only release that runs besides the target."""
         target = self.target
-        evidence = release_lines(health, running)
         direct = may_upgrade(old, target)
         path = upgrade_path(old, target, self.known)
         if not path:
@@ -108,20 +90,13 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
                 instead = Verb.UPGRADE.suggest(
                     to=str(direct.via[0]), purpose="the next step; add it to zkprov_releases"
                 )
-            return Blocker(Rule.NONE, f"{direct.reason}", evidence=evidence, next=(instead,))
+            return Blocker(Rule.NONE, direct.reason, evidence=release_lines(health), next=(instead,))
 
-        if target not in running.values():
+        if target not in running_releases(health.topology).values():
             return path
         if direct.allowed:
             return (target,)
-        what = f"some members already run {target}, and {direct.reason}"
-        return Blocker(
-            Rule.ASK_EVERY_SERVER,
-            what,
-            evidence=evidence,
-            next=steps_to_one_release(health, running),
-            code=ExitCode.UNSAFE,
-        )
+        return refuse_mixed(health, f"some members already run {target}, and {direct.reason}")
 
 
 class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
@@ -129,7 +104,7 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
 
     @property
     def command(self) -> Command:
-        return Verb.DOWNGRADE.command(to=str(self.target), accept=self.accepts, reason=...)
+        return Verb.DOWNGRADE.command(to=str(self.target), accept=list(self.options.accepted), reason=...)
 
     def notes(self, old: Release) -> Iterator[str]:
         major, minor = old.line
@@ -139,8 +114,9 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
         else:
             yield f"{self.target} reads data of {old} (tested); clients that need features of {line} will fail"
 
-    def path(self, health: Health, running: Mapping[int, Release], others: Sequence[Release]) -> ReleasePath:
-        evidence = release_lines(health, running)
+    def path(self, draft: Draft, others: Sequence[Release]) -> ReleasePath:
+        health = draft.health
+        evidence = release_lines(health)
         target = self.target
         if others[0] < target:
             suggestions = (Verb.UPGRADE.suggest(to=str(target), purpose="upgrades to it"),)
@@ -148,29 +124,18 @@ class DowngradeRequest(SwitchRequest, frozen=True, kw_only=True):
                 Rule.NONE, f"{target} is newer than the running release", evidence=evidence, next=suggestions
             )
         if len(others) > 1:
-            return refuse_mixed(health, running)
+            return refuse_mixed(health)
         step = may_downgrade(others[0], target)
         if why_refused(target) is not None:
-            return Blocker(
-                Rule.NONE,
-                f"{step.reason}",
-                evidence=evidence,
-                next=(manual_step("choose a release without that problem"),),
-            )
+            return Blocker(Rule.NONE, step.reason, evidence, (manual_step("choose a release without that problem"),))
         if not step.allowed:
             restore = Verb.BACKUP_LIST.suggest(purpose="shows backups of the older release, which can read them")
             nearer = [
                 Verb.DOWNGRADE.suggest(to=str(release), reason=..., purpose="one step back") for release in step.via[:1]
             ]
-            return Blocker(Rule.NONE, f"{step.reason}", evidence=evidence, next=(*nearer, restore))
+            return Blocker(Rule.NONE, step.reason, evidence=evidence, next=(*nearer, restore))
         if unread := dict(unreadable_features(health.topology, target)):
-            fixes = (*dict.fromkeys(manual_step(fix) for fix in unread.values()), Suggestion(self.command, AGAIN))
-            return Blocker(
-                Rule.NONE,
-                f"{target} cannot read the data or configuration of the members",
-                evidence=tuple(unread),
-                next=fixes,
-            )
+            return refuse_unreadable(target, unread, self.command)
         return (target,)
 
 

@@ -11,7 +11,7 @@ member may run at each step, which replaces the gate `release` meanwhile.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
 import msgspec
@@ -19,7 +19,6 @@ import msgspec
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.logging_library import JarsFrom, logging_notes
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
-from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
@@ -27,7 +26,6 @@ from zkprov.checks.topology.names import listed, names_in
 from zkprov.checks.topology.releases import (
     KEEP_ADMIN_SERVER,
     TRUST_EMPTY,
-    kerberos_servers,
     lacks_snapshot,
     new_default_notes,
     running_releases,
@@ -41,10 +39,10 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.operations.draft import Draft
 from zkprov.operations.restart.plan import RestartRequest, RollingRestart, in_restart_order
+from zkprov.operations.upgrade.advice import refuse_mixed, suggest_listing_release, ways_to_get
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AGAIN
-from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -61,8 +59,6 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     `defined`: host → the release that a file of the operator chooses, so that zkprov cannot
     `logging`: host → what gives it its logging library; it is read only if the releases come with different ones
     `known`: the releases that all hosts can have
-    `with_kerberos`: the servers whose clients log in with Kerberos
-    `without_admin_line`: the servers whose AdminServer a release would switch off, unless zkprov edits their zoo.cfg
     """
 
     kind: ClassVar[PlanKind]
@@ -72,18 +68,11 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     defined: Mapping[str, DefinedRelease] = {}
     logging: Mapping[str, JarsFrom] = {}
     known: frozenset[Release] = frozenset()
-    with_kerberos: frozenset[str] = frozenset()
-    without_admin_line: frozenset[str] = frozenset()
-
-    @property
-    def accepts(self) -> list[str]:
-        """The words that this request has after `--accept`."""
-        return list(self.options.accepted)
 
     def is_installed(self, release: str, host: str) -> bool:
         return release in self.installed.get(host, ())
 
-    def path(self, health: Health, running: Mapping[int, Release], others: Sequence[Release]) -> ReleasePath:
+    def path(self, draft: Draft, others: Sequence[Release]) -> ReleasePath:
         """The upgrade path. `others`: the releases that run, without the target."""
         raise NotImplementedError
 
@@ -114,32 +103,30 @@ def append_release(draft: Draft, asked: Sequence[Leaver], request: SwitchRequest
     # only a handover of leadership needs a dynamic configuration, and the rolling restart checks that
     if refusal := draft.refuse_for_state({Gate.DYNAMIC}):
         return refusal
-    known = _available_releases(draft.inventory, request)
-    request = msgspec.structs.replace(
-        request,
-        known=known,
-        with_kerberos=kerberos_servers(draft.inventory),
-        without_admin_line=_without_admin_line(draft),
-    )
-    path = _path_to_target(health, request)
+    request = msgspec.structs.replace(request, known=_available_releases(draft.inventory, request))
+    others = sorted(set(running_releases(health.topology).values()) - {request.target})
+    if not others:
+        return None
+    path = refuse_mixed(health) if others[0] < request.target < others[-1] else request.path(draft, others)
     if isinstance(path, Blocker):
         return path
-    if not path:
-        return None
     roll = RollingRestart(draft, asked, request)
     if refusal := _refuse_hosts(health, asked, path, draft.inventory, request) or roll.refusal():
         return refusal
 
-    old = next(release for release in running_releases(health.topology).values() if release != request.target)
+    (old,) = others
     earlier = len(draft.steps)
-    _append_switches(roll, old, path, request.without_admin_line)
+    _append_switches(roll, old, path)
     roll.record()
     draft.notes += _switch_notes(health, old, path, request, draft.steps[earlier:])
     return None
 
 
-def _without_admin_line(draft: Draft) -> frozenset[str]:
-    """Not a container, whose image may write its zoo.cfg."""
+def without_admin_line(draft: Draft) -> frozenset[str]:
+    """The servers whose AdminServer a release would switch off, unless zkprov edits their zoo.cfg.
+
+    A container is not among them, because its image may write that file.
+    """
     names = set()
     for host in draft.inventory.hosts:
         disk = draft.health.topology.survey.disk(host.name)
@@ -163,17 +150,6 @@ def _available_releases(inventory: Inventory, request: SwitchRequest) -> frozens
     if not per_host:
         return frozenset()
     return frozenset(map(Release.parse, set.intersection(*per_host)))
-
-
-def _path_to_target(health: Health, request: SwitchRequest) -> ReleasePath:
-    """The upgrade path from the releases that run; empty if all members run the target."""
-    running = running_releases(health.topology)
-    others = sorted(set(running.values()) - {request.target})
-    if not others:
-        return ()
-    if others[0] < request.target < others[-1]:
-        return refuse_mixed(health, running)
-    return request.path(health, running, others)
 
 
 def _switch_notes(
@@ -220,58 +196,6 @@ def settings_of_first_start(health: Health, host: str, before: Release, release:
 def first_start_notes(steps: Iterable[Step]) -> tuple[str, ...]:
     hosts = ", ".join(step.host for step in steps if step.kind is StepKind.RESTART and TRUST_EMPTY in step.settings)
     return (f"no snapshot yet on {hosts}: each starts once with {TRUST_EMPTY}, and then has one",) if hosts else ()
-
-
-def release_lines(health: Health, running: Mapping[int, Release]) -> tuple[str, ...]:
-    """One line for each release, with the members that run it."""
-    names = names_in(health.topology)
-    lines = []
-    for release in sorted(set(running.values())):
-        ids = [server_id for server_id in running if running[server_id] == release]
-        lines.append(f"{release} runs on {listed(ids, names)}")
-    return tuple(lines)
-
-
-def refuse_mixed(health: Health, running: Mapping[int, Release]) -> Blocker:
-    """Refuse because the members run different releases, and the target is none to which all of them can change."""
-    suggestions = steps_to_one_release(health, running)
-    return Blocker(
-        Rule.ASK_EVERY_SERVER,
-        "the members run different releases",
-        evidence=release_lines(health, running),
-        next=suggestions,
-        code=ExitCode.UNSAFE,
-    )
-
-
-def steps_to_one_release(health: Health, running: Mapping[int, Release]) -> Suggestions:
-    """Commands after which all members run one release, each with its purpose."""
-    if way_out := replace_lost_hosts(health):
-        return way_out
-    if suggestions := commands_to_one_release(running.values()):
-        return suggestions
-    first, second, *_ = sorted(set(running.values()))
-    oldest = [server_id for server_id in sorted(running) if running[server_id] == first]
-    names = names_in(health.topology)
-    path = ", then ".join(map(str, upgrade_path(first, second))) or "a release that others run"
-    return (
-        manual_step(f"change {listed(oldest, names)} manually to {path}, one server at a time; before each stop:"),
-        Verb.OK_TO_STOP.suggest(listed(oldest[:1], names)),
-    )
-
-
-def commands_to_one_release(running: Iterable[Release]) -> Suggestions:
-    """The upgrade and the downgrade that are allowed between two releases. No single command brings three together."""
-    releases = sorted(set(running))
-    if len(releases) != 2:
-        return ()
-    old, new = releases
-    commands = []
-    if may_upgrade(old, new).allowed:
-        commands.append(Verb.UPGRADE.suggest(to=str(new), purpose="completes the interrupted upgrade"))
-    if may_downgrade(new, old).allowed:
-        commands.append(Verb.DOWNGRADE.suggest(to=str(old), reason=..., purpose="returns to the older release"))
-    return tuple(commands)
 
 
 def _refuse_hosts(
@@ -373,11 +297,7 @@ def _refuse_unavailable(
     if not hosts:
         return None
     releases = [str(release) for release in path]
-    suggestions: Suggestions = (_add_to_releases(inventory), Suggestion(request.command, AGAIN))
-    if inventory.lab and hosts[0].is_local and hosts[0].release:
-        also = sorted({*hosts[0].releases, *releases} - {hosts[0].release})
-        command = Verb.LAB_UP.command(name=f"{inventory.ensemble[:28]}_2", release=hosts[0].release, also=also)
-        suggestions = (Suggestion(command, "creates another lab, because an existing one gets no further release"),)
+    suggestions = ways_to_get(releases, hosts[0], inventory, request.command)
 
     def can_have(host: InventoryHost, release: str) -> bool:
         return host.source_of(release) is not None or request.is_installed(release, host.name)
@@ -426,7 +346,7 @@ def _refuse_without_rollback(
         evidence.append(f"{host.name} runs {release}, but has no separate installation of it")
         if host.is_local:
             # only a local installation is found by the inventory
-            installs.append(_add_to_releases(inventory))
+            installs.append(suggest_listing_release(inventory))
         else:
             installs.append(manual_step(f"install it as {host.install_dir}/apache-zookeeper-{release}-bin"))
     if not evidence:
@@ -435,11 +355,7 @@ def _refuse_without_rollback(
     return Blocker(Rule.UNDO_WHAT_IS_SURE, "a rollback would be impossible", evidence=tuple(evidence), next=suggestions)
 
 
-def _add_to_releases(inventory: Inventory) -> Suggestion:
-    return manual_step(f"add it to zkprov_releases ({inventory.path})")
-
-
-def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release], without_admin_line: Set[str]) -> None:
+def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release]) -> None:
     """The installation of each release on the path, then a rolling restart for each."""
     draft = roll.draft
     first = roll.members[0]
@@ -455,7 +371,7 @@ def _append_switches(roll: RollingRestart, old: Release, path: Sequence[Release]
         ends_admin_server = before.has_admin_by_default and not release.has_admin_by_default and before < release
         for member in roll.members:
             settings = settings_of_first_start(draft.health, member.host, before, release)
-            if ends_admin_server and member.host in without_admin_line:
+            if ends_admin_server and member.host in without_admin_line(draft):
                 settings += (KEEP_ADMIN_SERVER,)
             draft.append(
                 roll.step(member, may_hand_over=may_hand_over),

@@ -27,7 +27,7 @@ from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once, ma
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.handler import RollingHandler
 from zkprov.operations.restart.releases import present_releases
-from zkprov.operations.upgrade.release_switch import commands_to_one_release
+from zkprov.operations.upgrade.advice import commands_to_one_release
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step, releases_before, target_release
 from zkprov.plan.step import Step

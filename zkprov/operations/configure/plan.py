@@ -24,11 +24,11 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, InventoryHost
-from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.tls_mode import mode_in
-from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
+from zkprov.operations.configure.advice import suggest_applying, ways_besides_restart
 from zkprov.operations.configure.diff import (
     FLAGS,
     MY_ID,
@@ -240,19 +240,6 @@ def unapplied_lines(hosts: Sequence[HostDrift]) -> tuple[str, ...]:
     return tuple(map(str, lines))
 
 
-def suggest_applying(hosts: Sequence[HostDrift]) -> Suggestions:
-    names = [host.host for host in hosts if host.unapplied]
-    if not names:
-        return ()
-    keep = manual_step("if these servers are right, give their hosts these values in the inventory")
-    places = merged(Evidence(host.host, variable.place) for host in hosts for variable in host.unapplied)
-    edits = [
-        manual_step(f"otherwise, on {place.server}, set the value in {place.what}") for place in places if place.what
-    ]
-    restart = Verb.RESTART.suggest(names, purpose="applies what the hosts' files have")
-    return keep, *edits, restart
-
-
 def refuse_unapplied(hosts: Sequence[HostDrift]) -> Blocker | None:
     """Takes the place of "nothing to do" while a value that all members need has no effect."""
     if not any(variable.is_required for host in hosts for variable in host.unapplied):
@@ -261,7 +248,7 @@ def refuse_unapplied(hosts: Sequence[HostDrift]) -> Blocker | None:
         rule=Rule.NONE,
         what="no file that zkprov writes corrects what differs",
         evidence=unapplied_lines(hosts),
-        next=suggest_applying(hosts),
+        next=suggest_applying({host.host: host.unapplied for host in hosts}),
         code=ExitCode.NOT_HEALTHY,
     )
 
@@ -269,29 +256,13 @@ def refuse_unapplied(hosts: Sequence[HostDrift]) -> Blocker | None:
 def _restart_does_not_help(drift: Drift) -> Blocker:
     """The refusal if servers need a restart, but only for what `zkprov restart` does not change."""
     remaining = [difference for host in drift.restarts for difference in host.remaining]
-    releases = [setting for difference in remaining if difference.file == RELEASE for setting in difference.settings]
-
-    commands = sorted({_release_command(release.there or "", release.wanted or "") for release in releases})
-    suggestions = [Suggestion(command, "changes the release") for command in commands]
-    if releases:
-        suggestions.append(manual_step("or correct zkprov_release in the inventory"))
-    if any(difference.file == MY_ID for difference in remaining):
-        suggestions.append(Verb.CHECK.suggest(purpose="says how to correct the id"))
     return Blocker(
         rule=Rule.NONE,
         what="a restart does not correct what differs",
         evidence=remaining_differences(drift),
-        next=tuple(suggestions),
+        next=ways_besides_restart(remaining),
         code=ExitCode.NOT_HEALTHY,
     )
-
-
-def _release_command(present: str, wanted: str) -> Command:
-    present_release = Release.read(present)
-    wanted_release = Release.read(wanted)
-    if present_release is not None and wanted_release is not None and wanted_release < present_release:
-        return Verb.DOWNGRADE.command(to=str(wanted))
-    return Verb.UPGRADE.command(to=str(wanted))
 
 
 def with_present_digest(seen: ComparedHost) -> ComparedHost:

@@ -12,26 +12,15 @@ from collections.abc import Sequence
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.incidents.sides import SplitSide, possible_sides
 from zkprov.checks.topology.server_reports import own_config
-from zkprov.checks.topology.topology import topology_of
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.repair.split_brain import VOTERS, SideEvidence
+from zkprov.model.repair.split_brain import SideEvidence
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Suggestions
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
+from zkprov.operations.heal.advice import suggest_each_side, ways_to_break_tie
 from zkprov.operations.heal.proposal import Proposal
 
 HOW_TO_CHOOSE = "keep the side whose data your applications need; no data is deleted"
-
-
-def keep_value(side: SplitSide) -> str:
-    """What follows `--keep` for this side."""
-    return ",".join(side.servers)
-
-
-def suggest_keeping(side: SplitSide, remark: str = "") -> Suggestion:
-    if side.why_data_unknown:
-        remark = ", whose data is unknown"
-    return Verb.HEAL.suggest(keep=keep_value(side), purpose=f"keeps side {side.name}{remark}")
 
 
 class SideChoice:
@@ -100,34 +89,15 @@ class SideChoice:
         if self.proposed:
             return self._refuse("choose which side to keep", *evidence)
         what = "the evidence favours no side, so choose which side to keep"
-        return self._refuse(what, *evidence, HOW_TO_CHOOSE, first=self._how_to_decide())
-
-    def _how_to_decide(self) -> Suggestions:
-        suggestions = []
-        on_sides = {name for side in self._sides for name in side.servers}
-        members = topology_of(self._survey).members
-        down = [facts.name for facts in members if not facts.serving and facts.name not in on_sides]
-        # a majority counts only among sides with one leader; between two, a starting server could join the wrong one
-        if down and any(row.what == VOTERS for row in self._proposal.evidence):
-            suggestions.append(manual_step(f"if possible, bring {', '.join(down)} back first: that may break the tie"))
-        if unknown := [name for side in self._sides if side.why_data_unknown for name in side.servers]:
-            suggestions.append(Verb.CHECK.suggest(trees=True, purpose=f"shows the side of {', '.join(unknown)}"))
-        return tuple(suggestions)
+        return self._refuse(
+            what, *evidence, HOW_TO_CHOOSE, first=ways_to_break_tie(self._survey, self._sides, self._proposal)
+        )
 
     def _refuse(self, what: str, *evidence: str, first: Suggestions = ()) -> Blocker:
         """A refusal with a command for each side. `first`: the suggestions before those."""
-        removed = self._proposal.removed
-        others = [side for side in self._sides if side is not self.proposed]
-        commands = [suggest_keeping(side) for side in others if side.name not in removed]
-        commands += [suggest_keeping(side, ", whose data may be outdated") for side in others if side.name in removed]
-        if self.proposed:
-            commands.insert(0, suggest_keeping(self.proposed, ", which the evidence favours"))
+        commands = suggest_each_side(self._sides, self._proposal)
         return Blocker(
-            Rule.NONE,
-            what,
-            evidence=(*map(str, self._sides), *evidence),
-            next=(*first, *commands),
-            code=ExitCode.WRONG_USAGE,
+            Rule.NONE, what, (*map(str, self._sides), *evidence), (*first, *commands), code=ExitCode.WRONG_USAGE
         )
 
 

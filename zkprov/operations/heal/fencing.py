@@ -8,14 +8,12 @@ older data than that side, so it cannot lead.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence, Set
-from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
-from zkprov.checks.copies.all_copies import newest_first
 from zkprov.checks.copies.copy import may_be_running, was_read
 from zkprov.checks.gates.one_quorum import one_quorum_for_repair
 from zkprov.checks.incidents.kept_side import prove_correction
@@ -34,18 +32,17 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import BY_DATA, SideSeen, SideServer, Split
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step, only_if, step_then
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, step_then
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
-from zkprov.operations.heal.choice import keep_value, suggest_keeping
-from zkprov.operations.heal.idle_sides import copies_on, would_lose_data
+from zkprov.operations.heal.advice import keep_value, ways_without_quorum
+from zkprov.operations.heal.idle_sides import would_lose_data
 from zkprov.operations.heal.kept_files import as_corrected, is_overwritten, other_configurations
 from zkprov.operations.heal.proposal import HealSurvey, describe_identity, identity_text
 from zkprov.plan.plan import Restarted
 from zkprov.plan.provenance import Request
-from zkprov.plan.rules.refusals import AGAIN, with_advice
+from zkprov.plan.rules.refusals import AGAIN, SHOW_QUORUMS
 
 ABSENT: Fact[Disk] = Fact("disk", FactOutcome.ABSENT, detail="fenced")
-SHOW_PROOF = Verb.PROVE.suggest(purpose="shows which servers could elect a leader")
 
 
 class HealRequest(Request, frozen=True):
@@ -59,27 +56,23 @@ class HealRequest(Request, frozen=True):
     attested: dict[str, str]
 
 
-class SideToKeep(NamedTuple):
-    """The side that is kept, and its configuration."""
-
-    side: SplitSide
-    members: Members
-
-
 class Fencing:
     """The fenced and returning servers of one split.
 
+    `kept`, `members`: the side that is kept, and its configuration
     `losers`: the servers of the sides that are not kept
     `returning`: the members of the kept configuration that come back empty
     `seeds`: those of them that may vote without data
     `refusal`: why the repair is not safe; None if it is
     """
 
-    def __init__(self, found: HealSurvey, keep: SideToKeep, inventory: Inventory, request: HealRequest) -> None:
+    def __init__(
+        self, found: HealSurvey, kept: SplitSide, members: Members, inventory: Inventory, request: HealRequest
+    ) -> None:
         self.found = found
         self.health = found.health
-        self.kept = keep.side
-        self.members = keep.members
+        self.kept = kept
+        self.members = members
         self.inventory = inventory
         self.request = request
         self.survey = found.health.topology.survey
@@ -385,7 +378,7 @@ class Fencing:
                 f"{quorum_size(self.members)}; on side {self.kept.name}: {listed(self.kept_voters, names)}",
                 f"zkprov cannot bring back {listed(self.members.voters - voters, names)}",
             ),
-            next=self._ways_without_quorum(),
+            next=ways_without_quorum(self.found, self.kept, self._again),
         )
 
     def _refuse_quorum_of_seeds(self) -> Blocker | None:
@@ -397,20 +390,8 @@ class Fencing:
             Rule.NEWCOMERS,
             "servers without data would be a quorum",
             evidence=(str(violation),),
-            next=self._ways_without_quorum(),
+            next=ways_without_quorum(self.found, self.kept, self._again),
         )
-
-    def _ways_without_quorum(self) -> Suggestions:
-        """For a kept side with too few voters. Only `recover` can give it a smaller configuration."""
-        suggestions = [manual_step("bring one of them back with its old disk"), self._again]
-        if copies := newest_first(copies_on(self.kept, self.found.copies)):
-            serving = ", ".join(facts.name for facts in self.survey.servers if facts.serving)
-            rebuild = Verb.RECOVER.command(data_of=copies[0].name)
-            suggestions += step_then(f"or, to keep this side anyway, stop ZooKeeper on {serving}", rebuild)
-        for side in self.found.sides:
-            if side.leader and side.name != self.kept.name:
-                suggestions += only_if(f"you give up side {self.kept.name} instead", suggest_keeping(side).command)
-        return tuple(suggestions)
 
     def _refuse_second_quorum(self) -> Blocker | None:
         returning = {one.server.id for one in self.returning}
@@ -418,14 +399,12 @@ class Fencing:
         if gate.verdict is Verdict.PASS:
             return None
         is_unsafe = gate.verdict is Verdict.FAIL
-        suggestions = [SHOW_PROOF, self._again]
-        if not is_unsafe:
-            suggestions[:0] = gate.next
+        first = () if is_unsafe else gate.next
         return Blocker(
             Rule.ONE_QUORUM,
             "a second quorum could exist even after the repair",
             evidence=tuple(dict.fromkeys((gate.summary, *map(str, gate.evidence)))),
-            next=tuple(suggestions),
+            next=(*first, SHOW_QUORUMS, self._again),
             code=ExitCode.UNSAFE if is_unsafe else ExitCode.NOT_HEALTHY,
         )
 
@@ -453,7 +432,7 @@ class Fencing:
             Rule.ONE_QUORUM,
             f"two quorums could exist while side {self.kept.name} gets one configuration",
             evidence=tuple(proof.witness.lines()) if proof.witness else (proof.reason,),
-            next=(SHOW_PROOF, stop, self._again),
+            next=(SHOW_QUORUMS, stop, self._again),
         )
 
     def _refuse_old_releases(self) -> Blocker | None:
@@ -462,7 +441,7 @@ class Fencing:
         if blocker is None or not self.returning:
             return None
         manually = "bring these servers back manually, one at a time, while the others are a quorum in sync"
-        return with_advice(blocker._replace(next=(manual_step(manually),)), self._command())
+        return blocker._replace(next=(manual_step(manually),))
 
     @property
     def _again(self) -> Suggestion:

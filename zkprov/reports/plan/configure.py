@@ -11,13 +11,9 @@ from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.health import Condition
 from zkprov.checks.security.weakening import WEAKER_SECURITY
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.operations.configure.advice import suggest_applying
 from zkprov.operations.configure.diff import RELEASE
-from zkprov.operations.configure.plan import (
-    Drift,
-    HostDrift,
-    Place,
-    suggest_applying,
-)
+from zkprov.operations.configure.plan import Drift, HostDrift, Place
 from zkprov.plan.plan import warning_note
 from zkprov.reports.plan.text import data_text
 from zkprov.reports.text import console, labelled, paragraph, table
@@ -111,7 +107,7 @@ def _next(drift: Drift, *, weakens: bool) -> Iterator[Suggestion]:
         yield manual_step(
             f"no restart needed on {', '.join(quiet)}: correct the files manually; for a unit: systemctl daemon-reload"
         )
-    yield from suggest_applying(drift.hosts)
+    yield from suggest_applying({host.host: host.unapplied for host in drift.hosts})
     if not drift.restarts:
         return
     if drift.condition is not Condition.SAFE:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
@@ -11,6 +11,7 @@ from zkprov.checks.gates.configuration import reverted
 from zkprov.checks.health import Health
 from zkprov.checks.topology.server_reports import is_standalone, reported_release
 from zkprov.checks.topology.topology import Topology
+from zkprov.checks.verdict import Evidence, merged
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.config.dynamic_config import is_member_key
@@ -24,7 +25,6 @@ from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import FIPS
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.own_line import means_itself
-from zkprov.operations.adopt.host_texts import group_by_text
 
 WORDS = ("srvr", "mntr", "conf", "cons")
 """The four-letter words that a survey uses."""
@@ -105,6 +105,12 @@ class AdoptionGaps(msgspec.Struct, frozen=True):
         if self.ledger:
             lines += ("the ledger (/zkprov)",)
         return lines
+
+
+def group_by_text(texts_by_host: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
+    """Each text once, followed by its hosts: `a restart: zk1, zk2`."""
+    lines = merged(Evidence(host, text) for host, texts in texts_by_host.items() for text in texts)
+    return tuple(f"{line.what}: {line.server}" for line in lines)
 
 
 def member_disks(topology: Topology) -> dict[str, Disk]:

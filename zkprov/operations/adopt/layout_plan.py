@@ -6,7 +6,7 @@ installed again, next to the old files, and the unit starts that one.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -24,8 +24,9 @@ from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, WHITELIST
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Verb, manual_step
+from zkprov.model.suggestion import Suggestion, Verb, manual_step
 from zkprov.operations.adopt.layout_texts import missing_lines, moved_folders, notes_about
+from zkprov.operations.restart.advice import refuse_missing_setting
 from zkprov.operations.upgrade.release_switch import refuse_failing_start
 from zkprov.plan.difference import Difference
 from zkprov.plan.step import CORRECTED, CURRENT
@@ -279,17 +280,11 @@ def _obstacles(
     if failing_start := refuse_failing_start(health, need.hosts, path):
         yield failing_start
     for release in path:
-        if (needed := needs_setting(health.topology, release, with_kerberos=kerberos_servers(inventory))) is not None:
-            concern, members = needed
-            add_line = manual_step(
-                f"add {concern.unless} to zoo.cfg of each member; the adoption restarts it with that line"
+        if missing := needs_setting(health.topology, release, with_kerberos=kerberos_servers(inventory)):
+            add_line = (
+                f"add {missing.concern.unless} to zoo.cfg of each member; the adoption restarts it with that line"
             )
-            yield Blocker(
-                Rule.NONE,
-                f"{release} needs a line in zoo.cfg first",
-                evidence=(str(concern), *members),
-                next=(add_line,),
-            )
+            yield refuse_missing_setting(release, missing, add_line)
 
 
 def _refuse_missing_archive(need: _Need, inventory: Inventory) -> Blocker:
@@ -304,12 +299,12 @@ def _refuse_missing_archive(need: _Need, inventory: Inventory) -> Blocker:
             code=ExitCode.WRONG_USAGE,
         )
     wanted = ", ".join(map(str, path_to_changes(old) or (TABLE.best,)))
-    return Blocker(
-        Rule.DYNAMIC_CONFIG,
-        "the release of a member is too old for changes",
-        evidence=(f"{names}: {old} runs; {old.least_advice}",),
-        next=(manual_step(f"set archive and sha512 of {wanted} in zkprov_releases in {inventory.path}"),),
-    )
+    set_archive = manual_step(f"set archive and sha512 of {wanted} in zkprov_releases in {inventory.path}")
+    return refuse_too_old([f"{names}: {old} runs; {old.least_advice}"], set_archive)
+
+
+def refuse_too_old(evidence: Iterable[str], *suggestions: Suggestion) -> Blocker:
+    return Blocker(Rule.DYNAMIC_CONFIG, "the release of a member is too old for changes", tuple(evidence), suggestions)
 
 
 def _refuse_old_java(hosts: Sequence[InventoryHost], layouts: Mapping[str, Layout], release: Release) -> Blocker | None:

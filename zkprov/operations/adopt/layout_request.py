@@ -16,11 +16,11 @@ from zkprov.system.tasks import at_once
 def read_layouts(ensemble: Ensemble, survey: Survey, hosts: Sequence[InventoryHost]) -> dict[str, Layout]:
     """Host → how its server is started, for those hosts whose release zkprov can switch."""
     names = [host.name for host in hosts if host.installs_releases]
-    layouts = at_once(ensemble.tasks, lambda name: read_layout(ensemble, survey, name), names)
+    layouts = at_once(ensemble.tasks, lambda name: _read_layout(ensemble, survey, name), names)
     return dict(zip(names, layouts, strict=True))
 
 
-def read_layout(ensemble: Ensemble, survey: Survey, name: str) -> Layout:
+def _read_layout(ensemble: Ensemble, survey: Survey, name: str) -> Layout:
     """If the host cannot be read, the layout has the reason as its problem. Raises `UnreachableError` if it `is_missed`."""
     try:
         return ask_host(survey, name, ensemble.host(name).layout.read)

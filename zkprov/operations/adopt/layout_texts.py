@@ -13,7 +13,7 @@ from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release, concerns
 from zkprov.model.suggestion import Verb
-from zkprov.operations.adopt.host_texts import group_by_text
+from zkprov.operations.adopt.findings import group_by_text
 from zkprov.plan.difference import Difference
 
 REVERT = Verb.ADOPT.command(revert=True)

@@ -8,6 +8,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.upgrade_path import may_upgrade
 from zkprov.checks.gates.configuration import DISCOVER
 from zkprov.checks.gates.own_disk import how_to_find_server
+from zkprov.checks.topology.server_reports import reported_release
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
@@ -19,7 +20,7 @@ from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.findings import AdoptionGaps, member_disks
-from zkprov.operations.adopt.layout_plan import LayoutChange, member_hosts
+from zkprov.operations.adopt.layout_plan import LayoutChange, member_hosts, refuse_too_old
 from zkprov.plan.rules.kept_config import refuse_forgetful_members
 from zkprov.plan.rules.refusals import AGAIN
 
@@ -50,24 +51,16 @@ def common_obstacles(
 
 def refuse_old_release(topology: Topology) -> Blocker | None:
     """R12: a release that cannot change its configuration safely must be upgraded first."""
-    running = {facts.name: Release.read(facts.srvr.value.release) for facts in topology.members if facts.srvr.value}
-    old = {
-        name: release
-        for name, release in running.items()
-        if release is not None and not release.allows_membership_changes
-    }
+    running = {facts.name: reported_release(facts) for facts in topology.members if facts.srvr.value}
+    old = {name: release for name, release in running.items() if release and not release.allows_membership_changes}
     if not old:
         return None
 
     paths = "; ".join(dict.fromkeys(map(_upgrade_path_text, old.values())))
-    return Blocker(
-        Rule.DYNAMIC_CONFIG,
-        "the release of a member is too old for changes",
-        evidence=tuple(f"{name} runs {release}; {release.least_advice}" for name, release in old.items()),
-        next=(
-            Verb.UPGRADE.suggest(to=str(TABLE.best), purpose=f"first, one step at a time: {paths}"),
-            Suggestion(COMMAND, "after that"),
-        ),
+    return refuse_too_old(
+        (f"{name} runs {release}; {release.least_advice}" for name, release in old.items()),
+        Verb.UPGRADE.suggest(to=str(TABLE.best), purpose=f"first, one step at a time: {paths}"),
+        Suggestion(COMMAND, "after that"),
     )
 
 

@@ -171,7 +171,7 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
     if len(sides) < 2:
         return None
 
-    _check_leaders_answer(_on_sides_without_leader(sides), survey)
+    _check_leaders_answer({name for side in sides if not side.leader for name in side.servers}, survey)
     sides = tuple(sorted(sides, key=lambda side: side.name))
     unread = frozenset(side.name for side in sides if _is_unread(side, disks))
     removals = find_removals(sides, survey)
@@ -248,10 +248,6 @@ def _check_data_was_read(topology: Topology, *, has_sides: bool) -> None:
     if names:
         problem = f"cannot determine the side of {', '.join(names)}: the digests were not read"
         raise NotHealthyError(problem, place="sides", remedy=(*suggest_reaching(names), HEAL_AGAIN))
-
-
-def _on_sides_without_leader(sides: Sequence[SplitSide]) -> set[str]:
-    return {name for side in sides if not side.leader for name in side.servers}
 
 
 def _is_unread(side: SplitSide, disks: Mapping[str, DataHistory]) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Set
+from collections.abc import Iterator, Mapping, Set
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import UNSAFE, Leaver, first_evidence
@@ -21,8 +21,10 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, Command, Suggestion, Suggestions, Verb, manual_step, suggest_override
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.draft import Draft
 from zkprov.plan.plan import Restarted
+from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import AFTER_THAT, AGAIN, SHOW_SERVERS, bring_back, refuse_unread_disk
 from zkprov.plan.rules.ways_out import rebuild_static_members, replace_members
 
@@ -78,10 +80,14 @@ def ways_to_spare_voter(draft: Draft, in_sync: Set[int], command: Command, *, is
     return *first, *replace_members(draft.health), suggest_override(command, "stops all writes meanwhile")
 
 
-def refuse_missing_setting(release: Release, missing: MissingSetting, correction: str, command: Command) -> Blocker:
-    """`correction`: how the operator adds the line that the release needs."""
-    suggestions = [manual_step(correction), Suggestion(command, AGAIN)]
-    if risk := missing.concern.accept:
+def refuse_missing_setting(
+    release: Release, missing: MissingSetting, correction: str, command: Command | None = None
+) -> Blocker:
+    """`correction`: how the operator adds the line that the release needs. `command`: the one to repeat, if any."""
+    suggestions = [manual_step(correction)]
+    if command:
+        suggestions.append(Suggestion(command, AGAIN))
+    if command and (risk := missing.concern.accept):
         suggestions.append(Suggestion(command.with_options(accept=risk), "if this affects none of your clients"))
     evidence = (str(missing.concern), *missing.evidence)
     return Blocker(Rule.NONE, f"{release} needs a line in zoo.cfg first", evidence, tuple(suggestions))
@@ -130,6 +136,15 @@ def refuse_unfit(topology: Topology, live: Members, server_id: int, part: Member
 
 
 # During a change of members by one
+
+
+def ways_to_empty(new: NewContainer) -> Iterator[Suggestion]:
+    host = new.host
+    if new.recreation.running_image:
+        remove = shell_command("{} rm --volumes {}", host.container_runtime.value, host.container_name)
+        yield Suggestion(remove, "on its host, if its data is not needed")
+    yield manual_step("give it new, empty volumes, if it has named or mounted ones")
+    yield manual_step("or start only this container yourself, if it has this ensemble's data")
 
 
 def ways_to_continue(change: ChangeByOne) -> Suggestions:

@@ -26,7 +26,7 @@ from zkprov.model.security.sasl import (
     quorum_sasl,
 )
 from zkprov.model.security.tls_mode import QUORUM_TLS
-from zkprov.model.suggestion import Command, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.operations.configure.diff import JAAS, SettingDrift
 from zkprov.operations.restart.member_change import LOGIN_FLAG, MemberChange
 from zkprov.plan.rules.refusals import AGAIN
@@ -182,15 +182,11 @@ def _refuse_no_common_tls(members: Sequence[MemberChange], command: Command) -> 
         Rule.NONE,
         "a restarted member would have no TLS protocol or cipher suite in common with the others",
         evidence=evidence,
-        next=_in_two_changes(command),
-    )
-
-
-def _in_two_changes(command: Command) -> Suggestions:
-    return (
-        manual_step(f"in zkprov_settings, list both the old and the new values in {PROTOCOLS} and {CIPHERS}"),
-        Suggestion(command, "lets all members accept both"),
-        manual_step("remove the old values, and repeat that command"),
+        next=(
+            manual_step(f"in zkprov_settings, list both the old and the new values in {PROTOCOLS} and {CIPHERS}"),
+            Suggestion(command, "lets all members accept both"),
+            manual_step("remove the old values, and repeat that command"),
+        ),
     )
 
 

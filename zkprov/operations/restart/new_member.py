@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.gates.own_disk import why_unread
 from zkprov.checks.topology.topology import Topology
@@ -13,8 +11,8 @@ from zkprov.model.host.disk_facts import is_blank
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, manual_step
-from zkprov.model.text.shell import shell_command
 from zkprov.operations.draft import Draft
+from zkprov.operations.restart.advice import ways_to_empty
 from zkprov.operations.restart.images import release_in
 from zkprov.plan.plan import Joiner
 from zkprov.plan.rules.new_service import NewContainer, lines_of_members, misfits_of_static
@@ -64,7 +62,7 @@ def creation_blocker(topology: Topology, new: NewContainer, server: Server, comm
     disk = facts.disk.value if facts else None
     if disk is not None and not is_blank(disk):
         evidence = (f"{new.host.data_dir} contains data", *missing)
-        return Blocker(Rule.EMPTY_JOINER, f"{name} is not empty", evidence, (*_how_to_empty(new), again))
+        return Blocker(Rule.EMPTY_JOINER, f"{name} is not empty", evidence, (*ways_to_empty(new), again))
     if missing:
         return unready_definitions(name, new.recreation.source, missing, command)
     if why := why_unread(facts):
@@ -77,12 +75,3 @@ def unready_definitions(name: str, source: str, missing: tuple[str, ...], comman
     edit = manual_step(f"edit {source}; start no container yourself")
     what = f"the definitions of the containers are not ready for {name}"
     return Blocker(Rule.LIVE_CONFIG, what, missing, (edit, Suggestion(command, AFTER_THAT)))
-
-
-def _how_to_empty(new: NewContainer) -> Iterator[Suggestion]:
-    host = new.host
-    if new.recreation.running_image:
-        remove = shell_command("{} rm --volumes {}", host.container_runtime.value, host.container_name)
-        yield Suggestion(remove, "on its host, if its data is not needed")
-    yield manual_step("give it new, empty volumes, if it has named or mounted ones")
-    yield manual_step("or start only this container yourself, if it has this ensemble's data")

@@ -56,6 +56,7 @@ from zkprov.operations.restart.reboot import check_not_this_machine, hosts_of, r
 from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots
 from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.operations.restart.security_rounds import rounds_of
+from zkprov.operations.restart.start_plan import StartRequest
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.operations.restart.static_change import awaited_before_plan, stopped_pods
 from zkprov.plan.plan import Options, Plan, Unchanged
@@ -151,7 +152,7 @@ def _plan(
             return refusal
         request = _with_notes_on_stop(request, ensemble, topology.survey, recreated[0])
     if lacks_quorum(topology):
-        return request_start(ensemble, observation, names, options, request.provenance, every=request.every)
+        return request_start(ensemble, observation, StartRequest(request.provenance, options, names, request.every))
 
     if options.configure:
         with_files = _with_changed_files(ensemble, observation.status(), request)

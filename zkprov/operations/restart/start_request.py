@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.health import Health
@@ -13,8 +13,7 @@ from zkprov.ensemble.surveys.checked_data import with_checked_data, with_signs_o
 from zkprov.ensemble.surveys.observation import Observation, observe
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
-from zkprov.plan.plan import Options, Plan
-from zkprov.plan.provenance import Provenance
+from zkprov.plan.plan import Plan
 
 
 def observe_for_restart(
@@ -27,25 +26,13 @@ def observe_for_restart(
     return observe(ensemble, judge, first)
 
 
-def request_start(  # noqa: PLR0913 - the observation, and the fields of the request
-    ensemble: Ensemble,
-    observation: Observation,
-    names: Sequence[str],
-    options: Options,
-    provenance: Provenance,
-    *,
-    every: bool = False,
-) -> Plan | Blocker | None:
-    """Plan to start these members, by their names in the survey. None if the ensemble has a quorum.
-
-    `every`: the operator named no member; that is refused
-    """
+def request_start(ensemble: Ensemble, observation: Observation, request: StartRequest) -> Plan | Blocker | None:
+    """Plan to start the members that the request names. None if the ensemble has a quorum."""
     survey = with_signs_of_life(ensemble, with_checked_data(ensemble, observation.survey))
     health = observation._replace(survey=survey).status()
     live = health.topology.live
     if live is None or not lacks_quorum(health.topology):
         return None
-    request = StartRequest(provenance, options, names=tuple(names), every=every)
     return plan_start(health, live, ensemble.inventory, request)
 
 

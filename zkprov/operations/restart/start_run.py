@@ -39,7 +39,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Stal
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS, Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import ServerFacts, Survey
-from zkprov.operations.restart.start_plan import gate_against_files, gate_against_start
+from zkprov.operations.restart.start_plan import StartRequest, gate_against_files, gate_against_start
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
@@ -63,7 +63,7 @@ class StartRun(QuorumlessRun):
         if gate := self._gate_against_files(survey):
             raise NotHealthyError(gate.summary, place=f"plan {plan.id}", remedy=gate.next)
         observation = observe_for_restart(self.ensemble, survey)
-        fresh = request_start(self.ensemble, observation, plan.hosts, plan.options, provenance)
+        fresh = request_start(self.ensemble, observation, StartRequest(provenance, plan.options, plan.hosts))
         if not isinstance(fresh, Plan) or fresh.base != plan.base or fresh.restarted != plan.restarted:
             what = "the members or their data have changed since the plan was made"
             raise StaleError(what, place=f"plan {plan.id}", remedy=Suggestion(self.traits.command(plan)))

@@ -32,13 +32,13 @@ class SyncRestartRequest(RestartRequest, frozen=True):
 class SyncUpgradeRequest(UpgradeRequest, frozen=True, kw_only=True):
     @property
     def command(self) -> Command:
-        return COMMAND.with_options(accept=self.accepts)
+        return COMMAND.with_options(accept=list(self.options.accepted))
 
 
 class SyncDowngradeRequest(DowngradeRequest, frozen=True, kw_only=True):
     @property
     def command(self) -> Command:
-        return COMMAND.with_options(allow_downgrade=True, accept=self.accepts, reason=...)
+        return COMMAND.with_options(allow_downgrade=True, accept=list(self.options.accepted), reason=...)
 
 
 def _in_order(draft: SyncDraft, members: Sequence[HostedMember]) -> list[NamedServer]:

@@ -16,7 +16,7 @@ from zkprov.operations.restart.advice import ways_to_empty
 from zkprov.operations.restart.images import release_in
 from zkprov.plan.plan import Joiner
 from zkprov.plan.rules.new_service import NewContainer, lines_of_members, misfits_of_static
-from zkprov.plan.rules.refusals import AFTER_THAT, with_advice
+from zkprov.plan.rules.refusals import AFTER_THAT
 from zkprov.plan.step_kinds import StepKind
 
 
@@ -42,7 +42,7 @@ def append_creation(draft: Draft, new: NewContainer) -> Blocker | None:
     if server is None:
         return None
     if blocker := creation_blocker(topology, new, server, draft.command):
-        return with_advice(blocker, draft.command)
+        return blocker
     name = new.host.name
     draft.joiners.append(Joiner(name, server))
     draft.append(draft.next_step(StepKind.CREATE, server.id, name, draft.members), undo=f"stop {name}")

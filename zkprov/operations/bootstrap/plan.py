@@ -63,24 +63,31 @@ class BootstrapPlan(msgspec.Struct, frozen=True):
         return f"{FENCE}{self.host}"
 
 
+def check_has_voter(inventory: Inventory) -> None:
+    """Raises `BadInput` if no host should be a voter."""
+    if not inventory.present_hosts:
+        remedy = (
+            f"remove {STATE}: {ABSENT} from the hosts that should be members; zkprov never removes a whole ensemble"
+        )
+        raise BadInput("all hosts of the group are absent", place=inventory.path, remedy=remedy)
+    if not any(host.role is Role.PARTICIPANT for host in inventory.present_hosts):
+        remedy = "give at least one present host zkprov_role: participant"
+        raise BadInput("no host of the group is a voter", place=inventory.path, remedy=remedy)
+
+
 def founder_of(inventory: Inventory) -> InventoryHost:
     """The first present host that is a voter.
 
     Raises BadInput if there is none, if it has no release to install, or if there are quorum groups.
     """
-    if not inventory.present_hosts:
-        remedy = f"remove {STATE}: {ABSENT} from the hosts that should be members"
-        raise BadInput("all hosts of the group are absent", place=inventory.path, remedy=remedy)
+    check_has_voter(inventory)
     for host in inventory.present_hosts:
         if host.quorum_group is not None or host.quorum_weight not in (None, 1):
             remedy = "remove zkprov_quorum_group and zkprov_quorum_weight, or create the ensemble manually and adopt it"
             place = f"{inventory.path}: {host.name}"
             raise BadInput("bootstrap cannot create quorum groups", place=place, remedy=remedy)
 
-    founder = next((host for host in inventory.present_hosts if host.role is Role.PARTICIPANT), None)
-    if founder is None:
-        remedy = "give at least one host zkprov_role: participant"
-        raise BadInput("no host of the group is a voter", place=inventory.path, remedy=remedy)
+    founder = next(host for host in inventory.present_hosts if host.role is Role.PARTICIPANT)
     if not founder.release:
         place = f"{inventory.path}: {founder.name}"
         raise BadInput("no zkprov_release", place=place, remedy="set it to the release to install, such as 3.9.7")

@@ -23,36 +23,32 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.stop.rule import quorum_blocker
 from zkprov.checks.topology.names import listed, names_in
-from zkprov.checks.topology.server_reports import client_of
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.vote.leader_handover import leader_in
 from zkprov.model.cluster.closed_ports import closed_ports
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Server, ServerAddress, printed
+from zkprov.model.cluster.server import WILDCARDS, ClientAddress, Server, ServerAddress
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step, step_then, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.model.survey.listening import client_part_like, listener_at
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.operations.restart.plan import RestartRequest, RollingRestart
 from zkprov.operations.restart.recreation import is_outdated
+from zkprov.operations.set_address import advice
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Moved, Options, Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.refusals import (
-    AFTER_THAT,
     AGAIN,
-    bring_back,
     refuse_maybe_running,
     refuse_unread_disk,
-    remove_and_add,
     with_advice,
 )
 from zkprov.plan.rules.server_lines import refuse_several_addresses
-from zkprov.plan.rules.ways_out import replace_members
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
 
@@ -112,7 +108,7 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
 
 def append_move(draft: Draft, moved: Moved) -> Blocker | None:
     """Appends the steps that move a member, or returns why it cannot move."""
-    if moved.up and not _changes_line(moved):
+    if moved.up and moved.server.canonical == moved.to.canonical:
         return None
     topology = draft.health.topology
     host = draft.inventory.host(moved.host)
@@ -131,7 +127,7 @@ def append_move(draft: Draft, moved: Moved) -> Blocker | None:
     draft.append(step, undo=f"{moved.host} gets its former address back" if can_move_back(moved) else "")
     draft.settle()
     draft.moved.append(moved)
-    draft.notes += _move_notes(moved)
+    draft.notes += advice.move_notes(moved)
     return refuse_two_quorums(draft.steps)
 
 
@@ -166,29 +162,6 @@ def can_move_back(moved: Moved) -> bool:
 def changes_quorum_address(moved: Moved) -> bool:
     """Whether the other members must connect to it elsewhere. A leader would then lose its followers."""
     return set(moved.server.canonical.addresses) != set(moved.to.canonical.addresses)
-
-
-def _changes_line(moved: Moved) -> bool:
-    return moved.server.canonical != moved.to.canonical
-
-
-def _new_client_endpoint(moved: Moved) -> HostPort | None:
-    """Where clients reach the member afterwards; None if they can reach it there already."""
-    if moved.to.only_adds_client_port(moved.server):
-        return None
-    endpoint = client_of(moved.to)
-    return None if endpoint in moved.server.client_endpoints else endpoint
-
-
-def _move_notes(moved: Moved) -> tuple[str, ...]:
-    notes = []
-    if (endpoint := _new_client_endpoint(moved)) is not None:
-        notes.append(f"add {endpoint} to the connection strings of clients: {moved.host} moves there")
-    if len(moved.to.addresses) < len(moved.server.addresses):
-        notes.append(f"{moved.host} keeps {len(moved.to.addresses)} of its {len(moved.server.addresses)} addresses")
-    if not moved.up:
-        notes.append(f"{moved.host} is down: it gets its new address in its files, and is started")
-    return tuple(notes)
 
 
 # The new line itself
@@ -355,60 +328,11 @@ def why_not_now(health: Health, live: Members, moved: Moved, options: Options, i
 
 
 def _refuse_for_now(draft: Draft, moved: Moved) -> Blocker | None:
-    """The refusal for what `why_not_now` finds."""
     health = draft.health
     if draft.leader is None:
         health = msgspec.structs.replace(health, leaders=())
-    reason = why_not_now(health, draft.members, moved, draft.options, draft.in_sync)
-    if reason is None:
-        return None
-
-    command = draft.command
-    if reason.rule == Rule.SPARE_VOTER:
-        missing = draft.members.voters - draft.in_sync
-        override = suggest_override(command, "if it cannot be reached there, writes stop")
-        suggestions = (*bring_back(missing, draft.names, command), *replace_members(health), override)
-    else:
-        suggestions = _how_to_hand_over(moved, command)
-    return with_advice(reason._replace(next=suggestions), command)
-
-
-def _how_to_hand_over(moved: Moved, command: Command) -> Suggestions:
-    hand_over = Verb.RESTART.suggest(only=moved.host, purpose="hands over leadership first")
-    if _new_client_endpoint(moved) is None:
-        return (hand_over, Suggestion(command, AFTER_THAT))
-
-    # `restart` looks for the server only where the inventory has it
-    former = former_variables(moved.server, moved.to)
-    return (
-        manual_step(f"for now, write its former address into the inventory again: {former}"),
-        hand_over,
-        *step_then("write its new address into the inventory", command),
-    )
-
-
-def former_variables(former: Server, to: Server) -> str:
-    """The inventory variables that `to` has changed, with their former values."""
-    before = _variables(former, to.address.host)
-    after = _variables(to, to.address.host)
-    return ", ".join(f"{name}: {value}" for name, value in before.items() if after.get(name) != value)
-
-
-def _variables(server: Server, host: str) -> dict[str, str | int | None]:
-    """The inventory variables for a line. `host`: of several addresses, the one for `zkprov_address`, if the server has it."""
-    line = server.canonical
-    main = line.address_at(printed(host))
-    further = [str(address) for address in line.addresses if address != main]
-    variables: dict[str, str | int | None] = {
-        "zkprov_address": main.host,
-        "zkprov_quorum_port": main.quorum_port,
-        "zkprov_election_port": main.election_port,
-        "zkprov_further_addresses": str(further),
-    }
-    if line.client:
-        variables["zkprov_client_port"] = line.client.port
-        variables["zkprov_client_host"] = line.client.host
-    return variables
+    blocker = why_not_now(health, draft.members, moved, draft.options, draft.in_sync)
+    return blocker and advice.explain_not_now(blocker, draft, moved)
 
 
 # A member that is down
@@ -436,7 +360,7 @@ def _refuse_files(disk: Disk, moved: Moved, host: InventoryHost | None, command:
             rule=Rule.EMPTY_JOINER,
             what=f"{name} is down and has no data",
             evidence=("its data is gone",),
-            next=_suggestions_without_data(moved, host),
+            next=advice.suggest_without_data(moved, host),
         )
     if why := _why_files_unfit(disk, moved, host):
         remove = Verb.REMOVE_NODE.suggest(name, purpose="removes it; add-node then adds it as a new server")
@@ -447,14 +371,6 @@ def _refuse_files(disk: Disk, moved: Moved, host: InventoryHost | None, command:
             next=(Suggestion(command, AGAIN), remove),
         )
     return None
-
-
-def _suggestions_without_data(moved: Moved, host: InventoryHost | None) -> Suggestions:
-    if not _changes_line(moved):
-        return (Verb.REPLACE_NODE.suggest(moved.host, same_host=True, purpose="starts it on its new, empty disk"),)
-    # `--same-host` would keep the address in the configuration
-    has_other_role = host is not None and host.role is not moved.to.role
-    return remove_and_add(moved.host, moved.to.role if has_other_role else None, "then adds it at its new address")
 
 
 def _why_files_unfit(disk: Disk, moved: Moved, host: InventoryHost | None) -> str:

@@ -43,7 +43,8 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Remedy, Suggestion, Suggestions, Verb, step_then
 from zkprov.operations.restart.handler import RollingHandler
-from zkprov.operations.set_address.plan import former_variables, line_on_disk, why_not_now
+from zkprov.operations.set_address.advice import former_variables
+from zkprov.operations.set_address.plan import line_on_disk, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Moved, Plan

@@ -17,7 +17,8 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import Verb, manual_step
-from zkprov.operations.set_address.plan import can_move_back, former_variables, line_on_disk
+from zkprov.operations.set_address.advice import former_variables
+from zkprov.operations.set_address.plan import can_move_back, line_on_disk
 from zkprov.plan.plan import Moved
 from zkprov.plan.step import Step
 

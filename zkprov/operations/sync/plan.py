@@ -25,9 +25,10 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, manual_step
 from zkprov.operations.configure.plan import Drift, unapplied_lines
 from zkprov.operations.restart.plan import RestartRequest
+from zkprov.operations.sync import advice
 from zkprov.operations.sync.comparison import Comparison
 from zkprov.operations.sync.draft import SyncDraft
 from zkprov.operations.sync.member_parts import (
@@ -46,7 +47,7 @@ from zkprov.operations.upgrade.release_switch import SwitchRequest
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Request
-from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS, refuse_for_state, refuse_static
+from zkprov.plan.rules.refusals import refuse_for_state, refuse_static
 
 MIN_VOTERS_TO_RESTART = 3
 """With fewer voters, the restart of one ends the quorum."""
@@ -71,10 +72,9 @@ class SyncRequest(Request, frozen=True, kw_only=True):
 def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Plan | Blocker:
     """`health` must be checked for a change, with `Comparison.excused`. During a change of release, with the present ones."""
     draft = SyncDraft(health, inventory, request)
-    if refusal := _refuse_stopped_with_new_files(draft, request):
-        return refusal
-
     comparison = request.comparison
+    if refusal := advice.explain_stopped_members(draft, comparison, request.drift):
+        return refusal
     if refusal := _refuse_until_one_release(health, comparison) or plan_removal_of_stopped(draft, comparison):
         return refusal
     if not _moves_need_new_voters(draft, comparison) and (refusal := plan_moves(draft, comparison, request.restart)):
@@ -103,23 +103,6 @@ def _digests_of_rewritten(plan: Plan, health: Health) -> dict[int, str]:
     return {server_id: digest for server_id, digest in digests(health.topology).items() if server_id in rewritten}
 
 
-def _refuse_stopped_with_new_files(draft: SyncDraft, request: SyncRequest) -> Blocker | None:
-    """A sync starts no member at its present address. One that is down may need its new files in order to start at all."""
-    comparison = request.comparison
-    with_new_files = {host.host for host in request.drift.restarts if host.written_files}
-    down = [
-        member.host.name
-        for member in comparison.staying
-        if not member.serves and member.server.id not in comparison.excused
-    ]
-    names = ",".join(name for name in down if name in with_new_files)
-    refusal = draft.refuse_for_state() if names else None
-    if refusal is None or refusal.exit_code != ExitCode.NOT_HEALTHY:
-        return refusal
-    start = Verb.RESTART.suggest(config=True, only=names, purpose="starts what is down, with its new files")
-    return refusal._replace(next=(start, SHOW_SERVERS, Suggestion(COMMAND, AFTER_THAT)))
-
-
 def _plan_members_and_restarts(draft: SyncDraft, request: SyncRequest) -> NewFiles | Blocker:
     """Returns the files that the restarts write."""
     comparison = request.comparison
@@ -129,7 +112,7 @@ def _plan_members_and_restarts(draft: SyncDraft, request: SyncRequest) -> NewFil
     if _restarts_come_first(draft, comparison, files):
         lacks_spare = _lacks_spare_until_growth(draft, comparison)
         if refusal := plan_restarts(draft, comparison, files, request.restart, request.switch):
-            return _in_two_syncs(refusal, draft) if lacks_spare and refusal.rule == Rule.SPARE_VOTER else refusal
+            return advice.in_two_syncs(refusal, draft) if lacks_spare and refusal.rule == Rule.SPARE_VOTER else refusal
         return _plan_members(draft, request) or files
 
     files = new_files(draft.health.topology, request.drift, comparison, with_leavers=False)
@@ -159,17 +142,6 @@ def _lacks_spare_until_growth(draft: SyncDraft, comparison: Comparison) -> bool:
 def _moves_need_new_voters(draft: SyncDraft, comparison: Comparison) -> bool:
     """A member that is down cannot wait, because no server joins until it is back."""
     return _lacks_spare_until_growth(draft, comparison) and all(moved.up for moved in comparison.moved)
-
-
-def _in_two_syncs(refusal: Blocker, draft: SyncDraft) -> Blocker:
-    """The refusal of restarts that a joiner depends on, while they depend on that joiner."""
-    first = manual_step("a new server must match the members, so first change only the hosts in the inventory")
-    afterwards = manual_step("then change the release, TLS or SASL, and sync again")
-    override = suggest_override(COMMAND, "does both, but stops all writes during each restart")
-    evidence = refusal.evidence
-    if draft.leavers:
-        evidence = (f"after the removal of {', '.join(leaver.host for leaver in draft.leavers)}:", *evidence)
-    return refusal._replace(evidence=evidence, next=(first, Suggestion(COMMAND, AFTER_THAT), afterwards, override))
 
 
 def _restarts_come_first(draft: SyncDraft, comparison: Comparison, files: NewFiles) -> bool:

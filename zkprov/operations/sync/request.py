@@ -27,7 +27,7 @@ from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves
-from zkprov.operations.bootstrap.plan import BootstrapPlan
+from zkprov.operations.bootstrap.plan import BootstrapPlan, check_has_voter
 from zkprov.operations.bootstrap.request import request_bootstrap
 from zkprov.operations.configure.plan import refuse_unapplied, unapplied_lines
 from zkprov.operations.configure.request import compare_hosts, wanted_release
@@ -45,7 +45,6 @@ from zkprov.operations.sync.restart_parts import SyncDowngradeRequest, SyncResta
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import COMMAND
 from zkprov.operations.sync.wrong_inventory import (
-    check_has_voter,
     check_members_fit,
     check_one_tls_mode,
     one_release,

@@ -22,18 +22,6 @@ from zkprov.operations.sync.traits import COMMAND
 from zkprov.plan.rules.refusals import AFTER_THAT, AGAIN
 
 
-def check_has_voter(inventory: Inventory) -> None:
-    """Raises `BadInput` if no host should be a voter."""
-    if not inventory.present_hosts:
-        remedy = (
-            f"remove {STATE}: {ABSENT} from the hosts that should be members; zkprov never removes a whole ensemble"
-        )
-        raise BadInput("all hosts of the group are absent", place=inventory.path, remedy=remedy)
-    if not any(host.role is Role.PARTICIPANT for host in inventory.present_hosts):
-        remedy = "give at least one present host zkprov_role: participant"
-        raise BadInput("no host of the group is a voter", place=inventory.path, remedy=remedy)
-
-
 def check_one_tls_mode(inventory: Inventory) -> None:
     """Raises `BadInput` if only some of the present hosts should use TLS with each other."""
     hosts = inventory.present_hosts

@@ -23,9 +23,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.topology.names import listed
 from zkprov.checks.verdict import Verdict, first_danger, first_stop
-from zkprov.checks.vote.giving import (
-    too_few_in_sync,
-)
+from zkprov.checks.vote.giving import too_few_in_sync
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
@@ -38,12 +36,7 @@ from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.durations import duration_text
 from zkprov.operations.draft import Draft
 from zkprov.plan.plan import Joiner
-from zkprov.plan.rules.quorum_groups import (
-    SeatCandidate,
-    advice_for_early_vote,
-    refuse_lone_quorum,
-    seat_for,
-)
+from zkprov.plan.rules.quorum_groups import SeatCandidate, advice_for_early_vote, refuse_lone_quorum, seat_for
 from zkprov.plan.rules.refusals import start_members, with_advice
 from zkprov.plan.rules.ways_out import replace_members
 

@@ -17,17 +17,10 @@ from typing import ClassVar
 import msgspec
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.cluster.newcomers import (
-    SEASON_S,
-    newcomers_rule,
-)
+from zkprov.checks.cluster.newcomers import SEASON_S, newcomers_rule
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.vote.giving import (
-    describe_short_period,
-    period_blocker,
-    promotion_blocker,
-)
+from zkprov.checks.vote.giving import describe_short_period, period_blocker, promotion_blocker
 from zkprov.model.cluster.members import Seat
 from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -43,11 +36,7 @@ from zkprov.plan.provenance import Request
 from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.rules.admission import joiner_of, refuse_id_seen_elsewhere
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
-from zkprov.plan.rules.quorum_groups import (
-    SeatCandidate,
-    group_notes,
-    seat_for,
-)
+from zkprov.plan.rules.quorum_groups import SeatCandidate, group_notes, seat_for
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
 

@@ -13,9 +13,7 @@ from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, 
 from zkprov.model.text.durations import duration_text
 from zkprov.operations.draft import Draft
 from zkprov.plan.plan import Plan
-from zkprov.plan.rules.refusals import (
-    AGAIN,
-)
+from zkprov.plan.rules.refusals import AGAIN
 
 
 def most_telling(refusal: Blocker, plan_after_waits: Callable[[], Plan | Blocker]) -> Blocker:

@@ -11,7 +11,7 @@ who adds a fourth server may not know that the others are new. Each later voter 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Sequence
 from typing import ClassVar
 
 import msgspec
@@ -25,7 +25,6 @@ from zkprov.model.cluster.members import Seat
 from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.suggestion import Command, Verb
-from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node import advice
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
@@ -84,23 +83,6 @@ def append_new_hosts(
         or append_joiners(draft, joiners)
         or refuse_observers_without_follower(draft.health.topology, draft.members, hosts)
     )
-
-
-def disks_in_the_way(
-    retired: Iterable[Retired], is_allowed_without: Callable[[Sequence[Retired]], bool]
-) -> list[Retired]:
-    """The removed servers whose disks must be confirmed as gone for an addition; empty if that would not help.
-
-    Those that were never read are kept longest. They may use the configuration of any other disk, and a confirmation of
-    that one would only hide it from the proof.
-    """
-    disks = sorted((disk for disk in retired if not disk.is_confirmed_gone), key=lambda disk: disk.last_list is None)
-    if not disks or not is_allowed_without(disks):
-        return []
-    for disk in tuple(disks):
-        others = [other for other in disks if other != disk]
-        disks = others if is_allowed_without(others) else disks
-    return disks
 
 
 def append_joiners(draft: Draft, joiners: Sequence[Joiner]) -> Blocker | None:

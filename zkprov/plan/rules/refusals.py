@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
-from typing import overload
 
 from zkprov.checks.blocker import Blocker, BlockerKind
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, current_blockers
@@ -292,13 +291,9 @@ def refuse_unread_disk(topology: Topology, name: str, command: Command) -> Block
     )
 
 
-@overload
-def with_advice(blocker: Blocker, command: Command) -> Blocker: ...
-@overload
-def with_advice(blocker: Blocker | None, command: Command) -> Blocker | None: ...
-def with_advice(blocker: Blocker | None, command: Command) -> Blocker | None:
-    """The blocker, if there is one. Without advice of its own, it gets that for its rule. `command`: the refused one."""
-    return blocker and blocker._replace(next=blocker.next or _suggestions_for(blocker, command))
+def with_advice(blocker: Blocker, command: Command) -> Blocker:
+    """Gives a blocker without advice of its own that for its rule. `command`: the refused one."""
+    return blocker._replace(next=blocker.next or _suggestions_for(blocker, command))
 
 
 def _suggestions_for(blocker: Blocker, command: Command) -> Suggestions:

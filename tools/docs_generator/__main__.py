@@ -1,4 +1,4 @@
-"""`python -m tools.docs_generator` renews the generated pages of docs/, and the manual page tools/docs_generator/zkprov.1.
+"""`python -m tools.docs_generator` renews the generated pages and schemas of docs/, and the manual page tools/docs_generator/zkprov.1.
 
 With `--check` it changes nothing, and exits with 1 if a page of docs/ is out of date.
 """
@@ -10,7 +10,8 @@ import sys
 from pathlib import Path
 
 from tools.docs_generator import pages
-from zkprov.cli.man_page import man_page
+from tools.docs_generator.man_page import man_page
+from tools.docs_generator.schemas import schemas
 
 PAGE = Path(__file__).with_name("zkprov.1")
 
@@ -36,6 +37,8 @@ def main() -> int:
     if parser.parse_args().check:
         return check()
     PAGE.write_text(text(), encoding="utf-8")
+    for name, schema in schemas().items():
+        (pages.ROOT / f"docs/schema/{name}.json").write_text(schema, encoding="utf-8")
     for name in pages.renew():
         print(f"renewed {name}")
     return 0

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from zkprov.cli import SECTIONS, man_page
+from tools.docs_generator import man_page
+from zkprov.cli import SECTIONS
 from zkprov.cli.help.layout import KEEPS_LINES
 
 RULES = Path(__file__).resolve().parents[2] / "docs/reference/rules.md"

@@ -13,9 +13,9 @@ import pytest
 from click.testing import CliRunner
 
 from tests.support.surveys import healthy
-from tools.docs_generator import variables
+from tools.docs_generator import man_page, variables
 from tools.docs_generator.commands import shared_options
-from zkprov.cli import man_page, zkprov
+from zkprov.cli import zkprov
 from zkprov.inventory.variables import VARIABLES
 from zkprov.model.release.release import TABLE
 from zkprov.plan.plan import FORMAT as PLAN_FORMAT

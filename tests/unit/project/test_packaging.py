@@ -14,8 +14,8 @@ import pytest
 
 from tests.unit.project.repository import committed_files
 from tools.docs_generator.__main__ import PAGE
+from tools.docs_generator.man_page import commands, man_page
 from zkprov import __version__
-from zkprov.cli.man_page import commands, man_page
 
 pytestmark = pytest.mark.programs
 

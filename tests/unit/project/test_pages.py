@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tools.docs_generator import alerts, commands, events, gates, limits, pages
+from tools.docs_generator import alerts, commands, events, gates, limits, man_page, pages
 from tools.docs_generator.__main__ import check
-from zkprov.cli import man_page
 from zkprov.model.limits import Limit
 
 WRITTEN = "Before.\n\n<!-- make pages: example.yml -->\n<!-- end -->\n\nAfter.\n"

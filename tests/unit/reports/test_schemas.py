@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.surveys import healthy, outage
-from zkprov.cli.schemas import schema, schemas
+from tools.docs_generator.schemas import schema, schemas
 from zkprov.reports.documents import as_json
 from zkprov.reports.status.document import StatusDocument, status_document
 from zkprov.stored.advice import read_with_advice
@@ -22,7 +22,7 @@ def test_docs_have_no_other_schema_files() -> None:
 
 @pytest.mark.parametrize("name", sorted(schemas()))
 def test_schema_in_docs_is_current(name: str) -> None:
-    """Made anew by `python -m zkprov.cli.schemas docs/schema`."""
+    """Made anew by `make pages`."""
     assert (FOLDER / f"{name}.json").read_text() == schemas()[name]
 
 

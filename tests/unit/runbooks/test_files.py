@@ -12,9 +12,9 @@ import jsonschema
 import pytest
 from click.testing import CliRunner
 
+from tools.docs_generator.schemas import schemas
 from zkprov.cli.runbook.command import runbook as command
 from zkprov.cli.runbook.verbs import verbs
-from zkprov.cli.schemas import schemas
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.runbooks import schema
 from zkprov.runbooks.document import Runbook, runbook

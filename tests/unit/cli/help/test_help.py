@@ -12,8 +12,9 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from tools.docs_generator import man_page
 from tools.docs_generator.commands import pages, shared_options
-from zkprov.cli import man_page, zkprov
+from zkprov.cli import zkprov
 from zkprov.cli.help.examples import ANY_SCENARIO, EXAMPLES
 from zkprov.cli.help.options import HEADINGS, parameter_name
 from zkprov.cli.options.shared import prepare

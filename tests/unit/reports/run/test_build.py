@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from tests.support.pace import in_time
 from tests.support.plans import plan
 from tests.support.runs import RunStory, finished_run
-from zkprov.cli.schemas import schema
+from tools.docs_generator.schemas import schema
 from zkprov.engine.journal.events import Event
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State

@@ -127,7 +127,7 @@ def test_without_progress_the_limit_ends_the_wait(bytes_read):
     with pytest.raises(GateFailed, match=r"zk1 does not serve after 6\d s: it is running, but not serving") as failed:
         Start(SMALL, lambda _: (FactOutcome.NOT_SERVING, bytes_read)).wait()
     assert failed.value.more_time_helps
-    assert failed.value.limit.longer_option == "--step-timeout 5m"
+    assert failed.value.limit.longer == "5m"
 
 
 @pytest.mark.parametrize("bytes_per_s", [100 * MB, 50_000])

@@ -53,5 +53,5 @@ def with_canary_stats(canary: RunCanary, result: Result) -> Result:
         result,
         exit_code=result.exit_code or ExitCode.UNSAFE,
         evidence=(*result.evidence, *account.reasons),
-        next=(Verb.CHECK.command(trees=True), *result.next),
+        next=(Verb.CHECK.suggest(trees=True), *result.next),
     )

@@ -11,7 +11,7 @@ import msgspec
 from zkprov.hosts.acts import backup as acts
 from zkprov.hosts.backups import MANIFEST, PIECE
 from zkprov.hosts.host import Host
-from zkprov.hosts.transport import Act, Result, server_of
+from zkprov.hosts.transport import Act, Result, request_for
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
@@ -51,8 +51,8 @@ class BackupCopy:
     def _perform(self, act: Act[Result]) -> Result:
         if self.host is not None:
             return self.host.transport.perform(act)
-        here = server_of(InventoryHost("", ""), control="", tag=act.tag)
-        reply = program.answer(act.request(here | {"dir": str(Path(self.folder).parent), "lasting_dir": ""}))
+        here = request_for(act, InventoryHost("", ""), control="")
+        reply = program.answer(here | {"dir": str(Path(self.folder).parent), "lasting_dir": ""})
         return act.result_in(reply, self.folder)
 
     def about(self) -> Backup:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, TypeVar, cast, get_args
 
@@ -23,7 +22,7 @@ from zkprov.model.suggestion import Suggestion, Verb, as_suggestions
 
 if TYPE_CHECKING:
     from zkprov.remote.problem import Problem
-    from zkprov.remote.requests.parts import Fenced, Server
+    from zkprov.remote.requests.parts import Server
 
 Result = TypeVar("Result")
 
@@ -40,7 +39,10 @@ NO_HOLDER = FenceHolder("")
 
 
 class Act(msgspec.Struct, Generic[Result], frozen=True, tag_field="act"):
-    """The program on the host gets its `request`, with the tag of its class in `act`."""
+    """The program on the host finds the tag of a subclass in `act`, and each field under its name.
+
+    `remote/requests/` has the type that the program reads. A test compares the two.
+    """
 
     program: ClassVar[str]
     """Which of the `zkprov.resources.PROGRAMS` serves it."""
@@ -63,9 +65,12 @@ class Act(msgspec.Struct, Generic[Result], frozen=True, tag_field="act"):
     def tag(self) -> str:
         return str(self.__struct_config__.tag)
 
-    def request(self, server: Server) -> Server:
-        """What its program gets. An act with fields adds them, and returns its own type."""
-        return server
+    def arguments(self) -> dict[str, Any]:
+        """The tag and the fields for JSON. Bytes are in Base64, and a `holder` becomes `run` and `attempt`."""
+        arguments: dict[str, Any] = msgspec.to_builtins(self)
+        if holder := arguments.pop("holder", None):
+            arguments |= FenceHolder(*holder)._asdict()
+        return arguments
 
     def result_in(self, reply: object, place: str) -> Result:
         """The result in the reply of a program. Raises the problem that it reported. `place`: the host's name."""
@@ -101,16 +106,13 @@ class Transport(ABC):
         return self.host.backups
 
     def arguments(self, act: Act[Any]) -> Server:
-        """What the program of `act` gets: the places of the server, and the act's own fields."""
-        return act.request(self._server_for(act))
-
-    def _server_for(self, act: Act[Any]) -> Server:
-        return server_of(self.host, self.control, act.tag)
+        return request_for(act, self.host, self.control)
 
 
-def server_of(host: InventoryHost, control: str, tag: str) -> Server:
-    return {
-        "act": tag,
+def request_for(act: Act[Any], host: InventoryHost, control: str) -> Server:
+    """What the program of `act` gets: the places of the server, and the act's own fields."""
+    server: Server = {
+        "act": act.tag,
         "host": host.name,
         "control": control,
         "zoo_cfg": host.zoo_cfg,
@@ -135,14 +137,7 @@ def server_of(host: InventoryHost, control: str, tag: str) -> Server:
             "zkprov_election_port": host.election_port,
         },
     }
-
-
-def fenced(server: Server, holder: FenceHolder) -> Fenced:
-    return {**server, "run": holder.run, "attempt": holder.attempt}
-
-
-def in_base64(files: dict[str, bytes]) -> dict[str, str]:
-    return {name: base64.b64encode(content).decode() for name, content in files.items()}
+    return cast("Server", server | act.arguments())
 
 
 class HostCommand(msgspec.Struct, frozen=True):

@@ -5,10 +5,11 @@ from __future__ import annotations
 import ast
 import re
 import sys
+from collections.abc import Sequence
 from functools import cache
 from importlib import import_module
-from types import ModuleType
-from typing import Any, get_args
+from types import ModuleType, UnionType
+from typing import Any, Literal, get_args, get_origin
 from unittest.mock import Mock
 
 import msgspec
@@ -82,6 +83,10 @@ IN_CONTAINERS = [
 ]
 
 
+UNREAD = {"run", "attempt", "has_unit", "name", "folder"}
+"""What some functions get without needing it. A field with another name must be in the type that its function reads."""
+
+
 def type_read_by(program: str, tag: str) -> Any:
     """The type of request that the program takes with this tag. Its table of acts says that, or else the types."""
     if program == "volatile_places":
@@ -99,18 +104,38 @@ def type_read_by(program: str, tag: str) -> Any:
     return with_tag
 
 
+def fits(sent: Any, read: Any) -> bool:
+    """Whether `msgspec.to_builtins` makes a value of the type `read` of each value of the type `sent`."""
+    if read is Any or read == (str if sent is bytes else sent):
+        return True
+    if isinstance(sent, UnionType):
+        return all(fits(one, read) for one in get_args(sent))
+    if isinstance(read, UnionType):
+        return any(fits(sent, one) for one in get_args(read))
+    if get_origin(sent) is Literal:
+        return all(type(value) is read for value in get_args(sent))
+    if isinstance(sent, msgspec.StructMeta):
+        return read == dict[str, Any] or get_type_hints(sent) == get_type_hints(read)
+    if get_args(sent)[1:] == (...,):
+        return get_origin(read) is Sequence and fits(get_args(sent)[0], *get_args(read))
+    is_same_container = get_origin(sent) is not None and get_origin(sent) is get_origin(read)
+    return is_same_container and all(map(fits, get_args(sent), get_args(read)))
+
+
 @pytest.mark.parametrize(("kind", "in_container"), ON_HOSTS + IN_CONTAINERS)
-def test_the_tag_of_an_act_selects_a_type_that_its_request_has(kind: type[Act[Any]], in_container: bool) -> None:
-    """mypy checks what an act builds and what a function reads, but not that the tag leads from one to the other."""
+def test_an_act_sends_the_type_that_its_program_reads(kind: type[Act[Any]], in_container: bool) -> None:
+    """mypy checks what a function reads, but not what the act with its tag sends."""
     act = example_of(kind)
     program, request = sent_for(act, in_container=in_container)
     read = type_read_by(program, act.tag)
     assert read.__required_keys__ <= set(request)
 
-    name = kind.request.__annotations__["return"].removeprefix("requests.")
-    built = get_type_hints(request_type("backups" if kind.__module__ == backup.__name__ else "acts", name))
-    fields = {key: hint for key, hint in get_type_hints(read).items() if key in built and key != "act"}
-    assert fields.items() <= built.items()
+    types = get_type_hints(kind, localns={**vars(stub("reads")), "Server": request_type("parts", "Server")})
+    types |= get_type_hints(FenceHolder)
+    read_types = get_type_hints(read)
+    sent = set(act.arguments()) - {"act"}
+    assert sent - set(read_types) <= UNREAD
+    assert not [key for key in sent & set(read_types) if not fits(types[key], read_types[key])]
 
 
 @pytest.mark.parametrize("name", ["backup", "files", "folders", "look", "reboot", "release", "service", "unit"])

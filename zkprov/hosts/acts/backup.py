@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import base64
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any
+from typing import Any, Literal
 
 import msgspec
 
 from zkprov.hosts.transport import Act, Result
 from zkprov.model.host.backup import Backup, BackupInfo, DataExtent, LoadResult
 from zkprov.model.host.data_settings import DataProperties
-
-if TYPE_CHECKING:
-    from zkprov.remote.requests import backups as requests
-    from zkprov.remote.requests.parts import Server
 
 SLOW_S = 3600.0
 """The time limit for an act that reads all data."""
@@ -63,32 +58,27 @@ class BackupAct(Act[Result], frozen=True):
     limit_s = 60.0
 
 
-class CopyBackup(BackupAct[Saved], tag="copy", frozen=True):
+class OwnBackupAct(BackupAct[Result], frozen=True, kw_only=True):
+    folder: Literal[""] = ""  # see `StoredAct`
+
+
+class CopyBackup(OwnBackupAct[Saved], tag="copy", frozen=True):
     name: str
     run: str
     data: bool
 
-    def request(self, server: Server) -> requests.CopyRequest:
-        return {**server, "name": self.name, "folder": "", "run": self.run, "data": self.data}
 
-
-class SealBackup(BackupAct[Backup], tag="seal", frozen=True):
+class SealBackup(OwnBackupAct[Backup], tag="seal", frozen=True):
     limit_s = 600.0  # before it removes a backup with data, it may read a newer one
     name: str
     about: BackupInfo
 
-    def request(self, server: Server) -> requests.SealRequest:
-        return {**server, "name": self.name, "folder": "", "about": msgspec.to_builtins(self.about)}
 
-
-class DropBackup(BackupAct[None], tag="drop", frozen=True):
+class DropBackup(OwnBackupAct[None], tag="drop", frozen=True):
     """`late`: a play that was ended may still be about to copy."""
 
     name: str
     late: bool = False
-
-    def request(self, server: Server) -> requests.DropRequest:
-        return {**server, "name": self.name, "folder": "", "late": self.late}
 
 
 class ListBackups(BackupAct[tuple[Backup, ...]], tag="list", frozen=True): ...
@@ -100,17 +90,14 @@ class ListBackupsInOutage(BackupAct[tuple[Backup, ...]], tag="list", frozen=True
     limit_s = 10.0
 
 
-class FindBackupFolder(BackupAct[str], tag="folder", frozen=True):
+class FindBackupFolder(OwnBackupAct[str], tag="folder", frozen=True):
     name: str
-
-    def request(self, server: Server) -> requests.StoredRequest:
-        return {**server, "name": self.name, "folder": ""}
 
 
 class MeasureData(BackupAct[int], tag="data_size", frozen=True): ...
 
 
-class LoadBackup(BackupAct[LoadResult], tag="load", frozen=True):
+class LoadBackup(OwnBackupAct[LoadResult], tag="load", frozen=True):
     program = "backup_load"
     limit_s = SLOW_S
     name: str
@@ -119,24 +106,10 @@ class LoadBackup(BackupAct[LoadResult], tag="load", frozen=True):
     classpath: str
     flags: tuple[str, ...]
 
-    def request(self, server: Server) -> requests.Load:
-        return {
-            **server,
-            "name": self.name,
-            "folder": "",
-            "timeout_s": self.timeout_s,
-            "java": self.java,
-            "classpath": self.classpath,
-            "flags": list(self.flags),
-        }
-
 
 class ReceivePiece(BackupAct[None], tag="receive", frozen=True):
     path: str
     piece: bytes
-
-    def request(self, server: Server) -> requests.Receive:
-        return {**server, "path": self.path, "piece": base64.b64encode(self.piece).decode()}
 
 
 class DropReceived(BackupAct[None], tag="drop_received", frozen=True): ...
@@ -151,9 +124,6 @@ class StoredAct(BackupAct[Result], frozen=True, kw_only=True):
     name: str
     folder: str = ""
 
-    def request(self, server: Server) -> requests.StoredRequest:
-        return {**server, "name": self.name, "folder": self.folder}
-
 
 class ReadManifest(StoredAct[dict[str, Any]], tag="whole", frozen=True): ...
 
@@ -167,16 +137,10 @@ class ReadPiece(StoredAct[bytes], tag="read", frozen=True):
     offset: int
     most: int
 
-    def request(self, server: Server) -> requests.ReadPiece:
-        return {**super().request(server), "path": self.path, "offset": self.offset, "most": self.most}
-
 
 class RestoreBackup(StoredAct[None], tag="restore", frozen=True):
     limit_s = SLOW_S
     epoch: int = 0
-
-    def request(self, server: Server) -> requests.Restore:
-        return {**super().request(server), "epoch": self.epoch}
 
 
 # -- the data in any folders
@@ -186,9 +150,6 @@ class DataAct(BackupAct[Result], frozen=True):
     limit_s = SLOW_S
     data_dir: str
     data_log_dir: str
-
-    def request(self, server: Server) -> Server:
-        return {**server, "data_dir": self.data_dir, "data_log_dir": self.data_log_dir}
 
 
 class ReadExtent(DataAct[DataExtent], tag="reached", frozen=True): ...
@@ -213,9 +174,6 @@ class ListDiskFiles(BackupAct[tuple[DiskFile, ...]], tag="disk_files", frozen=Tr
     data: str
     log: str
 
-    def request(self, server: Server) -> requests.ListDiskFiles:
-        return {**server, "data": self.data, "log": self.log}
-
 
 class FindMovedData(BackupAct[tuple[str, ...]], tag="moved_data", frozen=True):
     """The folders with data that match one of the `patterns`. Each has one `*`, at the end of a folder's name."""
@@ -224,9 +182,6 @@ class FindMovedData(BackupAct[tuple[str, ...]], tag="moved_data", frozen=True):
     limit_s = ListBackupsInOutage.limit_s
     patterns: tuple[str, ...]
 
-    def request(self, server: Server) -> requests.FindMovedData:
-        return {**server, "patterns": list(self.patterns)}
-
 
 class ReadDiskPiece(BackupAct[bytes], tag="disk_read", frozen=True):
     program = "disk_files"
@@ -234,6 +189,3 @@ class ReadDiskPiece(BackupAct[bytes], tag="disk_read", frozen=True):
     path: str
     offset: int
     most: int
-
-    def request(self, server: Server) -> requests.ReadDiskPiece:
-        return {**server, "data": self.data, "path": self.path, "offset": self.offset, "most": self.most}

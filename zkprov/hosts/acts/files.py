@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from zkprov.hosts.transport import Act, FenceHolder, Result, fenced
+from zkprov.hosts.transport import Act, FenceHolder, Result
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.standalone import QuorumPorts
-
-if TYPE_CHECKING:
-    from zkprov.remote.requests import acts as requests
-    from zkprov.remote.requests.parts import Fenced, Server
 
 
 class HostAct(Act[Result], frozen=True):
@@ -22,9 +18,6 @@ class HostAct(Act[Result], frozen=True):
 
 class FenceAct(HostAct[Result], frozen=True):
     holder: FenceHolder
-
-    def request(self, server: Server) -> Fenced:
-        return fenced(server, self.holder)
 
 
 class TakeFence(FenceAct[bool], tag="fence", frozen=True):
@@ -44,9 +37,6 @@ class ReadFence(HostAct[str | None], tag="fenced_by", frozen=True): ...
 class HasFolders(HostAct[bool], tag="exists", frozen=True):
     folders: list[str]
 
-    def request(self, server: Server) -> requests.HasFolders:
-        return {**server, "folders": self.folders}
-
 
 class HasData(HostAct[bool], tag="has_data", frozen=True): ...
 
@@ -54,9 +44,6 @@ class HasData(HostAct[bool], tag="has_data", frozen=True): ...
 class FindTransaction(HostAct[list[int]], tag="logged_transaction", frozen=True):
     folder: str
     zxid: int | None
-
-    def request(self, server: Server) -> requests.FindTransaction:
-        return {**server, "folder": self.folder, "zxid": self.zxid}
 
 
 class MarkDisk(HostAct[str], tag="mark_disk", frozen=True):
@@ -70,9 +57,6 @@ class SetAside(HostAct[list[str]], tag="set_aside", frozen=True):
     folders: list[str]
     label: str
 
-    def request(self, server: Server) -> requests.SetAside:
-        return {**server, "folders": self.folders, "label": self.label}
-
 
 # -- the files of a member
 
@@ -83,8 +67,9 @@ class ReadZooCfg(HostAct[str], tag="read_zoo_cfg", frozen=True):
     holder: FenceHolder | None = None
     moved: str = ""
 
-    def request(self, server: Server) -> requests.ReadZooCfg:
-        return {**server, "moved": self.moved}
+    def arguments(self) -> dict[str, Any]:
+        """Without `holder`, which only the transport to this machine uses."""
+        return {"moved": self.moved}
 
 
 class FindDynamicFile(HostAct[dict[str, str]], tag="newest_dynamic_file", frozen=True): ...
@@ -94,9 +79,6 @@ class CheckDynamicFile(HostAct[None], tag="check_dynamic_file", frozen=True):
     """Raises `ZooCfgChanged` unless zoo.cfg names the same dynamic file as `text`, which shall replace it."""
 
     text: str
-
-    def request(self, server: Server) -> requests.CheckDynamicFile:
-        return {**server, "text": self.text}
 
 
 class CheckVoters(HostAct[None], tag="check_voters", frozen=True):
@@ -111,24 +93,15 @@ class CheckVoters(HostAct[None], tag="check_voters", frozen=True):
         others = {f"server.{voter.id}": str(voter.address).rpartition(":")[0] for voter in voters}
         return cls(server_id, others)
 
-    def request(self, server: Server) -> requests.CheckVoters:
-        return {**server, "server": self.server, "others": self.others}
-
 
 class BorrowFence(HostAct[int | None], tag="borrow_fence", frozen=True):
     """Returns the attempt that has the fence then. None if `run` has disabled the server, which must stay down."""
 
     run: str
 
-    def request(self, server: Server) -> requests.OfRun:
-        return {**server, "run": self.run}
-
 
 class HasReplaced(HostAct[bool], tag="has_former", frozen=True):
     run: str
-
-    def request(self, server: Server) -> requests.OfRun:
-        return {**server, "run": self.run}
 
 
 class FileChange(FenceAct[Result], frozen=True): ...
@@ -137,16 +110,10 @@ class FileChange(FenceAct[Result], frozen=True): ...
 class CheckFiles(FileChange[None], tag="check_files", frozen=True):
     files: list[str]
 
-    def request(self, server: Server) -> requests.CheckFiles:
-        return {**fenced(server, self.holder), "files": self.files}
-
 
 class ReplaceFiles(FileChange[None], tag="lay_files", frozen=True):
     change = "replace its files"
     files: dict[str, str]
-
-    def request(self, server: Server) -> requests.ReplaceFiles:
-        return {**fenced(server, self.holder), "files": self.files}
 
 
 class EditZooCfg(FileChange[None], tag="edit_zoo_cfg", frozen=True):
@@ -156,17 +123,11 @@ class EditZooCfg(FileChange[None], tag="edit_zoo_cfg", frozen=True):
     text: str
     was: str
 
-    def request(self, server: Server) -> requests.EditZooCfg:
-        return {**fenced(server, self.holder), "text": self.text, "was": self.was}
-
 
 class AddDynamicFile(FileChange[str], tag="write_dynamic_file", frozen=True):
     change = "write a new dynamic file"
     version: int
     text: str
-
-    def request(self, server: Server) -> requests.AddDynamicFile:
-        return {**fenced(server, self.holder), "version": self.version, "text": self.text}
 
 
 class RewriteDynamicFile(FileChange[None], tag="lay_list", frozen=True):
@@ -174,16 +135,10 @@ class RewriteDynamicFile(FileChange[None], tag="lay_list", frozen=True):
     path: str
     text: str
 
-    def request(self, server: Server) -> requests.RewriteDynamicFile:
-        return {**fenced(server, self.holder), "path": self.path, "text": self.text}
-
 
 class PutBack(FileChange[bool], tag="put_back", frozen=True):
     change = "put its former files back"
     running: bool
-
-    def request(self, server: Server) -> requests.PutBack:
-        return {**fenced(server, self.holder), "running": self.running}
 
 
 class DropReplaced(FileChange[None], tag="drop_former", frozen=True):
@@ -195,9 +150,6 @@ class EmptyData(FileChange[list[str]], tag="empty_data", frozen=True):
     label: str
     server: int
     bars_vote: bool
-
-    def request(self, server: Server) -> requests.EmptyData:
-        return {**fenced(server, self.holder), "label": self.label, "server": self.server, "bars_vote": self.bars_vote}
 
 
 class AddVoteBarrier(FileChange[None], tag="add_vote_barrier", frozen=True):
@@ -215,9 +167,6 @@ class PrivacyAct(Act[Result], frozen=True):
     program = "private_files"
     holder: FenceHolder
 
-    def request(self, server: Server) -> Fenced:
-        return fenced(server, self.holder)
-
 
 class CloseFiles(PrivacyAct[None], tag="close", frozen=True):
     """Closes files to other users. `keys`: the secret settings of zoo.cfg. `data`: folders whose owner runs the server."""
@@ -225,9 +174,6 @@ class CloseFiles(PrivacyAct[None], tag="close", frozen=True):
     places: list[str]
     keys: list[str]
     data: list[str]
-
-    def request(self, server: Server) -> requests.CloseFiles:
-        return {**fenced(server, self.holder), "places": self.places, "keys": self.keys, "data": self.data}
 
 
 class ReadClosedFiles(PrivacyAct[dict[str, Any]], tag="noted", frozen=True):
@@ -238,9 +184,6 @@ class ReopenFiles(PrivacyAct[None], tag="reopen", frozen=True):
     """Restores the former permissions, except of files that still have a secret of the run."""
 
     note: dict[str, Any]
-
-    def request(self, server: Server) -> requests.ReopenFiles:
-        return {**fenced(server, self.holder), "note": self.note}
 
 
 # -- the conversion of a standalone server
@@ -253,33 +196,21 @@ class StandaloneAct(Act[Result], frozen=True):
 class TryPorts(StandaloneAct[QuorumPorts], tag="try_ports", frozen=True):
     """Whether a server can listen at these ports of its address. `on_all`: it will listen on all interfaces."""
 
-    ports: tuple[int, ...]
+    tried_ports: tuple[int, ...]
     on_all: bool
-
-    def request(self, server: Server) -> requests.TryPorts:
-        return {**server, "tried_ports": list(self.ports), "on_all": self.on_all}
 
 
 class WriteMyid(StandaloneAct[None], tag="write_myid", frozen=True):
     holder: FenceHolder
     server: int
 
-    def request(self, server: Server) -> requests.Myid:
-        return {**fenced(server, self.holder), "server": self.server}
-
 
 class RestoreMyid(StandaloneAct[None], tag="restore_myid", frozen=True):
     holder: FenceHolder
     server: int
-
-    def request(self, server: Server) -> requests.Myid:
-        return {**fenced(server, self.holder), "server": self.server}
 
 
 class ForgetDynamicConfig(StandaloneAct[None], tag="forget_dynamic_config", frozen=True):
     """Lets `PutBack` restore the zoo.cfg of a stopped server that was the only member of its ensemble."""
 
     holder: FenceHolder
-
-    def request(self, server: Server) -> Fenced:
-        return fenced(server, self.holder)

@@ -7,15 +7,14 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.hosts.acts.files import HostAct
-from zkprov.hosts.transport import NO_HOLDER, Act, FenceHolder, Result, fenced, in_base64
+from zkprov.hosts.transport import NO_HOLDER, Act, FenceHolder, Result
 from zkprov.model.host.boot import Boot
 from zkprov.model.host.layout import Layout
 from zkprov.model.host.traces import Traces
 from zkprov.model.host.volatile import VolatilePlace
 
 if TYPE_CHECKING:
-    from zkprov.remote.requests import acts as requests
-    from zkprov.remote.requests.parts import Fenced, Server
+    from zkprov.remote.requests.parts import Server
     from zkprov.remote.requests.reads import PlacesToCheck
 
 # -- the service
@@ -46,18 +45,12 @@ class Enable(ServiceAct[None], tag="enable", frozen=True): ...
 class ServiceChange(ServiceAct[Result], frozen=True):
     holder: FenceHolder
 
-    def request(self, server: Server) -> Fenced:
-        return fenced(server, self.holder)
-
 
 class EnableAfterRepair(ServiceChange[None], tag="enable_after_repair", frozen=True): ...
 
 
 class Disable(ServiceChange[None], tag="disable", frozen=True):
     for_repair: bool
-
-    def request(self, server: Server) -> requests.Disable:
-        return {**fenced(server, self.holder), "for_repair": self.for_repair}
 
 
 class Start(ServiceChange[None], tag="start", frozen=True):
@@ -66,9 +59,6 @@ class Start(ServiceChange[None], tag="start", frozen=True):
     program = "new_server"
     recreates: bool = False
 
-    def request(self, server: Server) -> requests.Start:
-        return {**fenced(server, self.holder), "recreates": self.recreates}
-
 
 class Stop(ServiceChange[None], tag="stop", frozen=True):
     """`patience`: seconds until the server is ended by force."""
@@ -76,28 +66,17 @@ class Stop(ServiceChange[None], tag="stop", frozen=True):
     program = "stop_server"
     patience: float
 
-    def request(self, server: Server) -> requests.Stop:
-        return {**fenced(server, self.holder), "patience": self.patience}
-
 
 class StopObserver(ServiceChange[bool], tag="stop_observer", frozen=True):
     program = "stop_server"
     patience: float
     observer: ObserverWatch
 
-    def request(self, server: Server) -> requests.StopObserver:
-        watch = self.observer
-        observer: requests.ObserverWatch = {"server": watch.server, "version": watch.version, "wait_s": watch.wait_s}
-        return {**fenced(server, self.holder), "patience": self.patience, "observer": observer}
-
 
 class Restart(ServiceChange[None], tag="restart", frozen=True):
     program = "stop_server"
     patience: float
     recreates: bool = False
-
-    def request(self, server: Server) -> requests.Restart:
-        return {**fenced(server, self.holder), "patience": self.patience, "recreates": self.recreates}
 
 
 class InARow(Act[list[Any]], tag="in_a_row", frozen=True):
@@ -106,9 +85,6 @@ class InARow(Act[list[Any]], tag="in_a_row", frozen=True):
     program = "in_a_row"
     holder: FenceHolder
     acts: list[tuple[str, Server]]
-
-    def request(self, server: Server) -> requests.InARow:
-        return {**fenced(server, self.holder), "acts": self.acts}
 
 
 class IsDisabled(HostAct[bool], tag="disabled", frozen=True): ...
@@ -120,9 +96,6 @@ class TryCommand(HostAct[bool], tag="succeeds", frozen=True):
     limit_s = 130.0
     command: str
 
-    def request(self, server: Server) -> requests.TryCommand:
-        return {**server, "command": self.command}
-
 
 class NewServerAct(Act[Result], frozen=True):
     """`files`: plain name → content."""
@@ -130,9 +103,6 @@ class NewServerAct(Act[Result], frozen=True):
     program = "new_server"
     holder: FenceHolder
     files: dict[str, bytes]
-
-    def request(self, server: Server) -> requests.Configure:
-        return {**fenced(server, self.holder), "files": in_base64(self.files)}
 
 
 class Configure(NewServerAct[None], tag="configure", frozen=True): ...
@@ -160,14 +130,6 @@ class HasRelease(ReleaseAct[bool], tag="has_release", frozen=True):
     any_unit: bool
     least_java: int
 
-    def request(self, server: Server) -> requests.HasRelease:
-        return {
-            **fenced(server, self.holder),
-            "release": self.release,
-            "any_unit": self.any_unit,
-            "least_java": self.least_java,
-        }
-
 
 class CheckInstallable(ReleaseAct[None], tag="installable", frozen=True):
     """`java_comes`: whether a missing Java is installed. `archive`: whether the release has one."""
@@ -180,27 +142,12 @@ class CheckInstallable(ReleaseAct[None], tag="installable", frozen=True):
     classpath: str
     archive: bool
     replaces_unit: bool
-
-    def request(self, server: Server) -> requests.CheckInstallable:
-        return {
-            **server,
-            "java": self.java,
-            "least_java": self.least_java,
-            "java_comes": self.java_comes,
-            "release": self.release,
-            "classpath": self.classpath,
-            "archive": self.archive,
-            "replaces_unit": self.replaces_unit,
-            "start_command": "",
-        }
+    start_command: str = ""
 
 
 class SwitchRelease(ReleaseAct[None], tag="switch", frozen=True):
     holder: FenceHolder
     release: str
-
-    def request(self, server: Server) -> requests.SwitchRelease:
-        return {**fenced(server, self.holder), "release": self.release}
 
 
 # -- the operator's systemd unit
@@ -213,16 +160,10 @@ class ReadLayout(Act[Layout], tag="look", frozen=True):
     holder: FenceHolder = NO_HOLDER
     """The program makes the record of a change, to see whether that is possible."""
 
-    def request(self, server: Server) -> Fenced:
-        return fenced(server, self.holder)
-
 
 class LayoutChange(Act[Result], frozen=True):
     program = "layout"
     holder: FenceHolder
-
-    def request(self, server: Server) -> Fenced:
-        return fenced(server, self.holder)
 
 
 class MakeInstallDir(LayoutChange[None], tag="make_room", frozen=True): ...
@@ -232,15 +173,9 @@ class NoteLayout(LayoutChange[None], tag="note", frozen=True):
     release: str
     is_new: bool = False
 
-    def request(self, server: Server) -> requests.NoteLayout:
-        return {**fenced(server, self.holder), "release": self.release, "is_new": self.is_new}
-
 
 class TakeLayout(LayoutChange[None], tag="take", frozen=True):
     release: str
-
-    def request(self, server: Server) -> requests.WithRelease:
-        return {**fenced(server, self.holder), "release": self.release}
 
 
 class ConfirmLayout(LayoutChange[None], tag="confirm", frozen=True): ...
@@ -249,16 +184,10 @@ class ConfirmLayout(LayoutChange[None], tag="confirm", frozen=True): ...
 class TakePreviousLayout(LayoutChange[None], tag="take_previous", frozen=True):
     release: str
 
-    def request(self, server: Server) -> requests.WithRelease:
-        return {**fenced(server, self.holder), "release": self.release}
-
 
 class LeaveLayout(LayoutChange[None], tag="leave", frozen=True):
     members: str
     version: str
-
-    def request(self, server: Server) -> requests.LeaveLayout:
-        return {**fenced(server, self.holder), "members": self.members, "version": self.version}
 
 
 # -- the end of zkprov's use
@@ -269,15 +198,9 @@ class LeaveAct(Act[Result], frozen=True):
     has_unit: bool
     holder: FenceHolder
 
-    def request(self, server: Server) -> requests.Leave:
-        return {**fenced(server, self.holder), "has_unit": self.has_unit}
-
 
 class ReadTraces(LeaveAct[Traces], tag="look", frozen=True):
     ensemble: str
-
-    def request(self, server: Server) -> requests.ReadTraces:
-        return {**super().request(server), "ensemble": self.ensemble}
 
 
 class ParkPlainDropIn(LeaveAct[bool], tag="park", frozen=True): ...
@@ -290,9 +213,6 @@ class Detach(LeaveAct[None], tag="detach", frozen=True):
     change = "make its files independent of zkprov"
     ensemble: str
     is_member: bool
-
-    def request(self, server: Server) -> requests.Detach:
-        return {**super().request(server), "ensemble": self.ensemble, "is_member": self.is_member}
 
 
 class EraseRecords(LeaveAct[None], tag="erase", frozen=True):
@@ -310,17 +230,11 @@ class ListVolatilePlaces(Act[tuple[VolatilePlace, ...]], tag="list", frozen=True
     program = "volatile_places"
     places: PlacesToCheck
 
-    def request(self, server: Server) -> requests.ListVolatilePlaces:
-        return {**server, "places": self.places}
-
 
 class NoteReboot(Act[bool], tag="note", frozen=True):
     program = "boot"
     holder: FenceHolder
     server: int
-
-    def request(self, server: Server) -> requests.NoteReboot:
-        return {**fenced(server, self.holder), "server": self.server}
 
 
 class Reboot(Act[None], tag="reboot", frozen=True):

@@ -73,10 +73,8 @@ class ContainerTransport(SshTransport):
                 act = acts.HasFolders(self._used_by_server(act.folders))
             case acts.SetAside():
                 act = acts.SetAside(self._used_by_server(act.folders), act.label)
-        return super().arguments(act)
 
-    def _server_for(self, act: Act[Any]) -> Server:
-        server = super()._server_for(act)
+        server = super().arguments(act)
         match act:
             case Start() | Restart() | LoadBackup():
                 # the host may have no Java, so a temporary container loads a backup

@@ -45,8 +45,8 @@ class LocalTransport(Transport):
         super().__init__(host, control)
         self._software = software
 
-    def _server_for(self, act: Act[Any]) -> Server:
-        return super()._server_for(act) | {"user": ""}
+    def arguments(self, act: Act[Any]) -> Server:
+        return super().arguments(act) | {"user": ""}
 
     def perform(self, act: Act[Result]) -> Result:
         logged_as = act.change
@@ -72,7 +72,7 @@ class LocalTransport(Transport):
             case LoadBackup():
                 # the release that wrote the data must read it
                 software = self._software()
-                request = act.request(self._server_for(act)) | {"java": software.java, "classpath": software.classpath}
+                request = self.arguments(act) | {"java": software.java, "classpath": software.classpath}
                 return _load_in_own_process(request, self.host.name)
         return import_module(f"zkprov.remote.{PROGRAMS[act.program]}").answer(self.arguments(act))
 

@@ -209,7 +209,7 @@ def temporary_server(request: "Load", folder: str) -> "Iterator[subprocess.Popen
             container = TemporaryContainer(request["container"], request["image"])
             ending.callback(container.remove)
             runtime, *options = container.java(folder, owner)
-            flags = kept_flags(request["flags"] + container.flags_of_server())
+            flags = kept_flags([*request["flags"], *container.flags_of_server()])
             launch = JavaLaunch(runtime, [*options, *flags, "-cp", container.class_path], folder=None)
             # the runtime passes SIGTERM on to the container, which SIGKILL would leave running
             server = start_server(launch, folder, become_and_end_with_us(None, signal.SIGTERM))

@@ -1,5 +1,6 @@
 """The requests of the acts in `zkprov.hosts.acts`, which says what they mean. They are ordered by their programs."""
 
+from collections.abc import Sequence
 from typing import Any, Literal, TypeAlias, TypedDict
 
 from .parts import Fenced, NewServerFiles, Requirements, Server
@@ -129,7 +130,7 @@ PrivacyRequest: TypeAlias = CloseFiles | ReadClosedFiles | ReopenFiles
 
 class TryPorts(Server):
     act: Literal["try_ports"]
-    tried_ports: list[int]
+    tried_ports: Sequence[int]
     on_all: bool
 
 class Myid(Fenced):

@@ -1,5 +1,6 @@
 """The requests of the acts in `zkprov.hosts.acts.backup`, which says what they mean."""
 
+from collections.abc import Sequence
 from typing import Any, NotRequired, TypeVar
 
 from .parts import BackupPlace, BackupSource, Server
@@ -23,12 +24,6 @@ class Drop(OwnBackup):
 
 class StoredRequest(Server, Stored): ...
 
-class CopyRequest(Server, Copy):
-    run: str
-
-class SealRequest(Server, Seal): ...
-class DropRequest(Server, Drop): ...
-
 class Restore(StoredRequest):
     epoch: int
 
@@ -45,7 +40,7 @@ class Load(StoredRequest):
     timeout_s: float
     java: str
     classpath: str
-    flags: list[str]
+    flags: Sequence[str]
 
 class LoadWithSettings(Load):
     settings: dict[str, str]
@@ -55,7 +50,7 @@ class ListDiskFiles(Server):
     log: str
 
 class FindMovedData(Server):
-    patterns: list[str]
+    patterns: Sequence[str]
 
 class ReadDiskPiece(Server):
     data: str

@@ -6,7 +6,7 @@ import json
 import os
 import re
 import socket
-from typing import TYPE_CHECKING, Any, Dict, List
+from typing import TYPE_CHECKING, Any, Dict, Sequence
 
 from ..files.file_changes import move, remove_file, sync_folder, write_file
 from ..files.records import own_zoo_cfg, text_in
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ..requests.acts import StandaloneRequest
 
 
-def try_ports(address: str, ports: List[int], on_all: bool) -> Dict[str, Any]:
+def try_ports(address: str, ports: Sequence[int], on_all: bool) -> Dict[str, Any]:
     """Binds the ports for a moment, as the server will.
 
     `resolved`: the address as a number. `taken`: ports in use. `problem`: why the server cannot listen there.

@@ -2,47 +2,50 @@
 
 from collections.abc import Iterator
 from functools import lru_cache
+from importlib import import_module
 from importlib.util import resolve_name
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 PACKAGE = Path(__file__).parent
 REMOTE_PACKAGE = "zkprov_remote"
 """The name of `zkprov.remote` on a host."""
 
 PROGRAMS = {
-    "backup": "backup.actions",
-    "backup_load": "backup.load",
-    "boot": "server.boot",
-    "capacity": "read.capacity",
-    "connect": "links.connect",
-    "container_facts": "read.container_facts",
-    "container_actions": "container.actions",
-    "disk_files": "backup.disk_files",
-    "host_actions": "server.host_actions",
-    "host_facts": "read.host_facts",
-    "in_a_row": "server.in_a_row",
-    "installed": "read.installed",
-    "interpreter": "read.interpreter",
-    "jvm": "read.jvm",
-    "layout": "server.layout",
-    "leave": "server.leave",
-    "listen": "links.listen",
-    "logins": "start.logins",
-    "new_server": "server.new_server",
-    "next_start": "start.next_start",
-    "private_files": "server.private_files",
-    "reachability": "read.reachability",
-    "release_actions": "server.release_actions",
-    "running": "read.running",
-    "server_error": "read.server_error",
-    "server_setup": "read.server_setup",
-    "server_state": "start.server_state",
-    "standalone": "server.standalone",
-    "stop_server": "server.stop_server",
-    "volatile_places": "read.volatile_places",
+    "backup": "backup.actions:answer",
+    "backup_load": "backup.load:answer",
+    "boot": "server.boot:answer",
+    "capacity": "read.capacity:capacity",
+    "connect": "links.connect:try_links",
+    "container_facts": "read.container_facts:answer",
+    "container_actions": "container.actions:answer",
+    "disk_files": "backup.disk_files:answer",
+    "host_actions": "server.host_actions:answer",
+    "host_facts": "read.host_facts:main",
+    "in_a_row": "server.in_a_row:answer",
+    "installed": "read.installed:main",
+    "interpreter": "read.interpreter:answer",
+    "jvm": "read.jvm:answer",
+    "layout": "server.layout:answer",
+    "leave": "server.leave:answer",
+    "listen": "links.listen:listen",
+    "logins": "start.logins:answer",
+    "new_server": "server.new_server:answer",
+    "next_start": "start.next_start:next_start_facts",
+    "private_files": "server.private_files:answer",
+    "reachability": "read.reachability:main",
+    "release_actions": "server.release_actions:answer",
+    "running": "read.running:running_differences",
+    "server_error": "read.server_error:answer",
+    "server_setup": "read.server_setup:main",
+    "server_state": "start.server_state:answer",
+    "standalone": "server.standalone:answer",
+    "stop_server": "server.stop_server:answer",
+    "volatile_places": "read.volatile_places:answer",
 }
-"""Name of a program for hosts → its module in `zkprov.remote`."""
+"""Name of a program for hosts → its module in `zkprov.remote`, and the function that takes its arguments and returns its answer."""
+SELF_PRINTING = ("connect", "host_facts", "listen", "stop_server")
+"""Their modules read `ARGUMENTS` and print the answer, because they act differently on a host or cannot wait for `import json`."""
 
 
 class Modules(NamedTuple):
@@ -98,18 +101,29 @@ def needed_modules(module: str) -> list[str]:
 @lru_cache(maxsize=len(PROGRAMS))
 def program(name: str) -> str:
     """The text of one of the `PROGRAMS`. It needs the variable `ARGUMENTS`, and prints its answer."""
+    own_module, function = PROGRAMS[name].split(":")
     sources = {}
-    for module in needed_modules(PROGRAMS[name]):
+    for module in needed_modules(own_module):
         full_name = f"{REMOTE_PACKAGE}.{module}"
         sources[full_name] = module_text(module)
         package = full_name.rpartition(".")[0]
         sources[package] = ""
     sources[REMOTE_PACKAGE] = ""
 
-    main_module = f"{REMOTE_PACKAGE}.{PROGRAMS[name]}"
+    main_module = f"{REMOTE_PACKAGE}.{own_module}"
+    if name not in SELF_PRINTING:
+        main_module = f"{REMOTE_PACKAGE}.run_{name}"
+        imports = f"import json\nfrom .{own_module} import {function}\n"
+        sources[main_module] = f"{imports}print(json.dumps({function}(ARGUMENTS)))\n"
     text = f"{module_text('importer')}\nrun_program({main_module!r}, {sources!r}, ARGUMENTS)\n"
     _programs[text] = Modules(name, main_module, sources)
     return text
+
+
+def function_of(name: str) -> Any:
+    """The function of one of the `PROGRAMS`, to call it in this process."""
+    module, function = PROGRAMS[name].split(":")
+    return getattr(import_module(f"zkprov.remote.{module}"), function)
 
 
 def modules_of(text: str) -> Modules:

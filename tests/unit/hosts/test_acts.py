@@ -7,7 +7,6 @@ import re
 import sys
 from collections.abc import Sequence
 from functools import cache
-from importlib import import_module
 from types import ModuleType, UnionType
 from typing import Any, Literal, get_args, get_origin
 from unittest.mock import Mock
@@ -89,9 +88,7 @@ UNREAD = {"run", "attempt", "has_unit", "name", "folder"}
 
 def type_read_by(program: str, tag: str) -> Any:
     """The type of request that the program takes with this tag. Its table of acts says that, or else the types."""
-    if program == "volatile_places":
-        return request_type("acts", "ListVolatilePlaces")
-    module = import_module(f"zkprov.remote.{resources.PROGRAMS[program]}")
+    module = sys.modules[resources.function_of(program).__module__]
     tables = [table for name, table in vars(module).items() if name.endswith("ACTS")]
     function = tables[0][tag] if tables else module.answer
     if function.__name__ == "<lambda>":

@@ -11,7 +11,17 @@ from pathlib import Path
 
 import pytest
 
-from zkprov.resources import PACKAGE, PROGRAMS, imported_modules, module_text, needed_modules, program, resource_folder
+from zkprov.resources import (
+    PACKAGE,
+    PROGRAMS,
+    SELF_PRINTING,
+    function_of,
+    imported_modules,
+    module_text,
+    needed_modules,
+    program,
+    resource_folder,
+)
 
 REMOTE = PACKAGE / "remote"
 
@@ -88,9 +98,14 @@ def test_files_and_folders_are_created_only_by_the_module_that_sets_their_modes(
     assert creating == {"file_changes.py"}
 
 
-def test_each_module_that_reads_arguments_is_a_program() -> None:
+def test_only_the_programs_that_print_themselves_read_arguments() -> None:
     reading = {name for name in MODULES if "ARGUMENTS" in module_text(name)}
-    assert reading - {"importer"} == set(PROGRAMS.values())
+    assert reading - {"importer"} == {PROGRAMS[name].partition(":")[0] for name in SELF_PRINTING}
+
+
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_a_program_names_its_function(name: str) -> None:
+    assert callable(function_of(name))
 
 
 @pytest.mark.programs

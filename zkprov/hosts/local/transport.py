@@ -8,7 +8,6 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
@@ -26,7 +25,7 @@ from zkprov.remote.files.safe_files import Refused, is_private, status_of
 from zkprov.remote.problem import Problem, disk_problem
 from zkprov.remote.process.fence import check_fence
 from zkprov.remote.server import data_folders, host_actions, server_files
-from zkprov.resources import PROGRAMS, program
+from zkprov.resources import function_of, program
 from zkprov.system.environment import for_others
 
 if TYPE_CHECKING:
@@ -74,7 +73,7 @@ class LocalTransport(Transport):
                 software = self._software()
                 request = self.arguments(act) | {"java": software.java, "classpath": software.classpath}
                 return _load_in_own_process(request, self.host.name)
-        return import_module(f"zkprov.remote.{PROGRAMS[act.program]}").answer(self.arguments(act))
+        return function_of(act.program)(self.arguments(act))
 
     def _check_allowed(self, act: acts.HostAct[Any]) -> None:
         match act:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pkgutil
 from abc import ABC, abstractmethod
 from subprocess import TimeoutExpired
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -11,7 +10,7 @@ from zkprov.debug_log import Exchange
 from zkprov.model.errors import UnreachableError
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.remote.problem import Problem
-from zkprov.resources import program
+from zkprov.resources import function_of, program
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -20,21 +19,6 @@ if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
     from zkprov.model.inventory.hosts import InventoryHost
     from zkprov.remote.requests.reads import ServerLookup
-
-_FUNCTIONS = {
-    "capacity": "zkprov.remote.read.capacity:capacity",
-    "connect": "zkprov.remote.links.connect:try_links",
-    "jvm": "zkprov.remote.read.jvm:answer",
-    "listen": "zkprov.remote.links.listen:listen",
-    "logins": "zkprov.remote.start.logins:answer",
-    "next_start": "zkprov.remote.start.next_start:next_start_facts",
-    "reachability": "zkprov.remote.read.reachability:main",
-    "running": "zkprov.remote.read.running:running_differences",
-    "server_error": "zkprov.remote.read.server_error:answer",
-    "server_setup": "zkprov.remote.read.server_setup:main",
-    "server_state": "zkprov.remote.start.server_state:answer",
-}
-"""Program → the function that returns what it prints. Each is imported when it is needed."""
 
 
 class Call(NamedTuple):
@@ -83,7 +67,7 @@ class LocalRunner(ProgramRunner):
     """Calls the program's function in this process."""
 
     def run(self, host: InventoryHost, call: Call) -> Any:
-        function = pkgutil.resolve_name(_FUNCTIONS[call.program])
+        function = function_of(call.program)
         try:
             if call.ready is not None:
                 return function(call.arguments, call.ready.set)

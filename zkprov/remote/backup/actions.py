@@ -525,7 +525,3 @@ def answer(request: "Server") -> Dict[str, Any]:
 
     follow_no_links_in(request.get("mounted_folders", []))
     return result_of(act, lambda error: backup_problem(error, request))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

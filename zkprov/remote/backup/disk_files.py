@@ -1,7 +1,6 @@
 """Lists and reads the snapshots and logs in any data folder of a host, such as one that was moved aside. It changes nothing."""
 
 import base64
-import json
 import os
 import stat
 from typing import TYPE_CHECKING, Any, Callable, Dict, List
@@ -81,7 +80,3 @@ def answer(request: "ListDiskFiles | ReadDiskPiece | FindMovedData") -> Dict[str
     follow_no_links_in(request.get("mounted_folders", []))
     folder = str(request.get("data") or request["data_dir"])
     return result_of(lambda: ACTS[request["act"]](request), lambda error: access_problem(error, folder))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -420,7 +420,3 @@ def answer(request: "Load") -> Dict[str, Any]:
         return Problem("unhealthy", f"{error.filename or request['dir']}: {error.strerror or error}")
 
     return result_of(lambda: load(in_right_folder(request)), disk_problem)
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

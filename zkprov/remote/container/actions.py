@@ -5,7 +5,6 @@ An act continues if zkprov is killed. So acts that change something wait for eac
 
 import base64
 import contextlib
-import json
 import os
 
 from ..files.file_changes import make_folders, open_to_append, own_folder, remove_file
@@ -241,7 +240,3 @@ def alone(control: str) -> "Iterator[None]":
 def answer(arguments: "ContainerRequest") -> "Dict[str, Any]":
     follow_no_links_in(arguments["mounted_folders"])
     return answer_of(lambda: ContainerActs(arguments).run(arguments))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

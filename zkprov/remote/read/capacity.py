@@ -1,6 +1,5 @@
 """Prints what this host offers for the data: the flags that decide its server's heap, its memory and its disk space."""
 
-import json
 import os
 import re
 from typing import TYPE_CHECKING, Any, Dict, List, Optional
@@ -71,7 +70,3 @@ def capacity(request: "ServerLookup") -> Dict[str, Any]:
         "memory_kb": memory_kb(),
         "free": room[0] if room else None,
     }
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(capacity(globals()["ARGUMENTS"])))

@@ -7,7 +7,6 @@ The answer is that of `host_facts.py`, with the paths of the host wherever a mou
 import base64
 import contextlib
 import errno
-import json
 import os
 import threading
 import time
@@ -384,5 +383,5 @@ def listeners_of(own: "Optional[ServerCommand]") -> "List[Dict[str, Any]]":
         return []
 
 
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer_of(lambda: main(globals()["ARGUMENTS"]))))
+def answer(wanted: "ContainerFacts") -> "Dict[str, Any]":
+    return answer_of(lambda: main(wanted))

@@ -2,7 +2,6 @@
 
 import base64
 import errno
-import json
 import os
 import subprocess
 
@@ -85,7 +84,3 @@ def main(wanted: "Installed") -> "dict[str, Any]":
         "systemd_version": systemd_version(),
         "running": running_differences(wanted["running"]),
     }
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(main(globals()["ARGUMENTS"])))

@@ -3,7 +3,6 @@
 Prints `python`, null if there is none, and `own`, the version of the Python that runs this.
 """
 
-import json
 import os
 import shutil
 import subprocess
@@ -27,4 +26,5 @@ def suitable(request: "Interpreter") -> "str | None":
     return None
 
 
-print(json.dumps({"python": suitable(globals()["ARGUMENTS"]), "own": "%d.%d" % sys.version_info[:2]}))
+def answer(request: "Interpreter") -> "dict[str, str | None]":
+    return {"python": suitable(request), "own": "%d.%d" % sys.version_info[:2]}

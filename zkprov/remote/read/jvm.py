@@ -1,7 +1,6 @@
 """Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host."""
 
 import hashlib
-import json
 import os
 import re
 from typing import TYPE_CHECKING, Any, Dict, List, Optional
@@ -76,7 +75,3 @@ def answer(request: "ServerLookup") -> Dict[str, Any]:
         return {**describe_flags(java.flags), "memory_kb": java.memory_kb, "has_operator_unit": True}
     flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
     return {**describe_flags(flags), "memory_kb": memory_kb(), "has_operator_unit": keeps_operator_unit(request)}
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -1,6 +1,5 @@
 """Prints how this host resolves names, and whether it can connect to other hosts. A refused connection has reached its host."""
 
-import json
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -39,7 +38,3 @@ def main(request: "Reachability") -> "dict[str, Any]":
         "ports": try_connections(request["connect"], request["timeout_s"]),
         "now": time.time(),
     }
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(main(globals()["ARGUMENTS"])))

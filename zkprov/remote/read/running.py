@@ -4,7 +4,6 @@
 """
 
 import glob
-import json
 import os
 import pwd
 import re
@@ -120,7 +119,3 @@ def running_differences(wanted: "Running") -> "Dict[str, Any]":
         values["install_dir"] = os.path.dirname(os.readlink(adopted))
     others = {field: value for field, value in values.items() if value}
     return dict(differences, values=others)
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(running_differences(globals()["ARGUMENTS"])))

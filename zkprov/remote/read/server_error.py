@@ -1,6 +1,5 @@
 """Why a server does not serve: the first cause in its log files, or in the journal of its unit."""
 
-import json
 import os
 import re
 import subprocess
@@ -353,7 +352,3 @@ def answer(request: "Failure") -> Dict[str, Any]:
         output,
         starts=request["starts"],
     )
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -7,7 +7,6 @@ may read it. `zkprov.observe.host.server_setup` interprets the answer.
 import base64
 import contextlib
 import glob
-import json
 import os
 import pwd
 import re
@@ -515,7 +514,3 @@ def flags_in_word(pid: int, word: bytes, owner: "os.stat_result") -> "list[str]"
         return shlex.split(text_or_empty(path_of_process(pid, text[1:]), owner), comments=True)
     except ValueError:
         return []
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(main(globals()["ARGUMENTS"])))

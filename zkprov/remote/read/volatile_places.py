@@ -2,7 +2,6 @@
 
 import contextlib
 import glob
-import json
 import os
 
 from ..files.records import plain_record
@@ -93,6 +92,5 @@ def can_move_again(places: "PlacesToCheck", folder: str) -> bool:
     return lasting_folder(folder, places["lasting_config_dir"]) != folder and not plain_record(unit).get("folder")
 
 
-if "ARGUMENTS" in globals():
-    arguments: "ListVolatilePlaces" = globals()["ARGUMENTS"]
-    print(json.dumps(result_of(lambda: read_with_unit(arguments["places"]), disk_problem)))
+def answer(request: "ListVolatilePlaces") -> "Dict[str, object]":
+    return result_of(lambda: read_with_unit(request["places"]), disk_problem)

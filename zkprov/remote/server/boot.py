@@ -4,7 +4,6 @@ The file `reboot` in the control folder has the last order: run, server, and the
 """
 
 import contextlib
-import json
 import os
 import subprocess
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Sequence, Tuple
@@ -133,7 +132,3 @@ def answer(arguments: "BootRequest") -> Dict[str, Any]:
         }
 
     return result_of(act, lambda error: access_problem(error, control))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -1,6 +1,5 @@
 """Changes a host without Ansible."""
 
-import json
 import os
 import shlex
 
@@ -210,7 +209,3 @@ def result_of_act(request: "HostRequest") -> "Any":  # noqa: C901, PLR0911, PLR0
 
 def answer(arguments: "HostRequest") -> "Dict[str, Any]":
     return answer_of(lambda: run_act(arguments))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -3,7 +3,6 @@
 Each act makes its own checks, also that of the fence. The result has the answer of each act, up to the first one with a problem.
 """
 
-import json
 from typing import TYPE_CHECKING, Any, Callable, Dict, List
 
 from ..process.fence import fence_in_use
@@ -40,7 +39,3 @@ def carry_out(arguments: "InARow") -> List[Dict[str, Any]]:
 
 def answer(arguments: "InARow") -> Dict[str, Any]:
     return answer_of(lambda: carry_out(arguments))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

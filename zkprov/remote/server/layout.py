@@ -363,7 +363,3 @@ def answer(arguments: "Fenced") -> Dict[str, Any]:
         return LAYOUT_ACTS[act](arguments)
 
     return result_of(checked_act, disk_problem)
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

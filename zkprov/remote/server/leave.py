@@ -253,7 +253,3 @@ def answer(arguments: "Leave") -> Dict[str, Any]:
         return LEAVE_ACTS[arguments["act"]](dict(arguments, unit=unit))
 
     return result_of(checked_act, disk_problem)
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

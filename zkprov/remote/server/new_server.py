@@ -282,7 +282,3 @@ def bring_up(arguments: "NewServerRequest") -> None:
 
 def answer(arguments: "NewServerRequest") -> "dict[str, Any]":
     return answer_of(lambda: bring_up(arguments))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -222,7 +222,3 @@ def answer(arguments: "PrivacyRequest") -> Dict[str, Any]:
 
     follow_no_links_in(arguments.get("mounted_folders", []))
     return result_of(act, disk_problem)
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

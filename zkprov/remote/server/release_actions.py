@@ -1,6 +1,5 @@
 """Lists and switches the releases of a host without Ansible."""
 
-import json
 from typing import TYPE_CHECKING, Any, Dict
 
 from ..files.records import own_zoo_cfg
@@ -48,7 +47,3 @@ def run_act(arguments: "ReleaseRequest") -> Any:
 
 def answer(arguments: "ReleaseRequest") -> Dict[str, Any]:
     return answer_of(lambda: run_act(arguments))
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -2,7 +2,6 @@
 
 import contextlib
 import errno
-import json
 import os
 import re
 import socket
@@ -104,7 +103,3 @@ def answer(arguments: "StandaloneRequest") -> Dict[str, Any]:
         return True
 
     return result_of(act, disk_problem)
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -3,7 +3,6 @@
 `zkprov.model.host.logins.LoginFiles` describes the answer.
 """
 
-import json
 import os
 import pwd
 import re
@@ -106,7 +105,3 @@ def answer(request: "Logins") -> "Dict[str, Any]":
         "learner": logins.learner,
         "has_user": account is not None,
     }
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

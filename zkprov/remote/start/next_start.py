@@ -4,7 +4,6 @@
 """
 
 import base64
-import json
 import os
 import re
 import subprocess
@@ -420,7 +419,3 @@ def with_likely_cause(why: str, closed: "List[str]", jars: "List[str]") -> str:
 
 def next_start_facts(wanted: "NextStart") -> "Dict[str, Any]":
     return StartSurvey(wanted).read()
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(next_start_facts(globals()["ARGUMENTS"])))

@@ -4,7 +4,6 @@
 """
 
 import contextlib
-import json
 import socket
 import time
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Set
@@ -110,7 +109,3 @@ def ask_server(listeners: List[Dict[str, Any]], port: int) -> Dict[str, Any]:
             where = "port %d" % port if address in LOOPBACK_FOR else "%s port %d" % place
             return {"answers": bool(reply), "serves_at": where if reply.startswith(b"Zookeeper version") else ""}
     return {}
-
-
-if "ARGUMENTS" in globals():
-    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -17,6 +17,7 @@ import pytest
 
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machine, MachineFailed, Machines
+from tests.support.dry_plays import dry_run
 from tests.support.pace import patient
 from zkprov.hosts.ssh.playbooks import PlayFailed, Plays
 from zkprov.model.errors import NotHealthyError
@@ -66,7 +67,7 @@ def test_the_playbooks_install_start_and_stop_a_server(
     machines = make_machines(1)
     machine = machines[0]
     plays = playing(machines, tmp_path, zkprov_archive=str(archive), zkprov_archive_sha512=sha512)
-    seen = plays.play("install", "zk1", check=True, diff=True)
+    seen = dry_run(plays, "install", "zk1")
     assert seen.changed >= 3 and any("ExecStart=" in line for line in seen.diff)
     assert machine.shell(f"ls -d {FOLDERS} 2>/dev/null || true") == ""
 
@@ -89,14 +90,14 @@ def test_the_playbooks_install_start_and_stop_a_server(
 
     files = a_lone_server(machine)
     machine.shell("echo by hand >/etc/zookeeper/zoo.cfg")
-    seen = plays.play("configure", "zk1", {}, files, check=True, diff=True)
+    seen = dry_run(plays, "configure", "zk1", {}, files)
     assert seen.changed == 1 and "+dataDir=/var/lib/zookeeper" in seen.diff
     assert plays.play("configure", "zk1", {}, files).changed == 1
     assert plays.play("configure", "zk1", {}, files).changed == 0
     assert machine.shell("cat /etc/zookeeper/zoo.cfg.by-hand.orig") == "by hand\n"
     assert machine.shell("stat -c '%U %a' /etc/zookeeper/zoo.cfg") == "zookeeper 640\n"
 
-    assert plays.play("start", "zk1", check=True).changed == 1
+    assert dry_run(plays, "start", "zk1").changed == 1
     assert plays.play("start", "zk1").changed == 1
     assert plays.play("start", "zk1").changed == 0
     until(lambda: serves(machine), "it serves")
@@ -203,7 +204,7 @@ def test_a_release_is_installed_beside_the_current_one(make_machines: MakeMachin
     machine.shell(f"mkdir -p /opt/zookeeper/{other}/lib; ln -s {other} /opt/zookeeper/current")
     plays = playing(machines, tmp_path, zkprov_release="3.8.6", zkprov_archive="/no/such", zkprov_releases=known)
     wanted = {"zkprov_release": "3.9.7"}
-    seen = plays.play("release", "zk1", wanted, check=True, diff=True)
+    seen = dry_run(plays, "release", "zk1", wanted)
     assert seen.changed == 1 and f"+/opt/zookeeper/{TOP}" in seen.diff
     assert machine.shell("ls -A /opt/zookeeper").split() == [other, "current"]
     machine.shell("mkdir -p /var/lib/zkprov/zk1; echo 'r1 0' >/var/lib/zkprov/zk1/run")

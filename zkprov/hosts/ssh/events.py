@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 
 from zkprov.hosts.transport import HostCommand
-from zkprov.model.config.line_diff import line_diff
 from zkprov.model.disclosure import HIDDEN, public_text
 from zkprov.model.security.ansible_mask import MASK
 
@@ -24,7 +23,6 @@ class PlaySummary(msgspec.Struct):
     """`task`: the one that runs or has failed. `failed`: Ansible's result of the failure. For the rest, see `PlayResult`."""
 
     changed: int = 0
-    diff: list[str] = []
     task: str = ""
     failed: dict[str, Any] | None = None
     failed_host: str = ""
@@ -75,9 +73,7 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
     changed = outcome == "ok" and result.get("changed") is True
     if changed:
         summary.changed += 1
-    if outcome == "ok":
-        summary.diff += diff_of(result.get("diff"))
-    elif outcome in ("failed", "unreachable") and not data.get("ignore_errors"):
+    if outcome in ("failed", "unreachable") and not data.get("ignore_errors"):
         summary.failed = result
         summary.failed_host = str(data.get("host", ""))
         summary.unreachable = outcome == "unreachable"
@@ -118,24 +114,6 @@ def part_of(name: str, event: Mapping[str, Any]) -> str:
     """The playbook of an event. `configure_and_start` consists of two, and each play has the name of one."""
     play = str((event.get("event_data") or {}).get("play") or "").lower()
     return play if play in name.split("_and_") else name
-
-
-def diff_of(diff: Any) -> list[str]:
-    """The lines of a task's `diff`, which is one entry or a list of them."""
-    entries = diff if isinstance(diff, list) else [diff]
-    return [line for entry in entries if isinstance(entry, dict) for line in _lines_of_diff(entry)]
-
-
-def _lines_of_diff(entry: Mapping[str, Any]) -> list[str]:
-    if entry.get("prepared"):
-        return str(entry["prepared"]).splitlines()
-    before = str(entry.get("before") or "")
-    after = str(entry.get("after") or "")
-    if before == after:
-        return []
-    before_header = str(entry.get("before_header") or "before")
-    after_header = str(entry.get("after_header") or "after")
-    return list(line_diff(before.splitlines(), after.splitlines(), before_header, after_header))
 
 
 def message_of(result: Mapping[str, Any]) -> str:

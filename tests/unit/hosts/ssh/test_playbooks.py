@@ -12,10 +12,12 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import msgspec
 import pytest
 
+from tests.support.dry_plays import dry_run
 from tests.support.pace import in_time, paced, patient
 from zkprov.hosts.ssh import playbooks as plays_module
 from zkprov.hosts.ssh.playbooks import PlayFailed, Plays
@@ -91,7 +93,7 @@ def test_a_play_returns_its_changes_and_facts(
     )
     place = tmp_path / "laid"
     given = {"place": str(place), "what": "one\n"}
-    seen = plays.play("lay", HOST, given, {"a": "of a file"}, check=True, diff=True)
+    seen = dry_run(plays, "lay", HOST, given, {"a": "of a file"})
     assert (seen.changed, seen.diff[-1], place.exists()) == (1, "+one", False)
     first = plays.play("lay", HOST, given, {"a": b"of a file"})
     assert (first.changed, first.facts, place.read_text()) == (1, {"found": "of a file"}, "one\n")
@@ -284,8 +286,11 @@ def test_no_secret_is_left_on_disk_or_reported(plays: Plays, folder: Path, tmp_p
   no_log: true
 """,
     )
-    with pytest.raises(PlayFailed, match="its output is hidden") as failed:
-        plays.play("secret", HOST, {"password": CANARY}, {"zoo.cfg": f"password={CANARY}\n"}, diff=True)
+    with (
+        pytest.raises(PlayFailed, match="its output is hidden") as failed,
+        patch.dict(os.environ, ANSIBLE_DIFF_ALWAYS="1"),
+    ):
+        plays.play("secret", HOST, {"password": CANARY}, {"zoo.cfg": f"password={CANARY}\n"})
     assert CANARY in (tmp_path / "there").read_text()
     assert CANARY not in seen.read_text() and "ansible-playbook" in seen.read_text()
     assert CANARY not in everything_below(plays.artifacts)

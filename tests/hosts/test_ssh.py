@@ -22,6 +22,8 @@ from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.observe.host.host_facts import HostAnswer, arguments_of
+from zkprov.observe.host.programs import Call
 
 LIST = "".join(f"server.{i}=zk{i}:2888:3888:participant;2181\n" for i in (1, 2, 3))
 CFG = "dataDir=/var/lib/zookeeper\nreconfigEnabled=true\ndynamicConfigFile=/etc/zookeeper/zoo.cfg.dynamic.1a\n"
@@ -112,7 +114,11 @@ def test_reading_a_host_needs_root_or_sudo(shared_machines: Machines, connection
     assert (bare.outcome, bare.detail) == (FactOutcome.DENIED, "/var/lib/zookeeper/version-2: Permission denied")
     assert asked.disk.outcome is FactOutcome.DENIED
     assert "sudo requires a password, or refuses: sudo: " in asked.disk.detail
-    assert "NOPASSWD" in asked.remedy
+    assert "NOPASSWD" in asked.disk.detail
+
+
+def answer_of(connections: Connections, of: InventoryHost) -> HostAnswer:
+    return ssh_reader(connections, of).ask(Call("host_facts", arguments_of(of)), HostAnswer)
 
 
 def test_a_unit_and_its_process_are_read(shared_machines: Machines, connections: Connections) -> None:
@@ -120,16 +126,18 @@ def test_a_unit_and_its_process_are_read(shared_machines: Machines, connections:
     machine = shared_machines[1]
     of = host(shared_machines, shared_machines[1])
     look = ssh_reader(connections, of).facts()
-    assert look.unit is not None
-    assert (look.unit.load, look.active, look.servers) == ("not-found", False, ())
+    state = answer_of(connections, of).unit
+    assert state is not None
+    assert (state.load, look.active, look.servers) == ("not-found", False, ())
     run = f"/usr/bin/python3 -c 'import time; time.sleep(600)' {MAIN_CLASS} /etc/zookeeper/zoo.cfg"
     unit = f"[Service]\nExecStart={run}\nRestart=always\nRestartSec=600\n[Install]\nWantedBy=multi-user.target\n"
     lay(machine, {"etc/systemd/system/zookeeper.service": unit, "etc/zookeeper/zoo.cfg": CFG})
     machine.shell("systemctl daemon-reload; systemctl enable -q --now zookeeper")
     try:
         look = ssh_reader(connections, of).facts()
-        assert look.unit is not None
-        assert (look.unit.load, look.unit.active, look.unit.file) == ("loaded", "active", "enabled")
+        state = answer_of(connections, of).unit
+        assert state is not None
+        assert (state.load, state.active, state.file) == ("loaded", "active", "enabled")
         assert [(s.zoo_cfg, s.here) for s in look.servers] == [("/etc/zookeeper/zoo.cfg", True)]
         assert look.disk.value is not None
         assert look.disk.value.active is True
@@ -140,8 +148,9 @@ def test_a_unit_and_its_process_are_read(shared_machines: Machines, connections:
         assert ssh_reader(connections, of).facts().active is True
         machine.shell("systemctl disable -q --now zookeeper")
         look = ssh_reader(connections, of).facts()
-        assert look.unit is not None
-        assert (look.unit.active, look.unit.file, look.active) == ("inactive", "disabled", False)
+        state = answer_of(connections, of).unit
+        assert state is not None
+        assert (state.active, state.file, look.active) == ("inactive", "disabled", False)
         # under another unit's name it is found by its process
         machine.shell(f"systemd-run -q --unit other {run}")
         assert ssh_reader(connections, of).facts().active is True
@@ -160,12 +169,13 @@ def test_hidden_processes_are_reported_as_unknown(
     machine = shared_machines[1]
     machine.shell(f"mount -o remount,hidepid={hide} /proc")
     try:
-        bare = ssh_reader(connections, host(shared_machines, machine, sudo=False)).facts()
-        by_sudo = ssh_reader(connections, host(shared_machines, machine)).facts()
+        bare_and_by_sudo = (host(shared_machines, machine, sudo=False), host(shared_machines, machine))
+        seen = [
+            (answer_of(connections, of).hidden, ssh_reader(connections, of).facts().active) for of in bare_and_by_sudo
+        ]
     finally:
         machine.shell("mount -o remount,hidepid=0 /proc")
-    assert (bare.hidden, bare.active) == (True, None)
-    assert (by_sudo.hidden, by_sudo.active) == (False, False)
+    assert seen == [(True, None), (False, False)]
 
 
 def test_a_missing_interpreter_is_reported(shared_machines: Machines, connections: Connections) -> None:

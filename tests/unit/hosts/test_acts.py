@@ -8,7 +8,7 @@ import sys
 from collections.abc import Sequence
 from functools import cache
 from types import ModuleType, UnionType
-from typing import Any, Literal, get_args, get_origin
+from typing import Any, Literal, Union, get_args, get_origin
 from unittest.mock import Mock
 
 import msgspec
@@ -24,6 +24,8 @@ from zkprov.model.container.spec import ContainerSpec, Mount
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Verb, manual_step
+from zkprov.observe.host.container.answer import ContainerQuestions
+from zkprov.observe.host.server_setup import Wanted
 from zkprov.remote.problem import Command, Problem
 from zkprov.remote.server.host_actions import FENCED
 
@@ -107,14 +109,16 @@ def fits(sent: Any, read: Any) -> bool:
         return True
     if isinstance(sent, UnionType):
         return all(fits(one, read) for one in get_args(sent))
-    if isinstance(read, UnionType):
+    if get_origin(read) in (UnionType, Union):
         return any(fits(sent, one) for one in get_args(read))
     if get_origin(sent) is Literal:
         return all(type(value) is read for value in get_args(sent))
     if isinstance(sent, msgspec.StructMeta):
         return read == dict[str, Any] or get_type_hints(sent) == get_type_hints(read)
-    if get_args(sent)[1:] == (...,):
-        return get_origin(read) is Sequence and fits(get_args(sent)[0], *get_args(read))
+    if get_origin(sent) is frozenset:
+        return get_origin(read) is list and fits(*get_args(sent), *get_args(read))
+    if get_origin(sent) is tuple and get_origin(read) is Sequence:
+        return all(fits(one, *get_args(read)) for one in get_args(sent) if one is not ...)
     is_same_container = get_origin(sent) is not None and get_origin(sent) is get_origin(read)
     return is_same_container and all(map(fits, get_args(sent), get_args(read)))
 
@@ -133,6 +137,14 @@ def test_an_act_sends_the_type_that_its_program_reads(kind: type[Act[Any]], in_c
     sent = set(act.arguments()) - {"act"}
     assert sent - set(read_types) <= UNREAD
     assert not [key for key in sent & set(read_types) if not fits(types[key], read_types[key])]
+
+
+@pytest.mark.parametrize(("kind", "name"), [(Wanted, "Setup"), (ContainerQuestions, "ContainerQuestions")])
+def test_a_question_has_the_type_that_its_program_reads(kind: type[msgspec.Struct], name: str) -> None:
+    sent = get_type_hints(kind)
+    read = get_type_hints(request_type("reads", name))
+    assert sent.keys() == read.keys()
+    assert not [key for key in sent if not fits(sent[key], read[key])]
 
 
 @pytest.mark.parametrize("name", ["backup", "files", "folders", "look", "reboot", "release", "service", "unit"])

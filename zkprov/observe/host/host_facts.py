@@ -7,7 +7,7 @@ those of this machine.
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -92,27 +92,21 @@ class RunningServer(msgspec.Struct, frozen=True):
 class HostFacts(msgspec.Struct, frozen=True):
     """What was read on a host.
 
-    If `disk` says that the host was not reached, `remedy` says what to do. `unit`: None if the
-    host has no systemd. `hidden`: the login user cannot see the processes of other users.
     `active`: whether a server runs on the host's files; None if unknown. `stores`: those that the
     inventory names for a future server.
     """
 
     disk: Fact[Disk]
-    unit: Unit | None = None
     servers: tuple[RunningServer, ...] = ()
-    hidden: bool = False
     active: bool | None = None
-    remedy: str = ""
     stores: Stores = Stores()
 
 
-def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = None) -> Facts:
+def arguments_of(host: InventoryHost, more: Sequence[str] = ()) -> Facts:
     """The arguments of the program.
 
-    `more`: further files, by argument. A store is never among the files, because those are sent whole.
+    `more`: further files. A store is never among the files, because those are sent whole.
     """
-    further = more or {}
     return {
         "config": host.zoo_cfg_dir,
         "config_files": [Path(host.zoo_cfg).name + end for end in ("", NEXT)],
@@ -129,7 +123,7 @@ def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = Non
         "hidden": disk_mark.COPY,
         "max_bytes": MAX_BYTES,
         "user": host.user,
-        "more": further.get("more", []),
+        "more": list(more),
         "store_settings": store_settings(host),
         "kept_settings": kept_keys(host),
         "log": host.log_dir,
@@ -146,6 +140,8 @@ class _Command(msgspec.Struct, frozen=True):
 
 
 class HostAnswer(msgspec.Struct, frozen=True):
+    """`unit`: None if the host has no systemd. `hidden`: the login user cannot see the processes of other users."""
+
     paths: dict[str, FetchedPath]
     stores: FetchedStores
     history: DataDirFacts
@@ -176,14 +172,7 @@ def interpret_answer(host: InventoryHost, answer: HostAnswer) -> HostFacts:
     server = answer.own_server
     flags = flags_of(server.flags) if server else None
     disk = _with_servers(read_host(host, answer.files, flags), host, answer, active)
-    return HostFacts(
-        disk=disk,
-        unit=answer.unit,
-        servers=answer.servers,
-        hidden=answer.hidden,
-        active=active,
-        stores=inventory_stores(host, answer.files),
-    )
+    return HostFacts(disk, answer.servers, active, inventory_stores(host, answer.files))
 
 
 def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: HostAnswer, active: bool | None) -> Fact[Disk]:

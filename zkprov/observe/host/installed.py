@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import msgspec
+from msgspec.structs import replace
 
 from zkprov.model.config import jaas
 from zkprov.model.config.jvm_flags import is_for_any_start
@@ -77,19 +78,8 @@ class InstalledAnswer(msgspec.Struct):
                 files[name] = seal.text(name, _decode_file(name, file.data))
             except BadInput as error:
                 unread[name] = error.problem
-        return Installed(
-            files=files,
-            unread=unread,
-            unit=self.unit.sealed(seal) if self.unit else None,
-            current=self.current,
-            releases=self.releases,
-            java=self.java,
-            memory_kb=self.memory_kb,
-            flags_of_process=self.flags_of_process,
-            systemd_version=self.systemd_version,
-            running=self.running,
-            zoo_cfg=self.zoo_cfg,
-        )
+        plain = msgspec.convert(replace(self, files={}, unit=None), Installed, from_attributes=True)
+        return replace(plain, files=files, unread=unread, unit=self.unit.sealed(seal) if self.unit else None)
 
 
 def installed_arguments(host: InventoryHost) -> reads.Installed:

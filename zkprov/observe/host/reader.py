@@ -90,26 +90,26 @@ class HostReader:
         return self.facts().stores
 
     def facts(self) -> HostFacts:
-        """The disk and the stores, with the unit and the running servers. It usually takes one round trip."""
+        """The disk and the stores, with the running servers. It usually takes one round trip."""
         from zkprov.observe.host.host_facts import HostFacts
 
         try:
             return self._read_all_files()
         except UnreachableError as error:
             disk = self._unread("disk", error)
-            return HostFacts(disk, remedy=error.remedy, stores=unread_stores(self.host, disk.detail))
+            return HostFacts(disk, stores=unread_stores(self.host, disk.detail))
 
     def _read_all_files(self) -> HostFacts:
-        more: dict[str, list[str]] = {}
+        more: list[str] = []
         for _ in range(_ROUNDS):
             try:
                 return self._read_facts(more)
             except NotFetched as missing:
                 # zoo.cfg names a file in a way that the program does not understand, so ask for it by its path
-                more.setdefault(missing.among, []).append(str(missing))
+                more.append(str(missing))
         raise self._junk("its zoo.cfg names other files each time it is read")
 
-    def _read_facts(self, more: dict[str, list[str]]) -> HostFacts:
+    def _read_facts(self, more: Sequence[str]) -> HostFacts:
         """`more`: see `arguments_of`. Raises `UnreachableError` and `NotFetched`."""
         from zkprov.observe.host.host_facts import HostAnswer, arguments_of, interpret_answer
 
@@ -212,7 +212,7 @@ class HostReader:
 
         host = self.host
         try:
-            return setup_of(self._runner.run(host, Call("server_setup", wanted.arguments(), SETUP_S)))
+            return setup_of(self._runner.run(host, Call("server_setup", msgspec.to_builtins(wanted), SETUP_S)))
         except UnreachableError as refused:
             # with a password, the operator has asked for sudo, and an inventory without it would be wrong
             access = host.access

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import base64
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -16,10 +16,7 @@ from zkprov.model.config.zoo_cfg import ZooCfg, parse_zoo_cfg, scan_zoo_cfg
 from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import ConfigOnDisk
-from zkprov.model.host.server_setup import ContainerSetup, HostSetup, OtherServer, ServerSetup, Supervised
-
-if TYPE_CHECKING:
-    from zkprov.remote.requests.reads import Setup
+from zkprov.model.host.server_setup import HostSetup, OtherServer, ServerSetup
 
 
 class _Unit(msgspec.Struct, frozen=True):
@@ -34,11 +31,9 @@ class _Java(msgspec.Struct, frozen=True):
 
 
 class _Server(msgspec.Struct, rename={"words": "flags", "program": "java", "sockets": "ports", "service": "unit"}):
-    """Fields with the name and type of one in `ServerSetup` are copied there."""
+    """What must be interpreted of a server's fields. The others are as in `ServerSetup`."""
 
-    pid: int
     zoo_cfg: str
-    contained: bool
     text: str | None
     members: str | None
     problem: str
@@ -47,43 +42,20 @@ class _Server(msgspec.Struct, rename={"words": "flags", "program": "java", "sock
     myid: str
     words: tuple[str, ...]
     super_digest: bool
-    heap: str
     sockets: tuple[tuple[str, int], ...] | None
-    managed: str
-    container: ContainerSetup | None = None
     # A server in a container has none of the following.
-    user: str = ""
-    same: tuple[str, ...] = ()
-    classpath: str = ""
     program: _Java = _Java()
-    log_dir: str = ""
-    real_log_dir: str = ""
     service: _Unit = _Unit()
-    script: str = ""
-    pid_file: str = ""
-    quorum_user: str = ""
-    kerberos: bool = False
-    principal: str = ""
-    login_flags: tuple[str, ...] = ()
-    options: tuple[str, ...] = ()
-    suitable: tuple[str, ...] = ()
-    logs_info: bool = False
-    logs_to_file: bool = False
-    release: str = ""
-    install_dir: str = ""
-    supervised: Supervised | None = None
-    variables: dict[str, str] = {}
-    secret_variables: tuple[str, ...] = ()
 
 
 class _Answer(msgspec.Struct):
     hostname: str
-    servers: tuple[_Server, ...]
+    servers: tuple[dict[str, Any], ...]
     others: tuple[OtherServer, ...]
     hidden: bool
     install_dir_taken: bool
     addresses: dict[str, tuple[str, ...]]
-    installed: tuple[_Server, ...] = ()
+    installed: tuple[dict[str, Any], ...] = ()
 
 
 class Wanted(msgspec.Struct, frozen=True):
@@ -99,15 +71,6 @@ class Wanted(msgspec.Struct, frozen=True):
     alone: bool = False
     names: frozenset[str] = frozenset()
     installed: bool = False
-
-    def arguments(self) -> Setup:
-        return {
-            "ports": list(self.ports),
-            "zoo_cfgs": list(self.zoo_cfgs),
-            "alone": self.alone,
-            "names": list(self.names),
-            "installed": self.installed,
-        }
 
 
 def setup_of(answer: Any) -> HostSetup:
@@ -128,7 +91,9 @@ def setup_of(answer: Any) -> HostSetup:
     )
 
 
-def _server_setup(server: _Server) -> ServerSetup:
+def _server_setup(fields: dict[str, Any]) -> ServerSetup:
+    server = msgspec.convert(fields, _Server)
+    plain = {name: value for name, value in fields.items() if name not in ("flags", "java", "ports", "unit")}
     cfg, problem = _zoo_cfg(server)
     settings = cfg.public_settings if cfg else {}
     try:
@@ -138,7 +103,7 @@ def _server_setup(server: _Server) -> ServerSetup:
         problem = problem or str(error)
     unit = server.service.name.removesuffix(".service")
     return msgspec.structs.replace(
-        msgspec.convert(server, ServerSetup, from_attributes=True),
+        msgspec.convert(plain, ServerSetup),
         settings=settings,
         withheld=Withheld(cfg.settings if cfg else {}),
         flags=flags_of(server.words).settings,

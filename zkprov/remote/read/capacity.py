@@ -8,7 +8,9 @@ from ..files.disk_space import disk_space_at, folder_to_measure
 from ..files.records import text_in
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import heap_of, memory_kb
-from ..process.java_command import OURS, command_of_server, expanded
+from ..process.java_command import OURS, expanded
+from ..process.server_owner import server_users
+from ..process.server_processes import java_started_at, servers_on
 from ..process.systemd import unit_state
 
 if TYPE_CHECKING:
@@ -54,15 +56,17 @@ def capacity(request: "ServerLookup") -> Dict[str, Any]:
     container = request.get("container")
     if container:
         return capacity_of_container(container, request["folders"][0])
-    server = command_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
+    zoo_cfg = zoo_cfg_in_use(request)
+    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, request["user"], request["folders"])), None)
+    words = [os.fsdecode(word) for word in server.words[1:]] if server else []
     flags_file = request["config_dir"] + "/jvm_flags"
     unit_file = unit_state(request["unit"]).get("FragmentPath", "") if request["unit"] else ""
     unit = text_in(unit_file) if unit_file else ""
     room = disk_space_at(folder_to_measure(request["folders"][0]))
     return {
-        "running": heap_flags(server.arguments) if server else None,
-        "edited": server is not None and edited_since(server.arguments, server.started),
-        "reads_file": server is not None and "@" + flags_file in server.arguments,
+        "running": heap_flags(words) if server else None,
+        "edited": server is not None and edited_since(words, java_started_at(server.pid, server.started)),
+        "reads_file": "@" + flags_file in words,
         "in_file": heap_flags(["@" + flags_file]) if os.path.isfile(flags_file) else None,
         "in_unit": flags_in_unit(unit),
         "has_operator_unit": bool(unit_file) and OURS not in unit,

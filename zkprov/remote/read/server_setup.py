@@ -61,7 +61,7 @@ from .server_error import ENTRY, TAIL, read_journal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any
+    from typing import Any, Sequence
 
     from ..requests.reads import Setup
     from .stopped_servers import Installation
@@ -211,7 +211,7 @@ def describe_server(pid: int, words: "list[bytes]", argument: bytes) -> "dict[st
     return answer
 
 
-def describe_installed(expected: "list[str]") -> "list[dict[str, Any]]":
+def describe_installed(expected: "Sequence[str]") -> "list[dict[str, Any]]":
     from ..container.discovery import describe_stopped
     from .stopped_servers import find_installations, rights_for
 

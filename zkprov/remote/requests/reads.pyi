@@ -106,7 +106,7 @@ class Logins(TypedDict):
 
 class Setup(TypedDict):
     ports: list[int]
-    zoo_cfgs: list[str]
+    zoo_cfgs: Sequence[str]
     alone: bool
     names: list[str]
     installed: bool

@@ -310,7 +310,6 @@ def test_an_unreachable_host_is_reported_with_a_remedy(tmp_path: Path) -> None:
         FactOutcome.TIMEOUT,
         "no answer (is it up?)",
     )
-    assert look.remedy == "is it up?"
 
 
 @pytest.mark.parametrize(("text", "run"), [(b"4f1c00 2", "4f1c00"), (b"--force 0", ""), (b"\xff", ""), (None, "")])

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import msgspec
 
 from zkprov.containers.inspected import InspectedContainer, InspectedImage
@@ -11,9 +9,6 @@ from zkprov.containers.repeated_start import LastStart
 from zkprov.model.host.start_facts import Listener, Supervision
 from zkprov.model.host.volatile import VolatilePlace
 from zkprov.observe.host.host_facts import HostAnswer
-
-if TYPE_CHECKING:
-    from zkprov.remote.requests import reads
 
 MountPairs = tuple[tuple[str, str], ...]
 """The path in the container and the path on the host of each mount. The latter is empty if the host has none."""
@@ -37,18 +32,6 @@ class ContainerQuestions(msgspec.Struct, frozen=True):
     files: tuple[str, ...] = ()
     zoo_cfg: str = ""
     last_start: bool = False
-
-    def arguments(self) -> reads.ContainerQuestions:
-        return {
-            "stamp": self.stamp,
-            "image": self.image,
-            "volumes": self.volumes,
-            "env_files": self.env_files,
-            "mounts": self.mounts,
-            "files": self.files,
-            "zoo_cfg": self.zoo_cfg,
-            "last_start": self.last_start,
-        }
 
 
 class Written(msgspec.Struct, frozen=True):

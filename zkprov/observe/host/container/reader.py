@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import posixpath
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from msgspec import to_builtins
 from msgspec.structs import replace
 
 from zkprov.model.container.definition import UnknownDefinition
@@ -67,7 +69,7 @@ class ContainerReader(HostReader):
             raise NotHealthyError(reading.why_unknown, place=self.host.name, remedy=remedy)
         return reading.new.spec
 
-    def _read_facts(self, more: dict[str, list[str]]) -> HostFacts:
+    def _read_facts(self, more: Sequence[str]) -> HostFacts:
         return facts_of(self.host, self._read(more))
 
     def _read_installed(self) -> InstalledAnswer:
@@ -76,7 +78,7 @@ class ContainerReader(HostReader):
 
         zoo_cfg = self._read().answer.zoo_cfg
         paths = paths_of(replace(self.host, config_dir=posixpath.dirname(zoo_cfg), config_file=zoo_cfg))
-        reading = self._read({"more": list(paths.values())})
+        reading = self._read(list(paths.values()))
         files = {name: installed_file(reading.of_host.files, path) for name, path in paths.items()}
         return InstalledAnswer(files, memory_kb=reading.answer.memory_kb, running=self._read_running())
 
@@ -87,7 +89,7 @@ class ContainerReader(HostReader):
             return start_facts_of(self.host, known.reading)
         return start_facts_of(self.host, self._read())
 
-    def _read(self, more: dict[str, list[str]] | None = None) -> Reading:
+    def _read(self, more: Sequence[str] = ()) -> Reading:
         """`more`: see `arguments_of`. Raises `UnreachableError` if the host or its runtime does not answer."""
         container = self._container
         known = self._known.get(self._key, _Known())
@@ -117,12 +119,12 @@ class ContainerReader(HostReader):
             return reading
         raise self._junk("its definition changes each time it is read")
 
-    def _ask_host(self, questions: ContainerQuestions, more: dict[str, list[str]] | None) -> HostWithContainer:
+    def _ask_host(self, questions: ContainerQuestions, more: Sequence[str]) -> HostWithContainer:
         host = self.host
         arguments: ContainerFacts = {
             **arguments_of(host, more),
             "container": self._container.arguments,
-            "asked": questions.arguments(),
+            "asked": to_builtins(questions),
             "zoo_cfg": host.zoo_cfg,
             "places": places_to_check(host),
             "host_folders": _host_folders(host),

@@ -9,9 +9,8 @@ import stat
 
 from ..files.file_changes import make_folders, write_file
 from ..files.records import text_in, write
-from ..files.safe_files import entries, is_there, status_of
+from ..files.safe_files import entries, is_there, read_file, status_of
 from ..server.data_folders import content_of_folder, folder_within
-from ..server.server_files import read_file
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

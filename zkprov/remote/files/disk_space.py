@@ -64,14 +64,19 @@ def _writable_disk(path: str) -> "os.statvfs_result | None":
     return None if disk.f_flag & os.ST_RDONLY else disk
 
 
-def last_failed_write(folder: str, now: float) -> "tuple[str, str, float] | None":
-    """The last failed write of the server that started last: the line in its log, the log, and its age in seconds (-1: unknown)."""
+def newest_logs(folder: str) -> "list[tuple[float, str]]":
+    """When each of the last logs was written, and its path, newest first. Empty if the folder cannot be read."""
     try:
-        logs = [folder + "/" + name for name in list_folder(folder) if name.endswith((".log", ".out"))]
+        logs = [os.path.join(folder, name) for name in list_folder(folder) if name.endswith((".log", ".out"))]
         dated = [(status_of(path, follow=False).st_mtime, path) for path in logs]
     except (OSError, ValueError):
-        return None
-    for _, path in sorted(dated, reverse=True)[:MOST_LOGS]:
+        return []
+    return sorted(dated, reverse=True)[:MOST_LOGS]
+
+
+def last_failed_write(folder: str, now: float) -> "tuple[str, str, float] | None":
+    """The last failed write of the server that started last: the line in its log, the log, and its age in seconds (-1: unknown)."""
+    for _, path in newest_logs(folder):
         try:
             with open_file(path) as file:
                 file.seek(0, os.SEEK_END)

@@ -10,6 +10,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, Optional
 
+OURS = "Written by zkprov"
+"""Marks a unit or a configuration file that zkprov wrote."""
+
 
 def text_in(path: str) -> str:
     """The text of a small file; empty if it does not exist."""

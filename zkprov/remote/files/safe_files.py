@@ -277,6 +277,11 @@ def read_whole(file: "BinaryIO") -> bytes:
     return content
 
 
+def read_file(path: "Path") -> bytes:
+    with open_file(path) as file:
+        return read_whole(file)
+
+
 def open_file(path: "Path") -> "BinaryIO":
     """Opens a plain file for reading. Raises `Refused` for anything else, such as a pipe."""
     place = Place(path, reads=True)

@@ -55,6 +55,17 @@ def _as_started(option: str, server: ServerCommand) -> "list[str]":
     return options if is_plain and is_unchanged else [option]
 
 
+def expanded(word: str) -> "list[str]":
+    """The word, or the flags in the file that it names, such as `@/etc/zookeeper/jvm_flags`."""
+    if not word.startswith("@/"):
+        return [word]
+    try:
+        with open_file(word[1:]) as file:
+            return options_in_file(file.read(100000).decode("utf-8", "replace"))
+    except (OSError, ValueError):
+        return []
+
+
 def options_in_file(text: str) -> "list[str]":
     return _words(re.sub("(" + _QUOTED + ")|#.*", r"\1", text))
 

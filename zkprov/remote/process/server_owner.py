@@ -48,6 +48,13 @@ def data_folders(zoo_cfg: str) -> "List[str]":
     return [os.path.join(os.path.dirname(zoo_cfg), path) for path in named]
 
 
+def user_name_of(uid: int) -> str:
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return str(uid)
+
+
 def belongs_to(pid: int, users: "Set[int] | None") -> bool:
     """Whether a process belongs to one of these users. Raises OSError if it has ended."""
     if users is None:

@@ -5,10 +5,10 @@ import re
 from typing import TYPE_CHECKING, Any, Dict, List, Optional
 
 from ..files.disk_space import disk_space_at, folder_to_measure
-from ..files.records import text_in
+from ..files.records import OURS, text_in
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import heap_of, memory_kb
-from ..process.java_command import OURS, expanded
+from ..process.java_options import expanded
 from ..process.server_owner import server_users
 from ..process.server_processes import java_started_at, servers_on
 from ..process.systemd import unit_state

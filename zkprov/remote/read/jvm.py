@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, Dict, List, Optional
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..logins.names import is_login_flag, properties_in
 from ..process.java import heap_of, memory_kb
-from ..process.java_command import expanded
-from ..process.java_options import started_options
+from ..process.java_options import expanded, started_options
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..secrets.disclosure import names_password, public_flag

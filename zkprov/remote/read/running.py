@@ -5,7 +5,6 @@
 
 import glob
 import os
-import pwd
 import re
 
 from ..files.start_paths import start_folder
@@ -13,7 +12,7 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import find_java
 from ..process.java_options import options_in_file, started_options
 from ..process.proc import descriptors_of, executable_of, owner_of, proc_path, targets_of
-from ..process.server_owner import server_users
+from ..process.server_owner import server_users, user_name_of
 from ..process.server_processes import ServerCommand, servers_on
 
 TYPE_CHECKING = False
@@ -66,11 +65,7 @@ def other_java(server: ServerCommand, java: str) -> str:
 
 
 def other_user(server: ServerCommand, user: str) -> str:
-    uid = owner_of(server.pid).st_uid
-    try:
-        name = pwd.getpwuid(uid).pw_name
-    except KeyError:
-        name = str(uid)
+    name = user_name_of(owner_of(server.pid).st_uid)
     return "" if name == user else name
 
 

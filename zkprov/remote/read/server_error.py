@@ -7,8 +7,8 @@ import time
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Dict, Iterator, List, Optional, Tuple
 
-from ..files.disk_space import age_of_last_line
-from ..files.safe_files import follow_no_links_in, list_folder, open_file, status_of
+from ..files.disk_space import age_of_last_line, newest_logs
+from ..files.safe_files import follow_no_links_in, open_file
 from ..secrets.disclosure import public_text
 from .failure_kinds import EXHAUSTED, failure_kind, logs_without_header
 
@@ -201,15 +201,7 @@ def read_container_output(container: "Container", within_s: float) -> str:
 
 def log_tails(folder: str, within_s: float) -> Iterator[Tuple[str, bool]]:
     """The end of each log file that was written last, and whether zkprov makes that file again for each start."""
-    logs = []  # type: List[Tuple[float, str]]
-    try:
-        for name in list_folder(folder):
-            if name.endswith((".log", ".out")):
-                path = os.path.join(folder, name)
-                logs.append((status_of(path, follow=False).st_mtime, path))
-    except OSError:
-        return
-    for written, path in sorted(logs, reverse=True)[:MOST_FILES]:
+    for written, path in newest_logs(folder):
         if written < time.time() - within_s:
             continue
         try:

@@ -8,7 +8,6 @@ import base64
 import contextlib
 import glob
 import os
-import pwd
 import re
 import shlex
 import socket
@@ -28,6 +27,7 @@ from ..process.proc import (
     shares_with_us,
     working_folder_of,
 )
+from ..process.server_owner import user_name_of
 from ..process.server_processes import ServerCommand, full_path, is_contained, list_server_commands
 from ..process.started_by import (
     SOURCED_FILES,
@@ -293,13 +293,6 @@ def manager_comment(zoo_cfg: str) -> str:
     """The comment which says that another program manages the file; empty if there is none."""
     comment = next((found.strip() for found in WRITTEN_BY.findall(zoo_cfg)), "")
     return masked_from(comment, hidden_in_comment(comment))[:100]
-
-
-def user_name_of(uid: int) -> str:
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return str(uid)
 
 
 def locate_zoo_cfg(pid: int, argument: bytes) -> "tuple[str, bool]":

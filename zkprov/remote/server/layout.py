@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Tuple
 
 from ..files.file_changes import make_folders, remove_file, replace_link
 from ..files.records import layout_record, own_zoo_cfg, plain_record, record_in, text_in, write
-from ..files.safe_files import is_folder, is_there, status_of
+from ..files.safe_files import is_folder, is_there, read_file, status_of
 from ..files.start_paths import drop_in_path, parked_drop_in_path, plain_drop_in_path, start_folder
 from ..files.volatile import lasting_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
@@ -44,7 +44,7 @@ from ..software.server_software import release_of_jars
 from .drop_in_files import start_files
 from .drop_in_setup import describe_start, former_places
 from .moved_zoo_cfg import keep_status_usable, move_zoo_cfg, return_zoo_cfg, undo_second_move
-from .server_files import check_plain_file, move_drop_in, read_file, remove_start_files, return_to_plain_start
+from .server_files import check_plain_file, move_drop_in, remove_start_files, return_to_plain_start
 
 if TYPE_CHECKING:
     from ..requests.acts import LeaveLayout, NoteLayout, WithRelease

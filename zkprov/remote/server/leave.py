@@ -11,8 +11,8 @@ import re
 from typing import TYPE_CHECKING, Any, Callable, Dict, List
 
 from ..files.file_changes import make_folders, remove_folder, remove_tree
-from ..files.records import layout_record, own_zoo_cfg, text_in, write
-from ..files.safe_files import entries, follow_no_links_in, is_there
+from ..files.records import OURS, layout_record, own_zoo_cfg, text_in, write
+from ..files.safe_files import entries, follow_no_links_in, is_there, read_file
 from ..files.start_paths import (
     UNIT_FOLDER,
     drop_in_path,
@@ -37,13 +37,12 @@ from .bound_units import BOUND_RECORDS
 from .data_folders import ASIDE, COPY
 from .disabled_marker import is_disabled, marker_in
 from .drop_in_files import link_script, plain_files
-from .server_files import DISK, NOTE, forget_layout, read_file, replace, return_to_plain_start
+from .server_files import DISK, NOTE, forget_layout, replace, return_to_plain_start
 
 if TYPE_CHECKING:
     from ..requests.acts import Detach, Leave, ReadTraces
     from ..requests.parts import Server
 
-OURS = b"Written by zkprov"
 CONFIG_FILES = ("logback.xml", "log4j.properties")
 OWN_COMMENT = re.compile(rb"(?m)^(?:#.*\bzkprov\b.*|<!-- Written by zkprov.*-->)\n")
 OWN_CONDITION = re.compile(rb"(?m)^(?:# A server that left for good.*\n)?ConditionPathExists=!/var/lib/zkprov/.*\n")
@@ -67,7 +66,7 @@ def signed_files(arguments: "Server") -> List[str]:
 
 
 def is_signed(text: bytes) -> bool:
-    return OURS in text and without_zkprov(text) != text
+    return OURS.encode() in text and without_zkprov(text) != text
 
 
 def unit_parts(unit: str) -> List[str]:

@@ -10,9 +10,9 @@ import stat
 
 from ..files.file_changes import make_folders, own_folder, remove_file, replace_link, write_file
 from ..files.records import own_zoo_cfg, text_in, write
-from ..files.safe_files import is_same_place, is_there, status_of
+from ..files.safe_files import is_same_place, is_there, read_file, status_of
 from ..files.zoo_cfg import settings_in
-from .server_files import POINTER, read_file
+from .server_files import POINTER
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

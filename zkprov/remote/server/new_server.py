@@ -13,8 +13,8 @@ import re
 import shlex
 
 from ..files.file_changes import create_file, make_folders, move, remove_file, sync_folder
-from ..files.records import write
-from ..files.safe_files import is_there, read_whole
+from ..files.records import OURS, write
+from ..files.safe_files import is_there, read_file, read_whole
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Problem
 from ..process.fence import check_fence, control_locked
@@ -26,7 +26,7 @@ from ..secrets.disclosure_files import masked_lines, masked_markup
 from ..software.operator_unit import can_write_beside
 from .data_folders import holds_data
 from .disabled_marker import enable_after_repair
-from .server_files import forget_layout, mark_disk, read_file
+from .server_files import forget_layout, mark_disk
 from .unit_start import start_unit
 
 TYPE_CHECKING = False
@@ -44,7 +44,6 @@ KEPT = ("zoo.cfg", "logback.xml", "log4j.properties")
 """The originals of these files are kept."""
 OF_UNIT = ("jvm_flags", "logback.xml", "log4j.properties")
 """These files stay as they are if the unit is the operator's."""
-OURS = "Written by zkprov"
 
 
 def content_of(path: str) -> "bytes | None":

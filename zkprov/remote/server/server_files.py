@@ -12,7 +12,7 @@ import stat
 
 from ..files.file_changes import discard, make_folders, remove_file, remove_tree, sync_folder
 from ..files.records import record_in, text_in, write
-from ..files.safe_files import is_folder, is_same_place, is_there, open_file, read_whole, status_of
+from ..files.safe_files import is_folder, is_same_place, is_there, read_file, status_of
 from ..files.start_paths import (
     drop_in_path,
     links_folder,
@@ -94,11 +94,6 @@ def forget_layout(control: str, unit: str) -> bool:
     remove_tree(record)
     sync_folder(control)
     return True
-
-
-def read_file(path: str) -> bytes:
-    with open_file(path) as file:
-        return read_whole(file)
 
 
 def read_zoo_cfg(zoo_cfg: str) -> str:

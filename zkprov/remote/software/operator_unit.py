@@ -5,10 +5,9 @@ import os
 import pwd
 import re
 
-from ..files.records import text_in
+from ..files.records import OURS, text_in
 from ..files.safe_files import allows, status_of, user_groups
 from ..files.start_paths import drop_in_path
-from ..process.java_command import OURS
 from ..process.service import has_ended_unnoticed
 from ..process.systemd import unit_state
 from .unit_files import unit_settings

@@ -6,11 +6,10 @@ import re
 import shlex
 
 from ..files.records import plain_record
-from ..files.safe_files import open_file, read_whole
+from ..files.safe_files import read_file
 from ..files.start_paths import links_unit_path, parked_drop_in_path, plain_folder, start_folder
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
-from ..process.java_command import expanded
-from ..process.java_options import options_in_file
+from ..process.java_options import expanded, options_in_file
 from ..process.proc import open_by
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
@@ -296,7 +295,7 @@ class StartCommand:
 
     def next_zoo_cfg(self) -> bytes:
         """Of two lines with the same key, the later one counts."""
-        text = self.planned["zoo.cfg"].encode() if "zoo.cfg" in self.planned else content_of(self.zoo_cfg)
+        text = self.planned["zoo.cfg"].encode() if "zoo.cfg" in self.planned else read_file(self.zoo_cfg)
         lines = self.wanted["new_lines"]
         if "dynamicConfigFile" in properties(text.decode("latin-1")):
             # an earlier attempt has started the server, which has moved its members; the step does not add them again
@@ -314,11 +313,6 @@ class StartCommand:
         """The options of the running server, with those that its files have now."""
         words = self.server.words[1:] if self.server else []
         return [flag for word in words for flag in expanded(os.fsdecode(word))]
-
-
-def content_of(path: str) -> bytes:
-    with open_file(path) as file:
-        return read_whole(file)
 
 
 def has_hidden_entry(classpath: "List[str]") -> bool:

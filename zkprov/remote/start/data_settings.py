@@ -5,8 +5,7 @@ import os
 from ..files.data_needs import data_needs
 from ..files.data_properties import OF_ACLS, public, relevant
 from ..files.zoo_cfg import settings_in
-from ..process.java_command import expanded
-from ..process.java_options import started_options
+from ..process.java_options import expanded, started_options
 from ..shell.words import UNKNOWN
 from .access import data_folders_in
 from .options import start_time

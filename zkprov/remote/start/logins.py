@@ -7,7 +7,7 @@ import os
 import pwd
 import re
 
-from ..files.safe_files import open_file, read_whole, user_groups
+from ..files.safe_files import read_file, user_groups
 from ..logins.jaas import QUORUM_LEARNER, QUORUM_SERVER, SERVER, JaasSyntaxError, kerberos_options, parse_jaas
 from ..logins.names import KRB5_CONF, SETTING_PREFIX, jaas_path, path_in, properties_in
 from ..shell.words import file_test
@@ -72,8 +72,7 @@ def why_unreadable(path: str, account: "Account") -> str:
 def sections_in(path: str) -> "Optional[Dict[str, List[Module]]]":
     """The sections of a JAAS file; None if it cannot be read or parsed."""
     try:
-        with open_file(path) as file:
-            return parse_jaas(read_whole(file).decode("utf-8", "replace"))
+        return parse_jaas(read_file(path).decode("utf-8", "replace"))
     except (OSError, JaasSyntaxError):
         return None
 

@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 
+from ..files.safe_files import read_file
 from ..files.zoo_cfg import settings_in
 from ..links.ports import listeners_beside
 from ..logins.names import LOGIN_CONFIG, jaas_path, login_properties, properties_in, setting_of
@@ -41,7 +42,7 @@ from .access import (
     why_closed,
     why_no_user_writes,
 )
-from .command import StartCommand, content_of
+from .command import StartCommand
 from .data import read_data
 from .data_settings import read_data_settings
 from .logins import LoginFiles, account_of_user, uses_kerberos, why_unreadable
@@ -217,7 +218,7 @@ class StartSurvey(StartCommand):
         files = {name: self.planned[name].encode() for name in OF_TRIAL if name in self.planned}
         files["zoo.cfg"] = self.next_zoo_cfg()
         if os.path.isfile(self.zoo_cfg + ".dynamic.next") and not self.wanted["is_new"]:
-            files["zoo.cfg.dynamic.next"] = content_of(self.zoo_cfg + ".dynamic.next")
+            files["zoo.cfg.dynamic.next"] = read_file(self.zoo_cfg + ".dynamic.next")
         if self.server or self.wanted["is_new"]:
             # the members of a server that is down may all have moved
             files["checks-routes"] = b""

@@ -4,7 +4,7 @@ import os
 import re
 
 from ..logins.names import properties_in
-from ..process.java_command import expanded
+from ..process.java_options import expanded
 from ..process.server_processes import java_started_at, started_at
 from ..shell.words import UNKNOWN
 from ..software.unit_command import CLASSPATH_FLAGS

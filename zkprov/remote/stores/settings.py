@@ -3,7 +3,7 @@
 import os
 
 from ..files.safe_files import open_file
-from ..process.java_options import started_options
+from ..process.java_options import expanded, started_options
 from ..process.proc import working_folder_of
 from ..process.server_processes import read_server_command
 from .content import Damaged, Unchecked
@@ -86,9 +86,4 @@ def flags_of_server(pid: int) -> "dict[str, str]":
     except OSError:
         return {}
     options = started_options(command) if command else []
-    if any(option.startswith("@") for option in options):
-        # imported only here, because that takes time
-        from ..process.java_command import expanded
-
-        options = [flag for option in options for flag in expanded(option)]
-    return settings_in_flags(options)
+    return settings_in_flags(flag for option in options for flag in expanded(option))

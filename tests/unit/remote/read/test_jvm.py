@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from zkprov.remote.process.java import heap_of, memory_kb
-from zkprov.remote.process.java_command import expanded
+from zkprov.remote.process.java_options import expanded
 from zkprov.remote.read.jvm import describe_flags, flags_of_server, suitable
 from zkprov.remote.software.operator_unit import can_start_new_server, keeps_operator_unit
 from zkprov.remote.software.requirements import missing

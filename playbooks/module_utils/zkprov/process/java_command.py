@@ -1,1 +1,0 @@
-../../../../zkprov/remote/process/java_command.py

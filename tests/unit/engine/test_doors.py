@@ -18,15 +18,15 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import Purpose
 from zkprov.checks.vote.giving import PromotionPolicy
 from zkprov.engine.run.doors import reconfig, start, stop
-from zkprov.engine.run.doors.common import AllRepaired, OneCall, OnlyServer
+from zkprov.engine.run.doors.common import AllRepaired, OneCall, OnlyServer, Recreate
 from zkprov.engine.run.doors.other_members import OtherMembers
 from zkprov.engine.run.doors.reconfig import Change
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.acts.files import CheckVoters
 from zkprov.hosts.acts.server import ObserverWatch
+from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.server import Role
-from zkprov.model.errors import BusyError
 from zkprov.model.rules import Rule
 from zkprov.plan.plan import Plan, Restarted
 from zkprov.system.waiting import Deadline
@@ -51,6 +51,7 @@ def host_named(name: str = "zk1") -> Mock:
     """A host whose server runs, without hooks, and whose files may have other voters."""
     host = Mock()
     host.name = name
+    host.fence.held_by.return_value = HOLDER.run
     host.service.run_hook_before_stop.return_value = False
     host.service.run_hook_before_start.return_value = False
     return host
@@ -134,6 +135,8 @@ STOPS = [
     Row(stop.OneRepaired(repair(), OVERWRITTEN.survey, 1), "zk2 has lost config"),
     Row(AllRepaired(repair(), NO_LEADER.survey)),
     Row(AllRepaired(repair(), THREE.down(2).survey), "zk2 cannot be read"),
+    Row(stop.Rebuild(HOLDER.run)),
+    Row(stop.Rebuild("9e02aa"), "zk1 has no fence of run 9e02aa"),
 ]
 
 SEED = server(4)
@@ -146,6 +149,11 @@ STARTS = [
     Row(after_stop(short_s=10), state=WIPED),
     Row(after_stop(short_s=-1), "its data is gone", state=WIPED),
     Row(after_stop(short_s=10), "second quorum", state=ZK1_WOULD_LEAD_ALONE),
+    Row(start.Recreated(after_stop(short_s=10)), state=ZK1_WOULD_LEAD_ALONE),
+    Row(start.Recreated(after_stop(short_s=-1)), state=ZK1_DOWN),
+    Row(start.Recreated(after_stop(short_s=-1)), "its data is gone", state=WIPED),
+    Row(start.FormerLeader(THREE.health(), 3), host="zk3"),
+    Row(start.FormerLeader(THREE.health(), 1), "it did not lead"),
     Row(start.SecondVoter(Start("zk1", server(1), healthy(2).live)), state=healthy(2).down(1, disk=True).looking(2)),
     Row(start.SecondVoter(START), "the others are a quorum without it", state=ZK1_DOWN),
     Row(start.KeptSide(START, SPLIT), state=ZK1_DOWN),
@@ -202,8 +210,12 @@ RECONFIGS = [
     (VOTE, reconfig.VoteBackInUndo(FOUR.health(), VOTE.after, "zk4"), ""),
     (VOTE, reconfig.VoteBackInUndo(FOUR.health(), FOUR.live, "zk4"), "server 4 had no vote"),
     (VOTE, reconfig.VoteBackInUndo(FOUR.down(4, disk=True).health(), VOTE.after, "zk4"), "zk4 does not serve"),
-    (VOTE, reconfig.TakingBack(FOUR.live), ""),
-    (VOTE, reconfig.TakingBack(LIVE), "another client changed the members"),
+    (VOTE, reconfig.TakingBack(VOTE.after, FOUR.live), ""),
+    (ADMISSION, reconfig.TakingBack(FOUR.live, LIVE), ""),
+    (VOTE, reconfig.TakingBack(VOTE.after, LIVE), "another client changed the members"),
+    (Change(LIVE, server(4)), reconfig.TakingBack(FOUR.live, LIVE), "server 4 would not be as it was"),
+    (Change(LIVE, MOVE.server), reconfig.TakingBack(FOUR.live, LIVE), "server 4 would not be as it was"),
+    (Change(LIVE, server(1), leaves=True), reconfig.TakingBack(FOUR.live, LIVE), "server 1 would not be as it was"),
     (Change(FOUR.live, OBSERVER, leaves=True), reconfig.UndoWithoutVote(), ""),
     (REMOVAL, reconfig.UndoWithoutVote(), "role of server 1 would change"),
 ]
@@ -249,37 +261,38 @@ def test_a_reconfig_obeys_the_rule_of_its_reason(change, because, refusal):
 
 @pytest.mark.parametrize("refused", [False, True])
 def test_the_tables_have_each_reason(refused):
-    """The rules of a rebuild and of one call run on the host, and have the next two tests."""
     stops = {type(row.because) for row in STOPS if bool(row.refusal) is refused}
     starts = {type(row.because) for row in STARTS if bool(row.refusal) is refused}
     reconfigs = {type(because) for _, because, refusal in RECONFIGS if bool(refusal) is refused}
-    assert stops | {stop.Rebuild} == set(get_args(stop.StopReason))
-    assert starts | {OneCall} == set(get_args(start.StartReason))
+    assert stops == set(get_args(stop.StopReason))
+    assert starts == set(get_args(start.StartReason))
     assert reconfigs == set(get_args(reconfig.ReconfigReason))
 
 
-def test_a_rebuild_stops_only_the_server_of_a_host_that_it_can_fence():
-    host = host_named()
-    host.fence.take.side_effect = [BusyError("another run has it"), False]
-    with pytest.raises(BusyError):
-        stop.stop_server(host, because=stop.Rebuild(HOLDER))
-    host.service.stop.assert_not_called()
-    stop.stop_server(host, because=stop.Rebuild(HOLDER))
-    host.service.stop.assert_called_once()
-
-
 def test_a_start_in_one_call_begins_with_the_check_of_the_voters():
-    host = host_named()
+    host = host_named("zk3")
     change = Mock()
-    start.start_server(showing(THREE), host, because=OneCall(LIVE, 1, [change]))
-    host.service.start_with.assert_called_once_with([CheckVoters.of(LIVE, 1), change], stop_s=None)
+    start.start_server(
+        showing(THREE), host, because=start.FormerLeader(THREE.health(), 3), how=OneCall(LIVE, 3, [change])
+    )
+    host.service.start_with.assert_called_once_with([CheckVoters.of(LIVE, 3), change], stop_s=None)
+
+
+def test_a_new_container_replaces_the_stopped_one_only_if_the_rule_allows_its_start():
+    host = host_named()
+    because = start.Recreated(after_stop(short_s=-1))
+    with pytest.raises(start.StartBlocked):
+        start.start_server(showing(WIPED), host, because=because, how=Recreate("c1"))
+    host.service.recreate.assert_not_called()
+    start.start_server(showing(ZK1_DOWN), host, because=because, how=Recreate("c1"))
+    host.service.recreate.assert_called_once_with("c1", STOP_S)
 
 
 @pytest.mark.parametrize(
     ("how", "act"),
     [
         (stop.Restart(), "restart"),
-        (stop.Recreate("c1"), "recreate"),
+        (Recreate("c1"), "recreate"),
         (OneCall(LIVE, 1, []), "start_with"),
         (stop.OnceObserver(ObserverWatch(1, VERSION, 1.0), threading.Event()), "stop_observer"),
     ],

@@ -268,7 +268,8 @@ class RebuildRun(FirstServerRun):
                 self.meters.start("stopping", host.name)
 
         self._has_stopped_server = True
-        stop_server(host, because=Rebuild(self.holder), prepare=announce)
+        host.fence.take(self.holder)
+        stop_server(host, because=Rebuild(self.holder.run), prepare=announce)
 
     def _move_aside(self, copy: BackupCopy) -> None:
         """Move the data of all hosts aside, that of the first server last."""

@@ -128,7 +128,7 @@ def _leave_and_join(run: ActiveRun, step: Step, observing: Members) -> None:
 def _put_in(run: ActiveRun, step: Step, observing: Members) -> None:
     """Waits for no gate: a server cannot start while its own configuration lacks it."""
     observer = run.plan.server(step.server).with_role(Role.OBSERVER)
-    because = TakingBack(left=observing.without(step.server))
+    because = TakingBack(former=observing, left=observing.without(step.server))
     for _ in range(TRIES):
         live = run.ledger.live()
         if step.server in live.ids:

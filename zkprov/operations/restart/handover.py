@@ -21,7 +21,6 @@ from zkprov.engine.step_helpers.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.acts.server import ObserverWatch
 from zkprov.hosts.host import Host
-from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.suggestion import RESUME, STATUS
@@ -69,7 +68,7 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
         run.events.emit(Acting(what=f"{step.host}: stop; reconfig joining {voter.line} meanwhile"))
         run.server_state = f"{step.host} was stopped, and may be an observer now"
         with run.leader_watch.suspended():
-            giving_back = pool.submit(_give_vote_back, run, voter, live.with_server(observer), live.seat(voter.id))
+            giving_back = pool.submit(_give_vote_back, run, voter, TakingBack(live, live.with_server(observer)))
             try:
                 if not _has_stopped(stopping):
                     stop_server(host, because=because)
@@ -145,8 +144,8 @@ def _others_run(run: ActiveRun, step: Step, health: Health) -> bool:
     return run.gates.survey_is_fresh and live_of(health).quorums.contains_quorum(running)
 
 
-def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: Seat | None) -> reconfig.ReconfigReply:
-    """Make the server a voter again as soon as ZooKeeper allows it, but only from the configuration `as_observer`. Raises nothing."""
+def _give_vote_back(run: ActiveRun, meant: Server, because: TakingBack) -> reconfig.ReconfigReply:
+    """Make the server a voter again as soon as ZooKeeper allows it. Raises nothing."""
     deadline = Deadline(BACK_S, run.clock)
     last = reconfig.ReconfigReply(reconfig.ReconfigAnswer.UNKNOWN, "no answer yet")
     while (left_s := deadline.left_s) > 0 and not run.stop.is_set():
@@ -159,8 +158,8 @@ def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: S
                 return reconfig.ReconfigReply(reconfig.ReconfigAnswer.APPLIED, f"config {now.version_hex}")
             left_s = max(0.1, deadline.left_s)
             try:
-                change = Change(now, meant, seat)
-                last = reconfigure(run.reconfigurer, change, because=TakingBack(as_observer), patience_s=left_s)
+                change = Change(now, meant, because.former.seat(meant.id))
+                last = reconfigure(run.reconfigurer, change, because=because, patience_s=left_s)
             except ReconfigBlocked as blocked:
                 return reconfig.ReconfigReply(reconfig.ReconfigAnswer.REFUSED, blocked.blocker.what)
         if last.answer is not reconfig.ReconfigAnswer.APPLIED:

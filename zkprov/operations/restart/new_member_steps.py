@@ -12,7 +12,8 @@ from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Acting, Undoing
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.doors.start import NewStaticMember, StartWay, start_server
+from zkprov.engine.run.doors.common import Recreate
+from zkprov.engine.run.doors.start import NewStaticMember, start_server
 from zkprov.engine.run.doors.stop import NoVote, Rollback, StopBlocked, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
@@ -39,7 +40,7 @@ def create(run: ActiveRun, step: Step) -> str:
         run.events.emit(Acting(what=f"{step.host}: create its container"))
         host.service.enable()
         with explaining_start(run, step) as started_at:
-            start_server(run.ensemble, host, because=empty, how=StartWay.NEW_CONTAINER)
+            start_server(run.ensemble, host, because=empty, how=Recreate())
     await_serving(run, host, step, started_at)
 
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, also=lambda now: _why_not_joined(now, step))

@@ -24,18 +24,10 @@ from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.checks.vote.leader_handover import leader_in, why_may_stall, why_no_transfer
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
-from zkprov.engine.run.doors.common import OneCall
+from zkprov.engine.run.doors.common import OneCall, Recreate
 from zkprov.engine.run.doors.reconfig import Change, VoteBack
-from zkprov.engine.run.doors.start import StartBlocked, blocker_by_new_survey, start_server
-from zkprov.engine.run.doors.stop import (
-    NotServing,
-    OthersAreQuorum,
-    Recreate,
-    Restart,
-    StopReason,
-    check_may_stop,
-    stop_server,
-)
+from zkprov.engine.run.doors.start import FormerLeader, Recreated, StartBlocked, start_server
+from zkprov.engine.run.doors.stop import NotServing, OthersAreQuorum, Restart, StopReason, check_may_stop, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.step_helpers.client_moves import move_clients
@@ -209,17 +201,19 @@ class _Restart:
             run.events.emit(Acting(what=f"{step.host}: replace its container"))
             run.server_state = f"{step.host} was told to stop"
             downtime = Downtime(run, host, step, health.topology)
-            if downtime.hold_hooks():
+            if holds_hooks := downtime.hold_hooks():
                 stop_server(host, because=because)
                 downtime.release_hooks()
-                host.service.run_hook_before_start()
-                start = Start(step.host, run.plan.server(step.server), live_of(health))
-                needs_survey = not downtime.reason_to_start(start).survey_holds()
-                if needs_survey and (blocker := blocker_by_new_survey(run.ensemble, start)):
-                    raise StartBlocked(step.host, blocker)
+            recreate = Recreate(self._instance)
             try:
                 with explaining_start(run, step):
-                    stop_server(host, because=because, how=Recreate(self._instance))
+                    if holds_hooks:
+                        start = Start(step.host, run.plan.server(step.server), live_of(health))
+                        start_server(
+                            run.ensemble, host, because=Recreated(downtime.reason_to_start(start)), how=recreate
+                        )
+                    else:
+                        stop_server(host, because=because, how=recreate)
             except StopPostponed as postponed:
                 run.server_state = ""
                 recreation_steps.report_postponed(run, host, postponed.problem, limit)
@@ -271,7 +265,7 @@ class _Restart:
 
         # until the server runs again, nothing is asked of the ensemble, which may be waiting for this server
         call = self._one_call
-        has_started = call is not None and self._start_with_changes(call, because, is_stopped=hands_over)
+        has_started = call is not None and self._start_with_changes(call, health, is_stopped=hands_over)
         if not has_started:
             self._switch_release()
             self._write_files()
@@ -405,7 +399,7 @@ class _Restart:
             return None
         return OneCall(live_of(health), step.server, changes)
 
-    def _start_with_changes(self, call: OneCall, because: StopReason, *, is_stopped: bool) -> bool:
+    def _start_with_changes(self, call: OneCall, health: Health, *, is_stopped: bool) -> bool:
         """Returns False if the server was stopped and not started, because its zoo.cfg may have changed by then."""
         run = self._run
         step = self._step
@@ -415,9 +409,9 @@ class _Restart:
         try:
             with explaining_start(run, step) as started_at:
                 if is_stopped:
-                    start_server(run.ensemble, self._host, because=call)
+                    start_server(run.ensemble, self._host, because=FormerLeader(health, step.server), how=call)
                 else:
-                    stop_server(self._host, because=because, how=call)
+                    stop_server(self._host, because=self._reason_to_stop(health), how=call)
         except FailedBeforeStart as failure:
             run.server_state = state_when_stopped
             if isinstance(failure.error, ZooCfgChanged):

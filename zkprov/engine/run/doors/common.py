@@ -1,4 +1,4 @@
-"""What the doors share: their error, and the reasons that a stop and a start both have."""
+"""What the doors share: their error, and the reasons and ways that a stop and a start both have."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ class OnlyServer(NamedTuple):
 
 
 class AllRepaired(NamedTuple):
-    """A repair of zoo.cfg restarts all members together. Each host must still have the plan's configuration."""
+    """A repair of zoo.cfg restarts all members together. Each host must still have the plan's configuration.
+
+    It is the reason of a start only for the first quorum, which the step chooses so that it has the newest history.
+    """
 
     plan: Plan
     survey: Survey
@@ -55,6 +58,12 @@ class OneCall(NamedTuple):
     @property
     def acts(self) -> list[Act[None]]:
         return [CheckVoters.of(self.live, self.server_id), *self.changes]
+
+
+class Recreate(NamedTuple):
+    """See `Service.recreate`. `instance`: empty if the server has had no container."""
+
+    instance: str = ""
 
 
 def proof_blocker(proofs: Iterable[tuple[str, ProofResult]]) -> Blocker | None:

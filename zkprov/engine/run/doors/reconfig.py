@@ -96,11 +96,12 @@ class VoteBackInUndo(NamedTuple):
 
 
 class TakingBack(NamedTuple):
-    """A step takes back its own last reconfig, which has `left` this configuration, and whose proof covers both.
+    """A step takes back its own last reconfig, which has led from `former` to `left`, and whose proof covers both.
 
     It waits for no survey, because the server may be unable to serve or to start until then.
     """
 
+    former: Members
     left: Members
 
 
@@ -142,7 +143,7 @@ def check_may_reconfigure(change: Change, *, because: ReconfigReason) -> None:
         raise ReconfigBlocked(blocker)
 
 
-def _ask_rule(change: Change, reason: ReconfigReason) -> Blocker | None:  # noqa: C901, PLR0911 - a case for each reason
+def _ask_rule(change: Change, reason: ReconfigReason) -> Blocker | None:  # noqa: PLR0911 - a case for each reason
     match reason:
         case Admitting(health):
             return _changed_vote(change) or _unproved(change, health)
@@ -158,10 +159,8 @@ def _ask_rule(change: Change, reason: ReconfigReason) -> Blocker | None:  # noqa
             return _had_no_vote(change, former) or _unproved(change, health)
         case VoteBackInUndo(_, former):
             return _had_no_vote(change, former) or _vote_back_blocker(change, reason)
-        case TakingBack(left):
-            if change.live.same_list(left):
-                return None
-            return Blocker(Rule.ONE_QUORUM, f"another client changed the members: {change.live}")
+        case TakingBack():
+            return _taking_back_blocker(change, reason)
         case UndoWithoutVote():
             return _changed_vote(change)
         case _:
@@ -219,6 +218,17 @@ def _leaving_blocker(change: Change, reason: Leaving) -> Blocker | None:
         # the step's gates excuse a later leaver that has died, so they give no advice on it
         return blocker._replace(next=check_health(health.topology.survey).gate(Gate.MEMBERS_ANSWER).next)
     return blocker
+
+
+def _taking_back_blocker(change: Change, reason: TakingBack) -> Blocker | None:
+    if not change.live.same_list(reason.left):
+        return Blocker(Rule.ONE_QUORUM, f"another client changed the members: {change.live}")
+    server = change.server
+    former = reason.former.get(server.id)
+    is_former_line = former is not None and former.same_place(server) and former.role is server.role
+    if change.leaves or not is_former_line or change.seat != reason.former.seat(server.id):
+        return Blocker(Rule.ONE_QUORUM, f"server {server.id} would not be as it was in {reason.former}")
+    return None
 
 
 def _handover_blocker(change: Change, health: Health) -> Blocker | None:

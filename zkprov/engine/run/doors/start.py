@@ -8,12 +8,22 @@ from typing import NamedTuple, assert_never
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.gates.one_quorum import prove_step
+from zkprov.checks.health import Health
 from zkprov.checks.incidents.kept_side import seed_blocker
 from zkprov.checks.start.rule import Start, members_blocker, not_started, start_blocker
 from zkprov.checks.stop.repair import lost_config_blocker
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import Topology
-from zkprov.engine.run.doors.common import AllRepaired, Blocked, OneCall, OnlyServer, blocker_of_gate, proof_blocker
+from zkprov.checks.vote.leader_handover import leader_in
+from zkprov.engine.run.doors.common import (
+    AllRepaired,
+    Blocked,
+    OneCall,
+    OnlyServer,
+    Recreate,
+    blocker_of_gate,
+    proof_blocker,
+)
 from zkprov.engine.run.doors.other_members import OtherMembers
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.checked_data import with_checked_data
@@ -30,7 +40,7 @@ from zkprov.model.suggestion import ABORT
 from zkprov.model.survey.facts import Survey
 from zkprov.system.waiting import Deadline
 
-# Why a server is started. For the first four, the operator's hook runs before the rule has its last word.
+# Why a server is started. For the first five, the operator's hook runs before the rule has its last word.
 
 
 class MemberDown(NamedTuple):
@@ -63,6 +73,12 @@ class AfterOwnStop(NamedTuple):
         return is_short or not self.others.are_quorum or self.others.serve()
 
 
+class Recreated(NamedTuple):
+    """Like `AfterOwnStop`, for a member that gets a new container. Its former files do not show the voters of that one."""
+
+    stopped: AfterOwnStop
+
+
 class SecondVoter(NamedTuple):
     """The first voter waits for this one. A quorum of two voters has the writes of both."""
 
@@ -74,6 +90,16 @@ class KeptSide(NamedTuple):
 
     start: Start
     split: Split
+
+
+class FormerLeader(NamedTuple):
+    """The server has led until the step stopped it, so it has all writes. `health`: from before that stop.
+
+    Clients wait meanwhile, so the rule takes no survey. The start is a `OneCall`, in which the host checks the voters.
+    """
+
+    health: Health
+    server_id: int
 
 
 class AfterRepair(NamedTuple):
@@ -115,8 +141,10 @@ class FirstServer(NamedTuple):
 StartReason = (
     MemberDown
     | AfterOwnStop
+    | Recreated
     | SecondVoter
     | KeptSide
+    | FormerLeader
     | AfterRepair
     | AllRepaired
     | EmptyServer
@@ -124,7 +152,6 @@ StartReason = (
     | NewStaticMember
     | FirstServer
     | OnlyServer
-    | OneCall
 )
 
 # How it is started
@@ -134,8 +161,6 @@ class StartWay(Enum):
     USUAL = auto()
     AS_BEFORE = auto()
     """See `Service.start_as_before`."""
-    NEW_CONTAINER = auto()
-    """See `Service.recreate`."""
 
 
 class WithFiles(NamedTuple):
@@ -157,22 +182,23 @@ def start_server(
     host: Host,
     *,
     because: StartReason,
-    how: StartWay | WithFiles = StartWay.USUAL,
+    how: StartWay | WithFiles | Recreate | OneCall = StartWay.USUAL,
     prepare: Callable[[], object] = lambda: None,
 ) -> None:
     """Asks the rule, and starts the server. Raises `StartBlocked` if it must stay down, and the errors of `Service`."""
     check_may_start(ensemble, host, because=because)
     prepare()
-    if isinstance(because, OneCall):
-        host.service.start_with(because.acts, stop_s=None)
-    elif isinstance(how, WithFiles):
-        host.new_server.configure_and_start(dict(how.files), how.holder)
-    elif how is StartWay.NEW_CONTAINER:
-        host.service.recreate("", STOP_S)
-    elif how is StartWay.AS_BEFORE:
-        host.service.start_as_before()
-    else:
-        host.service.start()
+    match how:
+        case StartWay.USUAL:
+            host.service.start()
+        case StartWay.AS_BEFORE:
+            host.service.start_as_before()
+        case WithFiles(files, holder):
+            host.new_server.configure_and_start(dict(files), holder)
+        case Recreate(instance):
+            host.service.recreate(instance, STOP_S)
+        case OneCall():
+            host.service.start_with(how.acts, stop_s=None)
 
 
 def start_at_once(ensemble: Ensemble, host: Host, start: Start) -> None:
@@ -199,7 +225,10 @@ def _ask_rule(ensemble: Ensemble, host: Host, reason: StartReason) -> Blocker | 
             host.service.run_hook_before_start()
             if reason.survey_holds():
                 return _other_voters_blocker(ensemble, host, start)
-            return blocker_by_new_survey(ensemble, start)
+            return _blocker_by_new_survey(ensemble, start)
+        case Recreated(stopped):
+            host.service.run_hook_before_start()
+            return None if stopped.survey_holds() else _blocker_by_new_survey(ensemble, stopped.start)
         case SecondVoter(start):
             if start.planned.quorums.contains_quorum(start.planned.voters - {start.server.id}):
                 return Blocker(Rule.EMPTY_JOINER, "the others are a quorum without it, and may have newer data")
@@ -210,6 +239,8 @@ def _ask_rule(ensemble: Ensemble, host: Host, reason: StartReason) -> Blocker | 
                 return Blocker(Rule.ONE_QUORUM, f"it is not on side {split.keep}, which is kept")
             host.service.run_hook_before_start()
             return _other_voters_blocker(ensemble, host, start)
+        case FormerLeader(health, server_id):
+            return None if leader_in(health) == server_id else Blocker(Rule.EMPTY_JOINER, "it did not lead")
         case AfterRepair(start, survey):
             blocker = start_blocker(survey, start)
             # no other command may start a server while a repair is unfinished
@@ -230,8 +261,6 @@ def _ask_rule(ensemble: Ensemble, host: Host, reason: StartReason) -> Blocker | 
             return Blocker(Rule.ONE_QUORUM, f"{rivals[0]} leads already") if rivals else None
         case OnlyServer():
             return reason.blocker()
-        case OneCall():
-            return None  # the rule is the first of its `acts`, and runs on the host
         case _:
             assert_never(reason)
 
@@ -242,10 +271,10 @@ def _member_blocker(ensemble: Ensemble, host: Host, down: MemberDown) -> Blocker
         if blocker := start_blocker(survey, down.start):
             return blocker
     has_hook = host.service.run_hook_before_start()
-    return blocker_by_new_survey(ensemble, down.start) if down.survey is None or has_hook else None
+    return _blocker_by_new_survey(ensemble, down.start) if down.survey is None or has_hook else None
 
 
-def blocker_by_new_survey(ensemble: Ensemble, start: Start) -> Blocker | None:
+def _blocker_by_new_survey(ensemble: Ensemble, start: Start) -> Blocker | None:
     """Takes a survey, and asks `start_blocker`."""
     return start_blocker(with_checked_data(ensemble, ensemble.survey(clients=False)), start)
 

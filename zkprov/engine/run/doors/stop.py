@@ -15,13 +15,20 @@ from zkprov.checks.stop.repair import lost_config_blocker, repair_stop_blocker
 from zkprov.checks.stop.rule import first_not_overridden, quorum_allows_stop, quorum_blocker
 from zkprov.checks.topology.names import names_in
 from zkprov.checks.topology.topology import Topology
-from zkprov.engine.run.doors.common import AllRepaired, Blocked, OneCall, OnlyServer, blocker_of_gate, proof_blocker
+from zkprov.engine.run.doors.common import (
+    AllRepaired,
+    Blocked,
+    OneCall,
+    OnlyServer,
+    Recreate,
+    blocker_of_gate,
+    proof_blocker,
+)
 from zkprov.engine.run.doors.stop_in_undo import undo_stop_blocker
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.acts.server import ObserverWatch
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.members import Members
 from zkprov.model.repair.split_brain import Split
 from zkprov.model.rules import Rule
@@ -121,10 +128,10 @@ class OneRepaired(NamedTuple):
 class Rebuild(NamedTuple):
     """A rebuild stops all servers, and the operator has confirmed that outage.
 
-    So there is no quorum to ask for. The only rule is that the host belongs to this run, which takes its fence.
+    So there is no quorum to ask for. The only rule is that the host has the fence of this `run`.
     """
 
-    holder: FenceHolder
+    run: str
 
 
 StopReason = (
@@ -150,12 +157,6 @@ StopReason = (
 
 class Restart(NamedTuple):
     """See `Service.restart`."""
-
-
-class Recreate(NamedTuple):
-    """See `Service.recreate`."""
-
-    instance: str
 
 
 class OnceObserver(NamedTuple):
@@ -244,9 +245,8 @@ def _ask_rule(host: Host, reason: StopReason) -> Blocker | None:  # noqa: C901, 
             return lost_config or repair_stop_blocker(survey, plan.base, name, server_id, plan.options.overrides)
         case AllRepaired(plan, survey):
             return lost_config_blocker(survey, plan.base, plan.hosts)
-        case Rebuild(holder):
-            host.fence.take(holder)
-            return None
+        case Rebuild(run):
+            return _forbid_if(host.fence.held_by() != run, f"{name} has no fence of run {run}")
         case _:
             assert_never(reason)
 

@@ -194,4 +194,4 @@ def _left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> NoMe
     has_other_id = disk is not None and disk.my_id not in (None, joiner_id)
     serves_elsewhere = topology.standing.get(name) in (ServerStanding.STRANGER, ServerStanding.ROGUE)
     is_joiner = topology.member_on(host) is None and not has_other_id and not serves_elsewhere
-    return NoMember(live, joiner_id) if is_joiner else None
+    return NoMember(live.ids, joiner_id) if is_joiner else None

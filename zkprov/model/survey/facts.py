@@ -619,6 +619,10 @@ class Survey(msgspec.Struct, frozen=True):
     def by_name(self, name: str) -> ServerFacts | None:
         return next((s for s in self.servers if s.name == name), None)
 
+    def serves(self, name: str) -> bool:
+        facts = self.by_name(name)
+        return facts is not None and facts.serving
+
     def disk(self, name: str) -> Disk | None:
         """The disk of the server with this name; None if it was not read."""
         return next((s.disk.value for s in self.servers if s.name == name), None)

@@ -93,7 +93,7 @@ def _clear_host(run: ActiveRun, host: Host, step: Step, live: Members) -> Undone
         start_step = run.plan.start_step_for(step)
         run.confirm_ownership(start_step)
         try:
-            stop_server(host, because=NoMember(live, step.server))
+            stop_server(host, because=NoMember(live.ids, step.server))
             run.confirm_ownership(start_step)
             folder = host.data.set_aside(_set_aside_label(run))
         except NotHealthyError as error:

@@ -58,17 +58,12 @@ def move_clients_of(run: ActiveRun, step: Step, demote: Demote) -> bool:
     `demote`: runs a step that makes the server an observer
     """
     survey = run.judged_survey
-    is_down = not run.plan.leaver(step.server).up and not _serves(run, step.host)
+    is_down = not run.plan.leaver(step.server).up and not survey.serves(step.host)
     if not step.host or (is_down and not _may_have_clients(run, [step.host])):
         return False
     hosts = [leaver.host for leaver in _tried_in(run, step)]
     had_clients = move_clients(run, hosts, partial(_close_connections, run, step, demote))
     return bool(had_clients) or run.judged_survey is not survey
-
-
-def _serves(run: ActiveRun, name: str) -> bool:
-    facts = run.judged_survey.by_name(name)
-    return facts is not None and facts.serving
 
 
 def _may_have_clients(run: ActiveRun, names: Sequence[str]) -> bool:
@@ -90,7 +85,7 @@ def _all_observing(run: ActiveRun, step: Step) -> Members:
 
 def _close_connections(run: ActiveRun, step: Step, demote: Demote, names: Sequence[str]) -> None:
     observing = _all_observing(run, step)
-    serving = [name for name in names if _serves(run, name)]
+    serving = [name for name in names if run.judged_survey.serves(name)]
     observers = [leaver for leaver in _tried_in(run, step) if leaver.host in serving]
     if step.server in run.ledger.live().voters:
         demote(run, msgspec.structs.replace(step, kind=StepKind.DEMOTE, after=observing))

@@ -297,7 +297,7 @@ def _stop_for_good(run: ActiveRun, host: Host, step: Step) -> Disk | None:
     """Disables and stops the server. Returns its disk as it is then. Raises `GateFailed` unless it has stopped."""
     live = _check_still_removed(run, step)
     run.events.emit(Acting(what=f"{host.name}: disable, stop, move its data aside"))
-    stop_server(host, because=NoMember(live, step.server), prepare=host.service.disable)
+    stop_server(host, because=NoMember(live.ids, step.server), prepare=host.service.disable)
     return prove_on(run, host.name, why_not_stopped).disk.value
 
 

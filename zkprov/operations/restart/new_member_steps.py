@@ -14,7 +14,7 @@ from zkprov.engine.journal.event_kinds import Acting, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.doors.common import Recreate
 from zkprov.engine.run.doors.start import NewStaticMember, start_server
-from zkprov.engine.run.doors.stop import NoVote, Rollback, StopBlocked, stop_server
+from zkprov.engine.run.doors.stop import NoMember, Rollback, StopBlocked, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
@@ -69,9 +69,8 @@ def _await_permission(run: ActiveRun, step: Step) -> Survey:
 def _why_not_joined(health: Health, step: Step) -> GateResult | None:
     change = health.topology.change
     has_members = change is not None and change.running.get(step.server) == change.larger
-    facts = health.topology.survey.by_name(step.host)
     votes = change is not None and step.server in change.larger.voters
-    is_in_sync = step.server in in_sync_during_change(health) if votes else facts is not None and facts.serving
+    is_in_sync = step.server in in_sync_during_change(health) if votes else health.topology.survey.serves(step.host)
     if has_members and is_in_sync:
         return None
     return failed_gate(Gate.JOINER, f"{step.host} is not in sync with the new members yet", remedy=STATUS)
@@ -102,10 +101,10 @@ def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Rema
     if host.fence.held_by() != run.plan.id:
         return NOTHING_CHANGED
     host.fence.take(run.holder)
-    topology = topology_of(run.ensemble.survey(clients=False))
-    is_voter = step.server in topology.live_voters
+    voters = topology_of(run.ensemble.survey(clients=False)).live_voters
+    because = Rollback(run.ensemble, run.plan) if step.server in voters else NoMember(voters, step.server)
     try:
-        stop_server(host, because=Rollback(run.ensemble, run.plan) if is_voter else NoVote(topology, step.server))
+        stop_server(host, because=because)
     except StopBlocked as blocked:
         run.report_not_undone(f"{step.host} keeps running: {blocked.blocker.line}")
         return Remains()

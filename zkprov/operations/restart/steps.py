@@ -332,8 +332,7 @@ class _Restart:
 
     def _has_started_by_itself(self, health: Health) -> bool:
         """A plan that only starts members has not made the checks that the stop of a serving one needs."""
-        facts = health.topology.survey.by_name(self._step.host)
-        return self._run.plan.only_starts and facts is not None and facts.serving
+        return self._run.plan.only_starts and health.topology.survey.serves(self._step.host)
 
     def _read_start_early(self, start: PlannedStart) -> Fact[StartFacts] | None:
         """None if the step's files cannot be rendered before the gates have passed."""
@@ -585,8 +584,7 @@ def _check_will_start(health: Health, step: Step, meant: Server) -> None:
             summary = f"{step.host} would not start with {step.release}: {problems[0]}"
             raise GateFailed(failed_gate(Gate.NEXT_START, summary, remedy="correct this line"))
 
-    facts = health.topology.survey.by_name(step.host)
-    if facts is not None and facts.serving:
+    if health.topology.survey.serves(step.host):
         return
     if why := why_not_start(disk_at_restart(health.topology, step.host), meant):
         remedy = f"check the disk of {step.host}"

@@ -99,8 +99,7 @@ def _leave_new_container(run: ActiveRun, step: Step, *, on_abort: bool) -> Undon
     if was_recreated(run, recorded, process_of(survey, step.host)):
         return Remains()
     if host.service.is_active():
-        facts = survey.by_name(step.host)
-        return NOTHING_CHANGED if facts is not None and facts.serving else Remains()
+        return NOTHING_CHANGED if survey.serves(step.host) else Remains()
 
     host.fence.take(run.holder)
     _try_start(run, host, step, survey, on_abort=on_abort)
@@ -209,8 +208,7 @@ def _why_not_restored(run: ActiveRun, step: Step, changes: _HostChanges, survey:
     """Why the host keeps its changes; empty if its server could start without them."""
     if not changes.can_switch_back:
         return f"{changes.former_release} is no longer installed there, so it keeps {step.release}"
-    facts = survey.by_name(step.host)
-    serves = changes.server_runs and facts is not None and facts.serving
+    serves = changes.server_runs and survey.serves(step.host)
     if serves and (obstacle := why_former_start_fails(run, step, topology_of(survey))):
         return _keeps_running(step, changes, obstacle)
     return ""

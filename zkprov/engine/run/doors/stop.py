@@ -53,16 +53,9 @@ class Rollback(NamedTuple):
 
 
 class NoMember(NamedTuple):
-    """The server has not joined the configuration `live`, or has left it."""
+    """The server has not joined, or has left. `members`: the ids that count now; of static members, only the voters."""
 
-    live: Members
-    server_id: int
-
-
-class NoVote(NamedTuple):
-    """The members do not count the vote of this new server."""
-
-    topology: Topology
+    members: Set[int]
     server_id: int
 
 
@@ -138,7 +131,6 @@ StopReason = (
     OthersAreQuorum
     | Rollback
     | NoMember
-    | NoVote
     | NotServing
     | NewDisk
     | NoMemberServes
@@ -213,14 +205,12 @@ def _ask_rule(host: Host, reason: StopReason) -> Blocker | None:  # noqa: C901, 
             return first_not_overridden(quorum_allows_stop(health, [name]).reasons, overrides)
         case Rollback(ensemble, plan):
             return undo_stop_blocker(ensemble, plan, host)
-        case NoMember(live, server_id):
-            return _forbid_if(server_id in live.ids, f"{name} is a member of {live}")
-        case NoVote(topology, server_id):
-            return _forbid_if(server_id in topology.live_voters, f"{name} is a voter")
+        case NoMember(members, server_id):
+            return _forbid_if(server_id in members, f"{name} is a member")
         case NotServing(survey):
-            return _forbid_if(_serves(survey, name), f"{name} serves")
+            return _forbid_if(survey.serves(name), f"{name} serves")
         case NewDisk(health, live, server_id):
-            if _serves(health.topology.survey, name):
+            if health.topology.survey.serves(name):
                 return Blocker(Rule.EMPTY_JOINER, f"{name} serves already", gate=Gate.DISK)
             return quorum_blocker(live, voters_in_sync(health), {server_id}, names_in(health.topology))
         case NoMemberServes(topology):
@@ -238,7 +228,7 @@ def _ask_rule(host: Host, reason: StopReason) -> Blocker | None:  # noqa: C901, 
             return proof_blocker([(f"while the configuration {after} is written", proof)])
         case Rival(plan, survey):
             announced = {member.host for member in plan.restarted if member.up}
-            is_new = _serves(survey, name) and name not in announced
+            is_new = survey.serves(name) and name not in announced
             return _forbid_if(is_new, f"{name} serves now, but did not when the plan was made")
         case OneRepaired(plan, survey, server_id):
             lost_config = lost_config_blocker(survey, plan.base, plan.hosts)
@@ -254,8 +244,3 @@ def _ask_rule(host: Host, reason: StopReason) -> Blocker | None:  # noqa: C901, 
 def _forbid_if(may_be_needed: bool, what: str) -> Blocker | None:
     """The reason does not hold, so the ensemble may need the server (R4)."""
     return Blocker(Rule.SPARE_VOTER, what) if may_be_needed else None
-
-
-def _serves(survey: Survey, name: str) -> bool:
-    facts = survey.by_name(name)
-    return facts is not None and facts.serving

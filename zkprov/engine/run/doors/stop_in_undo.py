@@ -45,6 +45,5 @@ def _stop_blocker(ensemble: Ensemble, plan: Plan, name: str) -> Blocker | None:
 
 
 def _may_serve(topology: Topology, name: str) -> bool:
-    facts = topology.survey.by_name(name)
     is_unheard = any(unheard.server == name for unheard in unheard_servers(topology))
-    return is_unheard or (facts is not None and facts.serving)
+    return is_unheard or topology.survey.serves(name)

@@ -26,7 +26,7 @@ from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
 from zkprov.engine.run.doors.common import AllRepaired
 from zkprov.engine.run.doors.start import AfterRepair, StartReason, check_may_start, start_server
-from zkprov.engine.run.doors.stop import OneRepaired, Restart, Rival, StopReason, check_may_stop, stop_server
+from zkprov.engine.run.doors.stop import OneRepaired, Restart, Rival, StopBlocked, check_may_stop, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
@@ -94,14 +94,16 @@ class RepairSteps(QuorumlessRun):
     def _stop(self, step: Step) -> str:
         """Stop the members that could elect a second leader, and disable them, so that a reboot does not start them."""
         survey = self.ensemble.survey(clients=False)
-        serving = [name for name in step.hosts if _serves(survey, name)]
-        served = {member.host for member in self.plan.restarted if member.up}
-        if returned := [name for name in serving if name not in served]:
-            raise StaleError(f"{', '.join(returned)}: it serves now, but did not when the plan was made")
-        for name in serving:
+        because = Rival(self.plan, survey)
+        try:
+            for name in step.hosts:
+                check_may_stop(self._hosts[name], because=because)
+        except StopBlocked as blocked:
+            raise StaleError(blocked.blocker.what) from None
+        for name in filter(survey.serves, step.hosts):
             self._hosts[name].service.run_hook_before_stop()
         self._on_hosts(step.hosts, "disable", lambda host: host.service.disable(for_repair=True))
-        self._stop_all(step.hosts, Rival(self.plan, survey))
+        self._on_hosts(step.hosts, "stop", partial(stop_server, because=because))
         self._survey_stopped(step.hosts)
         return "stopped, and disabled until all start together"
 
@@ -175,7 +177,7 @@ class RepairSteps(QuorumlessRun):
 
     def _prepare_restart(self, host: Host, survey: Survey) -> None:
         """The host stops and starts in one call, so the rule for the start of a member that is down comes first."""
-        if not _serves(survey, host.name):
+        if not survey.serves(host.name):
             check_may_start(self.ensemble, host, because=self._reason_to_start(host.name))
         self._announce([host.name], "stop and start")
 
@@ -210,7 +212,7 @@ class RepairSteps(QuorumlessRun):
         start are just one quorum, which includes the newest history.
         """
         survey = self._await()
-        silent = [name for name in step.hosts if not _serves(survey, name)]
+        silent = [name for name in step.hosts if not survey.serves(name)]
         serving = [name for name in step.hosts if name not in silent]
         configs = [facts.config.value for facts in survey.servers if facts.name in serving]
         all_dynamic = all(config is not None and config.version for config in configs)
@@ -299,7 +301,7 @@ class RepairSteps(QuorumlessRun):
             self._announce(names, what)
             at_once(self.ensemble.tasks, lambda name: act(self._hosts[name]), names)
 
-    def _stop_all(self, names: Sequence[str], because: StopReason) -> None:
+    def _stop_all(self, names: Sequence[str], because: AllRepaired) -> None:
         """Stop these servers at once, or none of them."""
         for name in names:
             check_may_stop(self._hosts[name], because=because)
@@ -367,11 +369,6 @@ class RepairSteps(QuorumlessRun):
             if failed and limit.is_over:
                 raise GateFailed(failed, limit)
             self.pause(self.plan.options.interval_s)
-
-
-def _serves(survey: Survey, name: str) -> bool:
-    facts = survey.by_name(name)
-    return facts is not None and facts.serving
 
 
 def _why_not_repaired(survey: Survey, names: Sequence[str]) -> GateResult | None:

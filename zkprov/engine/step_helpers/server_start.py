@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -62,13 +62,6 @@ _GATE_OF_STEP = {
 """The gate that fails if the server of such a step does not serve."""
 
 
-class _Judged(NamedTuple):
-    """A gate for a server that serves, and the survey if the gate has needed one."""
-
-    result: GateResult
-    survey: Survey | None = None
-
-
 def explaining_start(run: ActiveRun, step: Step) -> AbstractContextManager[float]:
     return explaining_start_of(run, step.host, has_quorum=True)
 
@@ -103,57 +96,22 @@ def await_serving(
     `since`: a time before its start; what it has logged from then on may be the cause
     `cannot_join`: asked while the server runs and does not serve; if it is true, the wait ends and returns False
     """
-    gate = _GATE_OF_STEP[step.kind]
-
-    def pass_at_once() -> _Judged:
-        """Nothing more is required of a server that serves."""
-        return _Judged(GateResult(gate, Verdict.PASS, f"{step.host} serves"))
-
-    watch = _StartWatchWithQuorum(run, host, gate, since)
-    return _await_gate(run, step.host, watch, pass_at_once, cannot_join).result.verdict is Verdict.PASS
+    return _StartWatchWithQuorum(run, host, _GATE_OF_STEP[step.kind], since).await_serving(cannot_join) is not None
 
 
 def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None = None) -> tuple[str, Survey]:
     """Like `await_serving`, but waits until the joiner follows the leader. Returns the gate's summary, and its survey."""
-
-    def follows() -> _Judged:
+    watch = _StartWatchWithQuorum(run, host, Gate.JOINER, since)
+    while True:
+        facts = watch.await_serving()
+        assert facts is not None  # noqa: S101 - only `cannot_join` ends that wait early
         survey = run.gates.take_survey()
         result = joiner_follows(topology_of(survey), step.host, step.server)
         if result.verdict is Verdict.PASS:
             run.gates.keep(survey)
-        return _Judged(result, survey)
-
-    watch = _StartWatchWithQuorum(run, host, Gate.JOINER, since)
-    result, survey = _await_gate(run, step.host, watch, follows)
-    return result.summary, survey or run.judged_survey
-
-
-def _await_gate(
-    run: ActiveRun,
-    name: str,
-    watch: StartWatch,
-    ask_gate: Callable[[], _Judged],
-    cannot_join: Callable[[], bool] | None = None,
-) -> _Judged:
-    """Waits until the server `name` serves and the gate passes. The gate is asked only while the server serves."""
-    is_admin_server_awake = False
-    while True:
-        facts = run.ensemble.probes.ask(name)
-        result = survey = None
-        if facts.serving:
-            result, survey = ask_gate()
-            if result.verdict is Verdict.PASS:
-                return _Judged(result, survey)
-        elif facts.srvr.outcome is FactOutcome.NOT_SERVING and not is_admin_server_awake:
-            # the first answer of an AdminServer is slow, so get that over with while the server syncs
-            run.ensemble.probes.wake_admin_server(name)
-            is_admin_server_awake = True
-        elif facts.srvr.outcome is FactOutcome.NOT_SERVING and cannot_join is not None and cannot_join():
-            return _Judged(failed_gate(watch.own_gate, f"{name} cannot join the leader"))
-
+            return result.summary, survey
         watch.check(facts, result, survey)
-        shortest_s = CLOSED_PORT_INTERVAL_S if facts.srvr.outcome is FactOutcome.REFUSED else PROBE_INTERVAL_S
-        run.pause(watch.limit.pause_s(shortest_s))
+        run.pause(watch.limit.pause_s(PROBE_INTERVAL_S))
 
 
 class ExitWatch:
@@ -300,6 +258,22 @@ class _StartWatchWithQuorum(StartWatch):
             since = run.clock.monotonic() - ASSUMED_START_AGE_S
         super().__init__(run, host, time_limit(run), since)
         self.own_gate = gate
+        self._is_admin_server_awake = False
+
+    def await_serving(self, cannot_join: Callable[[], bool] | None = None) -> ServerFacts | None:
+        """The first answer in which the server serves; None if it `cannot_join`. Raises like `check`."""
+        probes = self._run.ensemble.probes
+        while not (facts := probes.ask(self._name)).serving:
+            if facts.srvr.outcome is FactOutcome.NOT_SERVING and not self._is_admin_server_awake:
+                # the first answer of an AdminServer is slow, so get that over with while the server syncs
+                probes.wake_admin_server(self._name)
+                self._is_admin_server_awake = True
+            elif facts.srvr.outcome is FactOutcome.NOT_SERVING and cannot_join is not None and cannot_join():
+                return None
+            self.check(facts)
+            shortest_s = CLOSED_PORT_INTERVAL_S if facts.srvr.outcome is FactOutcome.REFUSED else PROBE_INTERVAL_S
+            self._run.pause(self.limit.pause_s(shortest_s))
+        return facts
 
 
 class ProcessWatch:

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping
 from functools import partial
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from zkprov.checks.health import check_health
 from zkprov.checks.topology.topology import ServerStanding, topology_of
-from zkprov.engine.handler import Handler
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.preconditions.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
-from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
-from zkprov.engine.resume.ledger_run import unfinished_run_error
-from zkprov.engine.run.active_run import RunContext
+from zkprov.engine.preconditions.write_access import locked, open_write_access
+from zkprov.engine.resume.ledger_run import check_may_change
 from zkprov.engine.run.doors.stop import NoMember, stop_server
 from zkprov.engine.run.suggestions import suggestions_then
+from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
@@ -31,11 +29,6 @@ from zkprov.plan.step_kinds import StepKind
 from zkprov.system.tasks import at_once
 
 
-class _Runner(RunContext, Protocol):
-    handlers: Mapping[str, Handler]
-    lock_timeout_s: float
-
-
 class LeftFence(NamedTuple):
     """The fence of `run` on `host`. `attempt`: no earlier than the one that has the fence."""
 
@@ -44,7 +37,7 @@ class LeftFence(NamedTuple):
     attempt: int
 
 
-def clean_up(runner: _Runner, only: str) -> Result | None:
+def clean_up(runner: Runner, only: str) -> Result | None:
     """Removes the fences of ended runs, and the joiners that never became members. Returns None if there is no such fence.
 
     `only`: the run that is meant; empty for any. By naming a run, the operator confirms that it is over.
@@ -56,7 +49,6 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
     if not fences:
         return None
     with open_write_access(runner, survey) as access, locked(runner, access, fences[0].run):
-        check_not_paused(access.ledger)
         last_plan = _trusted_last_plan(runner, access.ledger)
         done = []
         for fence in fences:
@@ -70,7 +62,7 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
     return outcome.result_of(fences[0].run, State.ABORTED)
 
 
-def release_without_leader(runner: _Runner, run: str) -> Result | None:
+def release_without_leader(runner: Runner, run: str) -> Result | None:
     """Removes the fences of another machine's run, so that a repair can begin. By naming it, the operator confirms that it is over.
 
     Returns None if it has no fence, or if there is exactly one leader. Then the ledger decides.
@@ -94,18 +86,16 @@ def release_without_leader(runner: _Runner, run: str) -> Result | None:
     return RunOutcome(ExitCode.DONE, headline, stands=state, next=(STATUS,)).result_of(run, State.ABORTED)
 
 
-def _trusted_last_plan(runner: _Runner, ledger: Ledger) -> Plan | None:
-    """The plan of the ledger's last run, if no other client can have written it. Raises `BusyError` if that run is unfinished."""
-    last_run = ledger.read_run()
+def _trusted_last_plan(runner: Runner, ledger: Ledger) -> Plan | None:
+    """The plan of the ledger's last run, if no other client can have written it. Raises like `check_may_change`."""
+    last_run = check_may_change(ledger)
     if last_run is None:
         return None
-    if last_run.state in OPEN_STATES:
-        raise unfinished_run_error(last_run)
     is_protected = ledger.is_run_trusted(runner.ensemble.credentials.identities)
     return last_run.plan if is_protected else None
 
 
-def _holders(runner: _Runner) -> dict[str, str | None]:
+def _holders(runner: Runner) -> dict[str, str | None]:
     """Host → the run that has its fence; None also if the host does not answer."""
     ensemble = runner.ensemble
 
@@ -119,7 +109,7 @@ def _holders(runner: _Runner) -> dict[str, str | None]:
     return dict(zip(names, at_once(ensemble.tasks, holder_of, names), strict=True))
 
 
-def _left_fences(runner: _Runner, survey: Survey, only: str) -> list[LeftFence]:
+def _left_fences(runner: Runner, survey: Survey, only: str) -> list[LeftFence]:
     """The fences of ended runs, on the hosts that answer."""
     attempt_of_ended = partial(last_attempt_of_ended, survey=survey, journal=runner.journal, handlers=runner.handlers)
     fences = []
@@ -132,7 +122,7 @@ def _left_fences(runner: _Runner, survey: Survey, only: str) -> list[LeftFence]:
     return fences
 
 
-def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
+def _last_attempt_of_named(runner: Runner, run: str) -> int | None:
     """An attempt that is later than all of a run that the operator has named; None if its fence must remain.
 
     Raises `BusyError` if the journal has the run as unfinished. It then belongs to another ensemble on the same hosts.
@@ -148,7 +138,7 @@ def _last_attempt_of_named(runner: _Runner, run: str) -> int | None:
     return MOST_ATTEMPTS
 
 
-def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Plan | None) -> list[str]:
+def _clean_host(runner: Runner, ledger: Ledger, fence: LeftFence, last_plan: Plan | None) -> list[str]:
     """Removes the fence from its host, and a joiner that was left there. Returns what was done, in words."""
     record = runner.journal.get_run(fence.run)
     plan = record.plan if record is not None else last_plan
@@ -173,7 +163,7 @@ def _clean_host(runner: _Runner, ledger: Ledger, fence: LeftFence, last_plan: Pl
     return done
 
 
-def _left_joiner(runner: _Runner, ledger: Ledger, plan: Plan, name: str) -> NoMember | None:
+def _left_joiner(runner: Runner, ledger: Ledger, plan: Plan, name: str) -> NoMember | None:
     """The reason to stop the server on this host, if it is still the joiner that the plan has started, and no member."""
     if plan.ensemble != runner.ensemble.inventory.ensemble:
         return None  # ensembles on one host share its fence, but the server there would be this ensemble's

@@ -32,7 +32,7 @@ from zkprov.checks.health import Health, check_health
 from zkprov.checks.silence.absent_members import BringBack
 from zkprov.engine.abort import Abort, removing_leavers, with_missing_members
 from zkprov.engine.handler import Handler, UndoCause
-from zkprov.engine.journal.event_kinds import HookBegun, HookDone, LedgerMissed, PlayTaskEnded, RunAborting, RunStopped
+from zkprov.engine.journal.event_kinds import HookBegun, LedgerMissed, PlayTaskEnded, RunAborting, RunStopped
 from zkprov.engine.journal.result import Result, RunOutcome
 from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.preconditions.write_access import WriteAccess
@@ -228,10 +228,8 @@ class Executor(ActiveRun):
             return False
         if self.plan.options.reboot and self.ensemble.inventory.rehearses_reboots:
             return False  # any hook of a patch job may install packages
-        limit_s = self.plan.options.step_timeout_s
-        if has_run := self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id, limit_s=limit_s):
+        if has_run := self.run_hook(when, str(step.kind), step.host, self.plan.options.step_timeout_s):
             self.gates.drop_kept()
-            self.events.emit(HookDone(hook=f"{when}-{step.kind}", host=step.host))
         return has_run
 
     def _on_play_event(self, line: dict[str, Any]) -> None:
@@ -421,7 +419,9 @@ class Executor(ActiveRun):
         """Stops a run whose effects remain: those of the failed step, or of earlier restarts."""
         suggestions = self._suggestions_halfway(failure)
         if isinstance(failure.undone, Undone):
-            self.forget_server_state()  # otherwise `state_after_failure` would describe the server as it was before the undo
+            self.server_state = (
+                ""  # otherwise `state_after_failure` would describe the server as it was before the undo
+            )
         state = self.handler.state_after_failure(self, failure.step)
         return RunStop(self._describe(failure, state, suggestions), owning_step(self.plan, failure.step))
 

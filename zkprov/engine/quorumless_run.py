@@ -23,6 +23,7 @@ from zkprov.model.errors import BusyError, ZkprovError
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
+from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import OPEN_STATES, State
 
 
@@ -108,6 +109,11 @@ class QuorumlessRun(PlanRun):
         return open_run_error(OpenRun(record.id, record.head), "the journal")
 
     # What a capability uses
+
+    @property
+    def provenance(self) -> Provenance:
+        """With this, the same change is planned again, to see whether the plan still holds."""
+        return Provenance(self.plan.id, self.plan.made_at, self.plan.made_by, self.plan.zkprov)
 
     def check_no_signal(self) -> None:
         if self.stop.is_set():

@@ -10,11 +10,13 @@ import msgspec
 from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.handler import handler_of
 from zkprov.engine.preconditions.open_run import names_another_run
+from zkprov.engine.preconditions.write_access import check_not_paused
 from zkprov.engine.resume.run_origin import journal_version_of, same_change, why_unconfirmed
 from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.suggestion import RESUME, STATUS, Suggestion, Verb, only_if
 from zkprov.plan.bounds import Bounds, misplaced_server, out_of_bounds
+from zkprov.plan.run_state import OPEN_STATES
 
 if TYPE_CHECKING:
     from zkprov.engine.handler import Handler
@@ -27,6 +29,15 @@ def unfinished_run_error(run: RunDocument) -> BusyError:
     """The error for a command that must wait until this run of the ledger has ended."""
     problem = f"run {run.run} by {run.who} is unfinished (step {run.head})"
     return BusyError(problem, place=RUN, remedy=(RESUME, Verb.ABORT.suggest(purpose="ends it instead")))
+
+
+def check_may_change(ledger: Ledger) -> RunDocument | None:
+    """Raises `BusyError` if changes are paused, or if a run is unfinished. Returns the last run in the ledger."""
+    check_not_paused(ledger)
+    last_run = ledger.read_run()
+    if last_run is not None and last_run.state in OPEN_STATES:
+        raise unfinished_run_error(last_run)
+    return last_run
 
 
 class Acceptance:

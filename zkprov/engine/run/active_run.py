@@ -25,7 +25,7 @@ import msgspec
 
 from zkprov.checks.gate_requirements import Needs
 from zkprov.checks.health import Health
-from zkprov.engine.journal.event_kinds import RunBegun, StepBegun, StepDone, Undoing
+from zkprov.engine.journal.event_kinds import HookDone, RunBegun, StepBegun, StepDone, Undoing
 from zkprov.engine.journal.events import Event, Events, longest_write_pause_s
 from zkprov.engine.journal.progress import Meters, ProgressMeter
 from zkprov.engine.journal.result import Result
@@ -138,9 +138,10 @@ class BaseRun:
 
     def raise_if_interrupted(self) -> None:
         """Raises `InterruptedRun` after a signal."""
-        self._raise_after_signal()
+        self.raise_after_signal()
 
-    def _raise_after_signal(self) -> None:
+    def raise_after_signal(self) -> None:
+        """The part of `raise_if_interrupted` that asks no server."""
         if self.stop.is_set():
             raise signal_error(self.again)
 
@@ -256,6 +257,12 @@ class PlanRun(BaseRun):
                 titles=[step.title for step in plan.steps],
             )
         )
+
+    def run_hook(self, when: str, phase: str, host: str, limit_s: float = 0.0) -> bool:
+        """Runs the operator's hook `<when>-<phase>`, and reports it. Returns whether there is one."""
+        if has_run := self.ensemble.hosts.run_hooks(when, phase, host, self.plan.id, limit_s=limit_s):
+            self.events.emit(HookDone(hook=f"{when}-{phase}", host=host))
+        return has_run
 
     def report_not_undone(self, what: str) -> None:
         """Reports why a server is left as it is, in an event and in the result."""
@@ -410,13 +417,9 @@ class ActiveRun(PlanRun):
         """Sends reconfigs through the run's session. After a signal, it no longer waits for an answer."""
         return Reconfigurer(self.client, self.stop, self.clock)
 
-    def forget_server_state(self) -> None:
-        """Notes that no server is being changed any more."""
-        self.server_state = ""
-
     def raise_if_interrupted(self) -> None:
         """Raises `InterruptedRun` after a signal, or while the ensemble is paused."""
-        self._raise_after_signal()
+        self.raise_after_signal()
         reason = self.ledger.paused()
         if reason is not None:
             raise InterruptedRun(paused_text(reason), remedy=(Verb.UNPAUSE.suggest(), RESUME))

@@ -100,8 +100,7 @@ def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.ReconfigReply) 
     Raises `GateFailed` if ZooKeeper refused it.
     """
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
-    if run.stop.is_set():
-        raise signal_error()
+    run.raise_after_signal()
     if outcome.answer is reconfig.ReconfigAnswer.UNKNOWN:
         unblock_if_reconfig_is_stuck(run, step, run.gates.take_survey())
         # This write is a barrier. ZooKeeper keeps the order of one session, so afterwards the lost request is done, or never will be

@@ -20,9 +20,9 @@ from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gat
 from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Run
 from zkprov.engine.preconditions.staleness import check_unchanged
-from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
+from zkprov.engine.preconditions.write_access import locked, open_write_access
 from zkprov.engine.quorumless_run import QuorumlessRun
-from zkprov.engine.resume.ledger_run import unfinished_run_error
+from zkprov.engine.resume.ledger_run import check_may_change
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, RunStop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import ExtraGate, GateFailed, GateWaiter
@@ -40,8 +40,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.operations.leave.plan import COMMAND, NO_SERVER, why_start_unproved
 from zkprov.operations.leave.request import judge_next_start, request_leave
 from zkprov.plan.plan import Plan
-from zkprov.plan.provenance import Provenance
-from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -72,9 +71,7 @@ class LeaveRun(QuorumlessRun):
         plan = self.plan
         if self.runner.lock_timeout_s:
             wait_for_others(self.ensemble, self.runner.lock_timeout_s, lambda _: None)
-        fresh, _ = request_leave(
-            self.ensemble, plan.options, Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
-        )
+        fresh, _ = request_leave(self.ensemble, plan.options, self.provenance)
         if fresh is None:
             return nothing_to_do(plan.id, f"plan {plan.id} has already been applied")
         if isinstance(fresh, Blocker):
@@ -117,10 +114,7 @@ class LeaveRun(QuorumlessRun):
         access = self._session.enter_context(open_write_access(self.runner, survey))
         self._ledger = access.ledger
         self._session.enter_context(locked(self.runner, access, self.plan.id, begins=True))
-        check_not_paused(self._ledger)
-        last_run = self._ledger.read_run()
-        if last_run is not None and last_run.state in OPEN_STATES:
-            raise unfinished_run_error(last_run)
+        check_may_change(self._ledger)
 
     def take_all_steps(self, first: int) -> End:
         for name in self.plan.hosts:

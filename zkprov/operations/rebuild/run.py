@@ -21,8 +21,8 @@ from zkprov.checks.silence.unread_hosts import suggest_reaching
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import Topology
 from zkprov.engine.preconditions.left_fences import is_rebuild
-from zkprov.engine.preconditions.write_access import check_not_paused, locked, open_write_access
-from zkprov.engine.resume.ledger_run import unfinished_run_error
+from zkprov.engine.preconditions.write_access import locked, open_write_access
+from zkprov.engine.resume.ledger_run import check_may_change
 from zkprov.engine.run.doors.stop import Rebuild, stop_server
 from zkprov.engine.runner import Runner
 from zkprov.engine.step_helpers.effects import prove_on
@@ -63,7 +63,6 @@ from zkprov.operations.rebuild.release import keeping_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery, continuation
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.rules.start_checks import without_accepted
-from zkprov.plan.run_state import OPEN_STATES
 
 
 class RebuildRun(FirstServerRun):
@@ -166,10 +165,7 @@ class RebuildRun(FirstServerRun):
             open_write_access(self.runner, survey) as access,
             locked(self.runner, access, self.begun.id, begins=True),
         ):
-            check_not_paused(access.ledger)
-            run = access.ledger.read_run()
-            if run is not None and run.state in OPEN_STATES:
-                raise unfinished_run_error(run)
+            check_may_change(access.ledger)
             self._fence(survey)
 
     def _fence(self, survey: Survey) -> None:

@@ -74,7 +74,7 @@ def hand_over(run: ActiveRun, step: Step) -> str:
         _forget_newcomer(run, health, step.server)
         if run.plan.begun_step(step.number):
             start_observer(run, step, health)
-    run.forget_server_state()
+    run.server_state = ""
     leaders = [leader.name for leader in health.leaders if leader.id is not None and not leader.stranger]
     leader = leaders[0] if leaders else "another server"
     return f"{leader} leads; {server_name(run.plan, step.server)} is an observer"
@@ -96,7 +96,7 @@ def remove(run: ActiveRun, step: Step) -> str:
         finish_interrupted_try(run, step)
     _reconfigure(run, step)
     health = _await_removal(run, step)
-    run.forget_server_state()
+    run.server_state = ""
     return agreement_text(live_of(health))
 
 

@@ -22,8 +22,8 @@ from zkprov.ensemble.write import reconfig
 from zkprov.hosts.acts.server import ObserverWatch
 from zkprov.hosts.host import Host
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.errors import InterruptedRun, ZkprovError
-from zkprov.model.suggestion import RESUME, STATUS
+from zkprov.model.errors import ZkprovError
+from zkprov.model.suggestion import STATUS
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.plan.step import Step
 from zkprov.system.waiting import Deadline
@@ -55,7 +55,7 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
         stopping = pool.submit(_stop_observer, host, because, watching)
         stopping.add_done_callback(lambda _: ready.set())
         run.clock.wait(ready, READY_S)
-        _check_no_signal(run)
+        run.raise_after_signal()
 
         # the wait for the host may have taken so long that the others have changed
         fresh = health if run.gates.survey_is_fresh else run.gates.take_confirming_survey()
@@ -100,16 +100,11 @@ def _take_vote(run: ActiveRun, step: Step, change: Change, because: HandingOver,
     # the host stops the leader only after the reconfig, whose answer is often lost
     applied = outcome.answer is reconfig.ReconfigAnswer.APPLIED or _has_stopped(stopping)
     if run.stop.is_set() and not _has_stopped(stopping):
-        _check_no_signal(run)  # a leader that is stopped is first started again, as a follower is
+        run.raise_after_signal()  # a leader that is stopped is first started again, as a follower is
     if outcome.answer is reconfig.ReconfigAnswer.REFUSED and not applied:
         run.server_state = ""
         raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
     return applied
-
-
-def _check_no_signal(run: ActiveRun) -> None:
-    if run.stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy=RESUME)
 
 
 def _stop_observer(host: Host, because: OthersAreQuorum, watching: OnceObserver) -> bool:

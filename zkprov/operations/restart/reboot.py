@@ -18,7 +18,7 @@ from zkprov.checks.health import Health
 from zkprov.checks.start.rule import Start
 from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.checks.verdict import failed_gate
-from zkprov.engine.journal.event_kinds import Acting, Answered, Fixing, HookDone, HostRebooted, HostRebooting
+from zkprov.engine.journal.event_kinds import Acting, Answered, Fixing, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.doors.start import MemberDown, StartBlocked, start_server
 from zkprov.engine.run.gates import GateFailed
@@ -133,7 +133,7 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
     former_boot = seen.boot
     if others_are_quorum and run.ensemble.hosts.has_hook(PATCH_HOOK):
         await_others(run, step)
-    _run_hook(run, "before", step)
+    run.run_hook("before", "reboot", step.host, limit_s)
     # a hook may take long, and may reboot the host itself
     seen = _await_boot(run, host, step, seen=seen)
     if seen.boot == former_boot:
@@ -210,7 +210,7 @@ def _keeps_running(host: Host, former_boot: str) -> bool:
 
 def await_server(run: ActiveRun, host: Host, step: Step) -> None:
     """Wait until the server of a rebooted host runs. It is started if it did not start with its host."""
-    _run_hook(run, "after", step)
+    run.run_hook("after", "reboot", step.host, run.plan.options.reboot_timeout_s)
 
     def why_wait(seen: Boot) -> str:
         return f"it is {seen.state}" if seen.under_way and not host.service.is_active() else ""
@@ -256,11 +256,6 @@ def _start_if_down(run: ActiveRun, host: Host, step: Step) -> None:
     announce = partial(run.events.emit, Acting(what=f"{step.host}: start, because it did not start with its host"))
     with explaining_start(run, step):
         start_server(run.ensemble, host, because=MemberDown(start, survey), prepare=announce)
-
-
-def _run_hook(run: ActiveRun, when: str, step: Step) -> None:
-    if run.ensemble.hosts.run_hooks(when, "reboot", step.host, run.plan.id, limit_s=run.plan.options.reboot_timeout_s):
-        run.events.emit(HookDone(hook=f"{when}-reboot", host=step.host))
 
 
 def _await_boot(

@@ -42,7 +42,6 @@ from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.restart.start_plan import StartRequest, gate_against_files, gate_against_start
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.plan.plan import Plan
-from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 
@@ -58,12 +57,11 @@ class StartRun(QuorumlessRun):
         plan = self.plan
         if all(facts.serving for facts in self.ensemble.probes.ask_all(plan.hosts)):
             return nothing_to_do(plan.id, f"{', '.join(plan.hosts)} already started")
-        provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         survey = self.ensemble.survey()
         if gate := self._gate_against_files(survey):
             raise NotHealthyError(gate.summary, place=f"plan {plan.id}", remedy=gate.next)
         observation = observe_for_restart(self.ensemble, survey)
-        fresh = request_start(self.ensemble, observation, StartRequest(provenance, plan.options, plan.hosts))
+        fresh = request_start(self.ensemble, observation, StartRequest(self.provenance, plan.options, plan.hosts))
         if not isinstance(fresh, Plan) or fresh.base != plan.base or fresh.restarted != plan.restarted:
             what = "the members or their data have changed since the plan was made"
             raise StaleError(what, place=f"plan {plan.id}", remedy=Suggestion(self.traits.command(plan)))

@@ -206,6 +206,11 @@ class PlanRun(BaseRun):
         return FenceHolder(self.plan.id, self.attempt)
 
     @property
+    def set_aside_label(self) -> str:
+        """The end of the name of a folder that this attempt moves aside."""
+        return f"set-aside-{self.plan.id}" + (f"-{self.attempt}" if self.is_retry else "")
+
+    @property
     def meters(self) -> Meters:
         return Meters(self.events, self.clock)
 

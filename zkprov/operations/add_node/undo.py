@@ -95,7 +95,8 @@ def _clear_host(run: ActiveRun, host: Host, step: Step, live: Members) -> Undone
         try:
             stop_server(host, because=NoMember(live.ids, step.server))
             run.confirm_ownership(start_step)
-            folder = host.data.set_aside(_set_aside_label(run))
+            # `.u` stands for undo. The name must differ from the one that `_clear_earlier_attempt` uses in the same attempt.
+            folder = host.data.set_aside(run.set_aside_label + (".u" if run.is_retry else ""))
         except NotHealthyError as error:
             if isinstance(error, UnreachableError) or not host.service.is_active():
                 raise
@@ -104,12 +105,3 @@ def _clear_host(run: ActiveRun, host: Host, step: Step, live: Members) -> Undone
         run.events.emit(Undoing(what=undone))
     host.fence.release(run.holder)
     return Undone(undone) if undone else _undone_membership(run, step)
-
-
-def _set_aside_label(run: ActiveRun) -> str:
-    """The end of the name of the folder to which the undo moves the data."""
-    label = f"set-aside-{run.plan.id}"
-    if run.is_retry:
-        # `.u` stands for undo. The name must differ from the one that `_clear_earlier_attempt` uses in the same attempt.
-        label += f"-{run.attempt}.u"
-    return label

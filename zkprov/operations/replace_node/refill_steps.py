@@ -33,7 +33,6 @@ from zkprov.model.survey.ledger_entries import ASIDE
 from zkprov.operations.replace_node.empty_start import explaining_barrier, needs_barrier
 from zkprov.operations.replace_node.new_disk_steps import check_rules, finish_return
 from zkprov.operations.replace_node.refill_rules import refill_blocker
-from zkprov.operations.replace_node.undo import set_aside_label
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.rules.start_checks import start_after_refill
 from zkprov.plan.step import Step
@@ -91,7 +90,7 @@ def _empty_disk(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
     run.raise_if_interrupted()
     host.files.edit_zoo_cfg(_settings_for(disk), run.holder)
     _obey(step, empty_vote_blocker(run.ensemble.survey([step.host], clients=False).disk(step.host), step.host))
-    for folder in host.data.empty(set_aside_label(run), step.server, run.holder, bars_vote=needs_barrier(run, step)):
+    for folder in host.data.empty(run.set_aside_label, step.server, run.holder, bars_vote=needs_barrier(run, step)):
         run.events.emit(Acting(what=f"{step.host}: its former data was moved to {folder}"))
 
 

@@ -54,15 +54,7 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> Undone | Rem
         run.report_not_undone(f"{step.host} keeps running: {blocked.blocker.line}")
         return Remains()
     run.confirm_ownership(step)
-    folder = host.data.set_aside(f"{set_aside_label(run)}.u")
+    folder = host.data.set_aside(f"{run.set_aside_label}.u")
     undone = f"{step.host} is stopped again; its files were moved to {folder}"
     run.events.emit(Undoing(what=undone))
     return Undone(undone)
-
-
-def set_aside_label(run: ActiveRun) -> str:
-    """The end of the name of a folder that this attempt moves aside."""
-    label = f"set-aside-{run.plan.id}"
-    if run.is_retry:
-        label += f"-{run.attempt}"
-    return label

@@ -35,7 +35,15 @@ from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
-from zkprov.engine.run.doors.start import EmptyServer, KeptSide, Seed, StartBlocked, WithFiles, start_server
+from zkprov.engine.run.doors.start import (
+    EmptyServer,
+    KeptSide,
+    Seed,
+    StartBlocked,
+    WithFiles,
+    check_may_start,
+    start_server,
+)
 from zkprov.engine.run.doors.stop import Correction, LosingSide, NotServing, stop_server
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
@@ -335,6 +343,8 @@ class HealSteps(QuorumlessRun):
             # only a kept server that runs shows its heap and flags
             self._await_vote(step)
             topology = self._survey_topology()
+            empty = EmptyServer(topology, self.members, self.plan.server(step.server))
+            check_may_start(self.ensemble, host, because=empty)  # before the installation
             files = self._files_like_kept_side(step, topology)
             host = self.ensemble.host(step.host)
             take_fence(self, host, step)

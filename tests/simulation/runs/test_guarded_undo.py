@@ -24,6 +24,21 @@ def test_the_promises_notice_the_start_of_a_second_leader(monkeypatch):
         Scene(*ZK2_IS_STOPPED, "old list zk2", "abort")
 
 
+@pytest.mark.parametrize(
+    ("before", "command"),
+    [
+        (("spare zk4",), "add zk4"),
+        (("crash zk1", "wipe zk1", "wait 5s"), "replace zk1 --same-host"),
+        (("diverge zk2", "no digests zk1", "wait 5s"), "zkprov heal --keep zk3"),
+    ],
+)
+def test_no_host_is_installed_for_an_empty_server_that_must_not_start(monkeypatch, before, command):
+    scene = Scene("healthy 3", *before, checked=False)  # the promises would call the false proof a false alarm
+    monkeypatch.setattr(start, "prove_step", lambda *_: [("at its start", Mock(safe=False, verdict="unsafe"))])
+    assert "at its start: unsafe" in scene.play(command).result.headline
+    assert not [point for point in scene.stage.points if point.startswith("after install")]
+
+
 def test_abort_says_that_the_server_stays_down_and_names_the_repair():
     aborted = Scene(*ZK2_IS_STOPPED, "old list zk2").play("abort")
     assert aborted.exit_code == 4

@@ -184,13 +184,7 @@ def prove_step(topology: Topology, before: Members, after: Members, server: Serv
     `server`: the one that the step is about. If it has no configuration yet, it starts with the one
     rendered for it.
     """
-    live = topology.live
-    serving = _serving(topology)
-    servers = servers_of(topology)
-    old = before.at_version(before.version)
-    if live is not None and not before.same_list(live):
-        old = before.at_version(max(before.version, live.version + 1))
-        servers = state_after_step(servers, live, old, serving)
+    servers, old = _after_earlier_steps(topology, before)
     new = after.at_version(old.version + 1)
 
     servers = _with_added_servers(servers, topology, old)
@@ -201,13 +195,8 @@ def prove_step(topology: Topology, before: Members, after: Members, server: Serv
         proof_before = proof_after if proof_after.safe else prove.prove(servers)
         return StageProof("before", proof_before), StageProof("after", proof_after)
 
-    within = prove.prove(state_within_step(started, old, new))
-    if within.safe:
-        # the crash covers every state, from the one before the step to the one after it
-        return _stages(before=within, within=within, after=within)
     new_members = filter(None, (_find(started, topology, _as_surveyed(m, topology, old)) for m in new.servers))
-    done = state_after_step(started, old, new, serving | {member.name for member in new_members})
-    return _stages(before=prove.prove(started), within=within, after=prove.prove(done))
+    return _prove_reconfig(started, old, new, _serving(topology) | {member.name for member in new_members})
 
 
 def prove_move(topology: Topology, before: Members, to: Server) -> tuple[StageProof, ...]:
@@ -215,22 +204,26 @@ def prove_move(topology: Topology, before: Members, to: Server) -> tuple[StagePr
 
     It stays the same server, so it is found by its id and not by its address.
     """
+    servers, old = _after_earlier_steps(topology, before)
+    return _prove_reconfig(servers, old, old.with_server(to).at_version(old.version + 1), _serving(topology))
+
+
+def _after_earlier_steps(topology: Topology, before: Members) -> tuple[Servers, Members]:
+    """The servers once the plan has reached the configuration `before`, and that one with its version then."""
     live = topology.live
-    servers = servers_of(topology)
-    if live is not None and not before.same_list(live):
-        before = before.at_version(max(before.version, live.version + 1))
-        servers = state_after_step(servers, live, before, _serving(topology))
-    after = before.with_server(to).at_version(before.version + 1)
-    within = prove.prove(state_within_step(servers, before, after))
-    if within.safe:
-        return _stages(before=within, within=within, after=within)
-    done = state_after_step(servers, before, after, _serving(topology))
-    return _stages(before=prove.prove(servers), within=within, after=prove.prove(done))
+    if live is None or before.same_list(live):
+        return servers_of(topology), before
+    before = before.at_version(max(before.version, live.version + 1))
+    return state_after_step(servers_of(topology), live, before, _serving(topology)), before
 
 
-def _stages(
-    *, before: prove.ProofResult, within: prove.ProofResult, after: prove.ProofResult
-) -> tuple[StageProof, ...]:
+def _prove_reconfig(servers: Servers, old: Members, new: Members, following: Set[str]) -> tuple[StageProof, ...]:
+    """`following`: the names of the servers that get the new configuration."""
+    before = within = after = prove.prove(state_within_step(servers, old, new))
+    # the crash covers every state, from the one before the step to the one after it
+    if not within.safe:
+        before = prove.prove(servers)
+        after = prove.prove(state_after_step(servers, old, new, following))
     return StageProof("before", before), StageProof("crash within", within), StageProof("after", after)
 
 

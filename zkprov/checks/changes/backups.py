@@ -166,15 +166,15 @@ def _compare_digests(backup: Backup, loaded: LoadResult) -> Check:
     note = ""
     digests = loaded.digests
     if loaded.mismatches:
-        repeats = _judge_repeats(loaded)
-        if not repeats.explain_mismatches:
+        why = _why_not_by_repeats(loaded, loaded.once) if loaded.once else ""
+        if loaded.once is None or why:
             return Check(
                 "digest",
                 ok=False,
-                said=f"{loaded.mismatches} transactions did not result in the digest that the log has for them{repeats.detail}",
+                said=f"{loaded.mismatches} transactions did not result in the digest that the log has for them{why}",
             )
         note = f"; {loaded.twice} transactions are in the log twice, which 3.6 may do; without the repeats, no digest differs"
-        digests = loaded.once.digests if loaded.once else {}
+        digests = loaded.once.digests
     common = sorted(set(backup.digests) & set(digests), key=int)
     differing = _differing(backup.digests, digests)
     if differing:
@@ -192,38 +192,23 @@ def _compare_digests(backup: Backup, loaded: LoadResult) -> Check:
     )
 
 
-class _Repeats(NamedTuple):
-    """What the transactions that are in the log twice have to do with the mismatches of digests."""
-
-    explain_mismatches: bool
-    detail: str = ""
-    """If they do not: what shows that, as the end of a sentence. Empty if the backup was not loaded without them."""
-
-
-def _judge_repeats(loaded: LoadResult) -> _Repeats:
-    """Whether repeated transactions in the log explain all mismatches, and do no harm.
+def _why_not_by_repeats(loaded: LoadResult, without_repeats: LoadResult) -> str:
+    """What shows that repeated transactions in the log leave a mismatch unexplained, or do harm, as the end of a sentence.
 
     When such a transaction is applied again, the tree already has later ones, so its digest cannot match.
     """
-    without_repeats = loaded.once
-    repeat_count = loaded.twice
-    if without_repeats is None:
-        return _Repeats(explain_mismatches=False)
-
-    same_failure = f"; the same without the {repeat_count} that are in the log twice"
-    start_error = without_repeats.said
-    if start_error:
-        return _Repeats(explain_mismatches=False, detail=f"{same_failure}: {start_error}")
+    same_failure = f"; the same without the {loaded.twice} that are in the log twice"
+    if start_error := without_repeats.said:
+        return f"{same_failure}: {start_error}"
     if without_repeats.mismatches:
-        return _Repeats(explain_mismatches=False, detail=same_failure)
+        return same_failure
 
     differing = _differing(loaded.digests, without_repeats.digests)
     ends_alike = without_repeats.zxid == loaded.zxid and without_repeats.nodes == loaded.nodes
     if differing or not ends_alike:
         at = f" at {differing[0]:#x}" if differing else ""
-        detail = f"; the {repeat_count} that are in the log twice change the data{at}"
-        return _Repeats(explain_mismatches=False, detail=detail)
-    return _Repeats(explain_mismatches=True)
+        return f"; the {loaded.twice} that are in the log twice change the data{at}"
+    return ""
 
 
 def _differing(one: dict[str, int], other: dict[str, int]) -> list[int]:

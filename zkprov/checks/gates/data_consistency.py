@@ -155,11 +155,8 @@ def _check_follower(
     behind = _transactions_behind(follower, leader)
     if behind is None:
         return _object_to_other_epoch(follower, leader)
-    if earlier is not None and (stuck := _stuck(follower, leader, survey, earlier)):
-        since = f"although the leader was at {stuck.leaders_zxid:#x} then"
-        what = f"has been at zxid {follower.zxid:#x} for {stuck.for_s:.1f} s, {since}: {behind} behind"
-        is_certain = stuck.for_s >= tick_s(leader.facts) / 2
-        return Evidence(facts.name, what) if is_certain else Undecided(facts.name, what)
+    if earlier is not None and (stuck := _object_if_stuck(follower, leader, behind, survey, earlier)):
+        return stuck
     if abs(behind) > _allowed_distance(follower, leader, survey, earlier):
         distance = f"{behind} transactions behind" if behind > 0 else f"{-behind} transactions ahead"
         return Evidence(facts.name, f"is at zxid {follower.zxid:#x}, the leader at {leader.zxid:#x}: {distance}")
@@ -196,15 +193,10 @@ def _writes_per_s(leader: _Position, survey: Survey, earlier: Survey) -> float:
     return writes / elapsed_s if elapsed_s > 0 else 0.0
 
 
-class _Stuck(NamedTuple):
-    """A follower that has not moved for `for_s` seconds, although the leader was at `leaders_zxid` before that."""
-
-    for_s: float
-    leaders_zxid: int
-
-
-def _stuck(follower: _Position, leader: _Position, survey: Survey, earlier: Survey) -> _Stuck | None:
-    """None if the follower is not stuck."""
+def _object_if_stuck(
+    follower: _Position, leader: _Position, behind: int, survey: Survey, earlier: Survey
+) -> Evidence | None:
+    """Finds a follower that has not moved since the earlier survey, although the leader was ahead of it then."""
     leader_before = _earlier_in_same_epoch(leader, earlier)
     if leader_before is None or leader_before.transactions_in_epoch == 0 or follower.zxid >= leader_before.zxid:
         return None
@@ -212,7 +204,12 @@ def _stuck(follower: _Position, leader: _Position, survey: Survey, earlier: Surv
     if zxid_before is not None and zxid_before < follower.zxid:
         return None
     for_s = (survey.began + follower.facts.srvr.asked) - (earlier.began + leader_before.facts.srvr.at)
-    return _Stuck(for_s, leader_before.zxid) if for_s >= ON_ITS_WAY_S else None
+    if for_s < ON_ITS_WAY_S:
+        return None
+    since = f"although the leader was at {leader_before.zxid:#x} then"
+    what = f"has been at zxid {follower.zxid:#x} for {for_s:.1f} s, {since}: {behind} behind"
+    is_certain = for_s >= tick_s(leader.facts) / 2
+    return Evidence(follower.facts.name, what) if is_certain else Undecided(follower.facts.name, what)
 
 
 def _transactions_behind(follower: _Position, leader: _Position) -> int | None:

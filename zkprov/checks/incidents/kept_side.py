@@ -14,7 +14,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.checks.gates.one_quorum import state_within_step
 from zkprov.checks.incidents.incident import HEAL
-from zkprov.checks.incidents.sides import sides_of
+from zkprov.checks.incidents.sides import leaders_of_sides, sides_of
 from zkprov.checks.silence.unread_hosts import suggest_reaching
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
@@ -108,18 +108,15 @@ def _quorum_without_kept_side(split: Split, topology: Topology, voting: Set[int]
 
 def other_leader(split: Split, topology: Topology) -> GateResult | None:
     """Fails if a server leads, or may lead, without the data of the kept side."""
-    others = [leader.name for leader in _leaders(topology) if not _is_of_kept_side(leader, split, topology.survey)]
+    others = [
+        leader.name for leader in leaders_of_sides(topology) if not _is_of_kept_side(leader, split, topology.survey)
+    ]
     if not others:
         return second_side(split, topology)
     summary = f"{', '.join(others)} leads, and may lack the data of side {split.keep}"
     evidence = [Evidence(name, "claims to lead") for name in others]
     hands_off = manual_step("start no server of the kept side: it could lose its data")
     return failed_gate(Gate.ONE_LEADER, summary, evidence=evidence, remedy=(hands_off, *PLAN_AGAIN))
-
-
-def _leaders(topology: Topology) -> list[Leader]:
-    """With unrelated ones on hosts of the inventory, because a fenced server that has returned looks like one."""
-    return [leader for leader in leaders_of(topology) if not leader.stranger or leader.name in topology.beside]
 
 
 def _is_of_kept_side(leader: Leader, split: Split, survey: Survey) -> bool:
@@ -136,7 +133,7 @@ def _is_of_kept_side(leader: Leader, split: Split, survey: Survey) -> bool:
 
 def second_side(split: Split, topology: Topology) -> GateResult | None:
     """Fails if the survey has any sign of a second leader."""
-    leaders = [leader.name for leader in _leaders(topology)]
+    leaders = [leader.name for leader in leaders_of_sides(topology)]
     if len(leaders) > 1:
         return failed_gate(Gate.ONE_LEADER, f"{' and '.join(leaders)} claim to lead", remedy=PLAN_AGAIN)
 

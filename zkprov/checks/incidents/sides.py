@@ -21,7 +21,7 @@ from zkprov.checks.cluster.grouping import group_alike
 from zkprov.checks.gates.digests import agrees_with_leader, differs_from_leader
 from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.checks.topology.server_reports import epoch_of, leads, member_at, own_config, two_histories
-from zkprov.checks.topology.topology import ServerStanding, Topology
+from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity, ServerFacts, Survey
@@ -80,35 +80,29 @@ class SplitSide(msgspec.Struct, frozen=True):
         return f"side {self.name}: {', '.join(self.servers)}; {led}"
 
 
-class _Group(NamedTuple):
-    """The servers of a side that has no letter yet."""
-
-    leader: Leader | None
-    servers: list[ServerFacts]
-
-
 def sides_of(topology: Topology, earlier: Survey | None = None) -> tuple[SplitSide, ...]:
     """Every side that the survey shows. An intact ensemble has one, or none.
 
     An unrelated leader makes a side only if it is at a host of the inventory. A server that only
     looks for votes, and has no data, makes none.
     """
-    leaders = [
-        leader for leader in leaders_of(topology, earlier) if not leader.stranger or leader.name in topology.beside
-    ]
-    groups = [_Group(leader, _servers_named(topology, leader.names)) for leader in leaders]
-    groups += [_Group(None, servers) for servers in _leaderless(topology, leaders)]
+    leaders = leaders_of_sides(topology, earlier)
+    sides = [_side(leader, _servers_named(topology, leader.names)) for leader in leaders]
+    sides += [_side(None, servers) for servers in _leaderless(topology, leaders)]
 
     # first the side with most members of the live configuration, then the one with most servers
     live_ids = {server.id for server in topology.live_servers}
 
-    def position(group: _Group) -> tuple[int, int, list[str]]:
-        members = [facts for facts in group.servers if topology.standing[facts.name] is ServerStanding.MEMBER]
-        with_live_id = sum(facts.id in live_ids for facts in members)
-        return -with_live_id, -len(group.servers), sorted(facts.name for facts in group.servers)
+    def position(side: SplitSide) -> tuple[int, int, list[str]]:
+        with_live_id = sum(facts.id in live_ids for facts in topology.members if facts.name in side.servers)
+        return -with_live_id, -len(side.servers), sorted(side.servers)
 
-    groups.sort(key=position)
-    return lettered([_side(group.leader, group.servers) for group in groups])
+    return lettered(sorted(sides, key=position))
+
+
+def leaders_of_sides(topology: Topology, earlier: Survey | None = None) -> list[Leader]:
+    """Ours, and unrelated ones on hosts of the inventory. A fenced server that has returned looks like one of these."""
+    return [leader for leader in leaders_of(topology, earlier) if not leader.stranger or leader.name in topology.beside]
 
 
 def lettered(sides: Sequence[SplitSide]) -> tuple[SplitSide, ...]:

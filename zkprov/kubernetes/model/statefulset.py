@@ -9,7 +9,7 @@ from typing import Annotated
 
 import msgspec
 
-from zkprov.kubernetes.model.documents import Document, MalformedObject, Metadata, ObjectPart, convert
+from zkprov.kubernetes.model.documents import Document, MalformedObject, Metadata, ObjectPart, OwnerReference, convert
 from zkprov.kubernetes.model.pod import PodTemplate
 
 CLUSTER_DOMAIN = "cluster.local"
@@ -29,14 +29,6 @@ ON_DELETE = {"spec": {"updateStrategy": {"type": UpdateStrategy.ON_DELETE, "roll
 class _PodManagement(StrEnum):
     ORDERED_READY = "OrderedReady"
     PARALLEL = "Parallel"
-
-
-class Owner(msgspec.Struct, frozen=True):
-    """The object whose controller, such as an operator, manages a StatefulSet."""
-
-    kind: str
-    name: str
-    api_version: str
 
 
 class DryRun(msgspec.Struct, frozen=True):
@@ -70,6 +62,7 @@ class StatefulSet(msgspec.Struct, frozen=True):
     `max_unavailable`: how many pods a rolling update may replace at once
     `min_ready_s`: for how long a pod must be Ready before a rolling update replaces the next one
     `is_parallel`: whether pods are created and deleted without waiting for each other
+    `owner`: the object whose controller, such as an operator, manages it
     `claim_names`: the names of its claim templates
     `deletes_scaled_claims`: whether the claims of a pod are deleted when the pod is scaled away
     `deletes_claims_with_itself`: whether all claims are deleted when the StatefulSet is deleted
@@ -90,7 +83,7 @@ class StatefulSet(msgspec.Struct, frozen=True):
     is_parallel: bool
     service_name: str
     selector: dict[str, str]
-    owner: Owner | None
+    owner: OwnerReference | None
     claim_names: tuple[str, ...]
     deletes_scaled_claims: bool
     deletes_claims_with_itself: bool
@@ -178,9 +171,6 @@ def read_statefulset(document: Document) -> StatefulSet:
     metadata, spec, status = read.metadata, read.spec, read.status
     replicas = 1 if spec.replicas is None else spec.replicas
     rolling_update = spec.update_strategy.rolling_update or _RollingUpdate()
-    owners = [
-        Owner(owner.kind, owner.name, owner.api_version) for owner in metadata.owner_references if owner.controller
-    ]
     return StatefulSet(
         name=metadata.name,
         namespace=metadata.namespace,
@@ -196,7 +186,7 @@ def read_statefulset(document: Document) -> StatefulSet:
         is_parallel=spec.pod_management_policy is _PodManagement.PARALLEL,
         service_name=spec.service_name,
         selector=spec.selector.match_labels,
-        owner=owners[0] if owners else None,
+        owner=next((owner for owner in metadata.owner_references if owner.controller), None),
         claim_names=tuple(claim.metadata.name for claim in spec.volume_claim_templates),
         deletes_scaled_claims=spec.persistent_volume_claim_retention_policy.when_scaled == "Delete",
         deletes_claims_with_itself=spec.persistent_volume_claim_retention_policy.when_deleted == "Delete",

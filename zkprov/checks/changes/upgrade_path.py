@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Set
+from itertools import combinations, pairwise
 
 import msgspec
 
@@ -116,9 +116,8 @@ def upgrade_path(old: Release, new: Release, known: Set[Release] = frozenset()) 
 def _longest_path(old: Release, new: Release, stops: list[Release]) -> tuple[Release, ...]:
     """The path to `new` through as many of `stops` as allowed steps connect; empty if there is none."""
     for count in range(len(stops), -1, -1):
-        for chosen in itertools.combinations(stops, count):
-            steps = itertools.pairwise((old, *chosen, new))
-            if all(may_step(before, after) for before, after in steps):
+        for chosen in combinations(stops, count):
+            if _is_path(old, *chosen, new):
                 return (*chosen, new)
     return ()
 
@@ -136,18 +135,13 @@ def _fewest_stops(old: Release, new: Release) -> tuple[Release, ...]:
 
     Of equally short paths, the one with the newest releases.
     """
-    paths: list[tuple[Release, ...]] = [()]
-    for _ in range(len(_STOPS)):
-        longer = []
-        for path in paths:
-            last = path[-1] if path else old
-            for stop in sorted((s for s in _STOPS if last < s < new), reverse=True):
-                if may_step(last, stop):
-                    if may_step(stop, new):
-                        return (*path, stop)
-                    longer.append((*path, stop))
-        paths = longer
-    return ()
+    stops = [stop for stop in _STOPS if old < stop < new]
+    paths = (path for count in range(1, len(stops) + 1) for path in sorted(combinations(stops, count), reverse=True))
+    return next((path for path in paths if _is_path(old, *path, new)), ())
+
+
+def _is_path(*releases: Release) -> bool:
+    return all(may_step(before, after) for before, after in pairwise(releases))
 
 
 def may_step(old: Release, new: Release) -> bool:

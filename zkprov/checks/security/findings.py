@@ -6,9 +6,9 @@ clients that the others refuse.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from typing import NamedTuple, TypeVar
+from statistics import mode
+from typing import NamedTuple
 
 import msgspec
 
@@ -35,8 +35,6 @@ from zkprov.model.security.sasl import in_fips_mode
 from zkprov.model.security.tls_mode import SUPER_DN
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
-
-Value = TypeVar("Value")
 
 ROLLING_RESTART = "then restart them one at a time, the leader last"
 _VARIABLES = {
@@ -288,7 +286,7 @@ def access_findings(
     """
     members = [server for server in servers if not server.new] or servers
     for setting in settings:
-        usual = most_common(value(member, setting) for member in members)
+        usual = mode(value(member, setting) for member in members)
         with_usual = [member for member in members if value(member, setting) == usual]
         for server in servers:
             own = value(server, setting)
@@ -297,12 +295,6 @@ def access_findings(
                 continue
             what = f"{setting} is {own or 'unset'}, but {usual or 'unset'} on {labels(with_usual)}"
             yield Finding(server.label, what, remedy(server, setting), fails=server.new)
-
-
-def most_common(values: Iterable[Value]) -> Value:
-    """Of equally common values, the first."""
-    counts = Counter(values)
-    return max(counts, key=counts.__getitem__)
 
 
 def client_access_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:

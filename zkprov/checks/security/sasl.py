@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence, Set
 from functools import partial
+from statistics import mode
 
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.security.findings import (
@@ -21,7 +22,6 @@ from zkprov.checks.security.findings import (
     access_findings,
     connections_text,
     labels,
-    most_common,
     secured_members,
 )
 from zkprov.checks.topology.topology import Topology
@@ -158,7 +158,7 @@ def _fips_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
 def _quorum_mode_findings(servers: Sequence[ServerSecurity], *, own_jaas: bool) -> Iterator[Finding]:
     """Servers that would not accept each other. Reports the joiner, otherwise the smaller group."""
     members = [server for server in servers if not server.new]
-    usual = most_common(quorum_level(server.settings) for server in members or servers)
+    usual = mode(quorum_level(server.settings) for server in members or servers)
     with_usual = [member for member in members if quorum_level(member.settings) == usual]
     for server in servers:
         level = quorum_level(server.settings)
@@ -240,7 +240,7 @@ def _guard_line(servers: Sequence[ServerSecurity], server: ServerSecurity, setti
     if not server.new:
         return _guard_remedy(server, setting)
     members = [member for member in servers if not member.new]
-    usual = most_common(_guard_value(member, setting) for member in members)
+    usual = mode(_guard_value(member, setting) for member in members)
     return _lines_for(next(member for member in members if _guard_value(member, setting) == usual), [setting])
 
 

@@ -151,19 +151,21 @@ def topology_of(survey: Survey, live: Members | None = None) -> Topology:
 @keeps_last_result
 def _topology_of(survey: Survey, known: Members | None) -> Topology:
     live = known if known is not None else live_config_of(survey)
-    if live is None:
-        return _topology_without_config(survey)
-
-    classifier = StandingClassifier(survey, live)
-    classified = {facts.name: classifier.classify(facts) for facts in survey.servers}
+    classifier = StandingClassifier(survey, live) if live is not None else None
+    classify = classifier.classify if classifier else _classify_without_config
+    classified = {facts.name: classify(facts) for facts in survey.servers}
     standing = {name: classification.standing for name, classification in classified.items()}
+    why = {name: classification.why for name, classification in classified.items()}
+    if classifier is None:
+        return Topology(survey, None, standing, why)
+
     joiners = [facts for facts in survey.servers if standing[facts.name] is ServerStanding.JOINER]
     unrelated = [facts for facts in survey.servers if standing[facts.name] is ServerStanding.STRANGER]
     return Topology(
         survey=survey,
         live=live,
         standing=standing,
-        why={name: classification.why for name, classification in classified.items()},
+        why=why,
         unclear=frozenset(facts.name for facts in joiners if not classifier.follows_our_leader(facts)),
         beside=frozenset(facts.name for facts in unrelated if classifier.may_get_our_clients(facts)),
     )
@@ -175,16 +177,6 @@ def _classify_without_config(facts: ServerFacts) -> Classification:
     if facts.is_from_connect and facts.srvr.outcome is FactOutcome.NOT_SERVING and not facts.serving:
         return Classification(ServerStanding.DOWN, "runs, but has no quorum")
     return Classification(ServerStanding.STRANGER, "the configuration of this ensemble is unknown")
-
-
-def _topology_without_config(survey: Survey) -> Topology:
-    classified = {facts.name: _classify_without_config(facts) for facts in survey.servers}
-    return Topology(
-        survey=survey,
-        live=None,
-        standing={name: classification.standing for name, classification in classified.items()},
-        why={name: classification.why for name, classification in classified.items()},
-    )
 
 
 def release_of(topology: Topology) -> str:

@@ -127,8 +127,7 @@ def was_read(facts: ServerFacts | None) -> bool:
 
 def may_serve_unseen(facts: ServerFacts) -> bool:
     """Whether the server's process runs, but does not tell zkprov whether it serves."""
-    is_active = facts.disk.value is not None and bool(facts.disk.value.active)
-    runs = is_active or facts.up or facts.srvr.outcome is FactOutcome.DENIED
+    runs = facts.has_process or facts.srvr.outcome is FactOutcome.DENIED
     return runs and not facts.serving and facts.srvr.outcome is not FactOutcome.NOT_SERVING
 
 

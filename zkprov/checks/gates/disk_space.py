@@ -89,7 +89,7 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
         return None
     spaces = _one_for_each_disk(disk.spaces)
     full = [space for space in spaces if space.free < FULL]
-    runs = _runs(facts)
+    runs = facts.has_process
     write_error = disk.unwritten
 
     texts = [f"its disk is full: {_describe(full)}"] if full else []
@@ -116,11 +116,6 @@ def _full_disk(facts: ServerFacts) -> FullDisk | None:
         has_space=not full and bool(spaces),
         doubtful=not full and runs and failed_long_ago,
     )
-
-
-def _runs(facts: ServerFacts) -> bool:
-    disk = facts.disk.value
-    return facts.up or (disk is not None and disk.active is True)
 
 
 def _one_for_each_disk(spaces: Iterable[DiskSpace]) -> list[DiskSpace]:
@@ -152,7 +147,7 @@ def suggest_freeing_space(topology: Topology, member: FullDisk) -> Suggestions:
 
     if member.ended:
         return manual_step(f"check that there is disk space on {name} ({measure})"), start, check
-    if not _runs(member.facts) or not _can_quorum_write(topology):
+    if not member.facts.has_process or not _can_quorum_write(topology):
         return free, start, check
     stop = stop_command(member.facts.disk.value)
     return free, start, Suggestion(stop, f"on {name}, if that cannot be done soon; the others continue"), check

@@ -160,11 +160,7 @@ def silent_outside_plan(split: Split, survey: Survey) -> frozenset[str]:
 
 
 def runs_with_data(facts: ServerFacts) -> bool:
-    disk = facts.disk.value
-    if disk is None or not disk.has_data:
-        return False
-    # a server that a leader rejects does not always answer, so its process counts too
-    return facts.up or disk.active is True
+    return facts.has_process and facts.has_data
 
 
 def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> ProofResult:

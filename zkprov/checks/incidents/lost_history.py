@@ -79,8 +79,7 @@ def _later_config(facts: ServerFacts, leader: Leader) -> str:
     """In words; empty unless the disk has data, and a later configuration that shares a member with the leader's."""
     own = config_on_disk(facts)
     leaders = leader.members
-    has_data = facts.disk.value is not None and facts.disk.value.has_data
-    if facts.serving or not has_data or own is None or leaders is None:
+    if facts.serving or not facts.has_data or own is None or leaders is None:
         return ""
     if not 0 < leaders.version < own.version or not our_ids_in(own, leaders):
         return ""
@@ -224,8 +223,7 @@ def _started_again(
     logs = files_of(leader).logs
     if not logs or logs[0] > _end_of(stopped):
         return ""
-    with_data = [facts for facts in side if facts.disk.value and facts.disk.value.has_data]
-    if not all(facts in emptied for facts in with_data):
+    if not all(facts in emptied for facts in side if facts.has_data):
         return ""
     voters = sorted(topology.live_voters & set(map(topology.member_id, emptied)))
     names = [topology.name_of(voter) for voter in voters]

@@ -221,16 +221,12 @@ def _leaderless(topology: Topology, leaders: Sequence[Leader]) -> list[list[Serv
     Not included is a server that is a stopped member of a side with a leader: its id and address
     are in that side's configuration, and it could join. It uses that configuration or an older one.
     """
-    leaderless = []
-    for facts in topology.survey.servers:
-        disk = facts.disk.value
-        if facts.serving or disk is None or not disk.has_data:
-            continue
-        if not any(
-            facts.name in leader.names or _could_join(facts, leader.members, leader.epoch) for leader in leaders
-        ):
-            leaderless.append(facts)
-    return group_alike(leaderless, _has_config_of)
+
+    def has_leader(facts: ServerFacts) -> bool:
+        return any(facts.name in leader.names or _could_join(facts, leader.members, leader.epoch) for leader in leaders)
+
+    idle = [facts for facts in topology.survey.servers if facts.has_data and not facts.serving]
+    return group_alike((facts for facts in idle if not has_leader(facts)), _has_config_of)
 
 
 def _has_config_of(facts: ServerFacts, group: Sequence[ServerFacts]) -> bool:

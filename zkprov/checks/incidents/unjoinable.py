@@ -49,8 +49,7 @@ def members_that_cannot_join(topology: Topology, leader: Leader, earlier: Survey
 
 def _waits_with_data(facts: ServerFacts) -> bool:
     """Whether the server runs with data, but does not serve."""
-    disk = facts.disk.value
-    return disk is not None and disk.has_data and not facts.serving and (facts.up or bool(disk.active))
+    return facts.has_process and facts.has_data and not facts.serving
 
 
 def _accepted_epoch(facts: ServerFacts) -> int:

@@ -46,8 +46,7 @@ def journal_agrees(config: Members, survey: Survey) -> bool:
     recorded = [survey.last_members, next(iter(survey.served_members), None)]
     if not all(members and members.same_servers(config) for members in recorded):
         return False
-    with_data = [facts for facts in survey.servers if facts.disk.value and facts.disk.value.has_data]
-    on_disks = [config_on_disk(facts) for facts in with_data if member_at(config, facts)]
+    on_disks = [config_on_disk(facts) for facts in survey.servers if facts.has_data and member_at(config, facts)]
     return any(members and members.version and members.same_servers(config) for members in on_disks)
 
 

@@ -59,7 +59,7 @@ class FirstQuorum:
         self.occasion = occasion
         self.states = states or member_states(topology)
         self.running = ids_with(self.states, MemberState.WAITS)
-        processes = {topology.member_id(facts) for facts in topology.members if _has_process(facts)} & live.voters
+        processes = {topology.member_id(facts) for facts in topology.members if facts.has_process} & live.voters
         self.empty = ids_with(self.states, MemberState.EMPTY) & processes
         """The voters that run without data."""
         self.late = frozenset(processes - self.empty - self.running - self.wanted)
@@ -147,10 +147,6 @@ class FirstQuorum:
 
     def extent_lines(self, ids: Set[int]) -> tuple[str, ...]:
         return tuple(f"{self.topology.name_of(number)}: {_extent_text(self.disk_of(number))}" for number in sorted(ids))
-
-
-def _has_process(facts: ServerFacts) -> bool:
-    return facts.up or bool(facts.disk.value and facts.disk.value.active)
 
 
 def _extent_text(disk: Disk | None) -> str:

@@ -15,13 +15,13 @@ def lone_standalone(survey: Survey) -> ServerFacts | None:
 
     Otherwise it may be a member that has lost its configuration, and must not begin a second ensemble.
     """
-    in_use = [facts for facts in survey.servers if _is_in_use(facts)]
+    in_use = [facts for facts in survey.servers if facts.has_process or facts.has_data]
     return in_use[0] if len(in_use) == 1 and is_standalone(in_use[0]) else None
 
 
 def stopped_standalone(survey: Survey) -> ServerFacts | None:
     """The only server with data, if it is stopped and its zoo.cfg has no server lines."""
-    in_use = [facts for facts in survey.servers if _is_in_use(facts)]
+    in_use = [facts for facts in survey.servers if facts.has_process or facts.has_data]
     disk = in_use[0].disk.value if len(in_use) == 1 else None
     if disk is None or disk.start_config is None or disk.start_config.members.servers or disk.active is not False:
         return None
@@ -36,11 +36,3 @@ def suggest_conversion(facts: ServerFacts) -> Suggestion:
         return CONVERT
     discover = suggest_discover([facts.client.host] if facts.client else [])
     return discover.with_purpose("writes an inventory, with which zkprov adopt converts the server")
-
-
-def _is_in_use(facts: ServerFacts) -> bool:
-    """Whether the host has a running server, or data."""
-    if facts.up:
-        return True
-    disk = facts.disk.value
-    return disk is not None and (disk.has_data or bool(disk.active))

@@ -409,10 +409,8 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     @property
     def is_gone_as_wanted(self) -> bool:
         """Whether the host is marked absent, and no server is seen there. Its machine may be switched off."""
-        disk = self.disk.value
-        has_process = disk is not None and disk.active
         is_silent = self.srvr.outcome in (FactOutcome.REFUSED, FactOutcome.TIMEOUT, FactOutcome.NOT_ASKED)
-        return self.is_marked_absent and is_silent and not self.up and not has_process
+        return self.is_marked_absent and is_silent and not self.has_process
 
     @cached_property
     def id(self) -> int | None:
@@ -494,6 +492,16 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         """Whether a ZooKeeper server runs there, serving clients or not."""
         answered = {FactOutcome.OK, FactOutcome.NOT_SERVING, FactOutcome.CLOSED}
         return self.serving or self.srvr.outcome in answered or self.zabstate.value is not None
+
+    @property
+    def has_process(self) -> bool:
+        """Whether its server answers, or its host shows that it runs. One that a leader rejects does not always answer."""
+        return self.up or bool(self.disk.value and self.disk.value.active)
+
+    @property
+    def has_data(self) -> bool:
+        """Whether its disk was read, and has data."""
+        return self.disk.value is not None and self.disk.value.has_data
 
     @cached_property
     def lost_answers(self) -> tuple[Fact[Any], ...]:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
-from typing import NamedTuple
 
 import msgspec
 
@@ -104,13 +103,6 @@ Unknown = Unanswered | OutOfReach | Undecided
 def unknown_from(server: str, what: str, *, is_unanswered: bool) -> Unknown:
     """The evidence for a missing answer."""
     return Unanswered(server, what) if is_unanswered else OutOfReach(server, what)
-
-
-class Signs(NamedTuple):
-    """Evidence that proves something, and evidence that makes it suspected until the next survey."""
-
-    proved: tuple[Evidence, ...] = ()
-    suspected: tuple[Evidence, ...] = ()
 
 
 class GateResult(msgspec.Struct, frozen=True):

@@ -14,7 +14,7 @@ from zkprov.checks.copies.writes import began_empty_after, files_of
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.topology.server_reports import config_on_disk, leads, our_ids_in, two_histories, uptime_s
 from zkprov.checks.topology.topology import ServerStanding, Topology
-from zkprov.checks.verdict import Evidence, Signs
+from zkprov.checks.verdict import Evidence, Undecided
 from zkprov.model.host.disk_facts import History
 from zkprov.model.survey.facts import LASTING, FactOutcome, ServerFacts, Survey
 
@@ -33,7 +33,7 @@ class LastHealthy(msgspec.Struct, frozen=True):
 
 def lost_transactions(
     topology: Topology, leader: Leader, earlier: Survey | None, confirmed: LastHealthy | None
-) -> Signs:
+) -> Iterator[Evidence]:
     """Signs of zxids that the ensemble had and that an established leader has not reached.
 
     A disk is compared with the leader's answer in the next survey, because an election in between
@@ -42,37 +42,30 @@ def lost_transactions(
     """
     facts = topology.survey.by_name(leader.name)
     if facts is None or facts.srvr.value is None or topology.live is None:
-        return Signs()
+        return
     zxid = facts.srvr.value.zxid
 
-    proved = list(_lost_since(confirmed, facts, zxid)) if confirmed is not None else []
-    suspected = []
+    if confirmed is not None:
+        yield from _lost_since(confirmed, facts, zxid)
     for member in topology.members:
         before = earlier.by_name(member.name) if earlier else None
         signs_before = _ahead_of_leader(before, zxid, leader) if before is not None else []
         for sign in _ahead_of_leader(member, zxid, leader, before):
-            if sign in signs_before:
-                proved.append(Evidence(member.name, sign))
-            else:
-                suspected.append(Evidence(member.name, sign))
-    return Signs(tuple(proved), tuple(suspected))
+            yield Evidence(member.name, sign) if sign in signs_before else Undecided(member.name, sign)
 
 
-def lost_reconfigs(topology: Topology, leader: Leader, earlier: Survey | None) -> Signs:
+def lost_reconfigs(topology: Topology, leader: Leader, earlier: Survey | None) -> Iterator[Evidence]:
     """Signs of a change of members that the leader lacks, on the disk of any server that does not serve.
 
     As in `lost_transactions`, only the next survey proves it, because the leader may have been asked before the change.
     """
-    proved = []
-    suspected = []
     for facts in topology.survey.servers:
         sign = _later_config(facts, leader)
         before = earlier.by_name(facts.name) if earlier else None
         if sign and before is not None and _later_config(before, leader) == sign:
-            proved.append(Evidence(facts.name, sign))
+            yield Evidence(facts.name, sign)
         elif sign:
-            suspected.append(Evidence(facts.name, sign))
-    return Signs(tuple(proved), tuple(suspected))
+            yield Undecided(facts.name, sign)
 
 
 def _later_config(facts: ServerFacts, leader: Leader) -> str:

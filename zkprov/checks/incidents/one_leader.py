@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.disk_space import (
-    stop_command,
-)
+from zkprov.checks.gates.disk_space import stop_command
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.incidents.incident import (
     HEAL,
@@ -32,7 +30,7 @@ from zkprov.checks.incidents.uncommitted_reconfig import pending_reconfig, sugge
 from zkprov.checks.incidents.unjoinable import members_that_cannot_join, origin, voters_left_alone
 from zkprov.checks.topology.server_reports import our_ids_in
 from zkprov.checks.topology.topology import Topology
-from zkprov.checks.verdict import Evidence, Signs, listed, names_in
+from zkprov.checks.verdict import Evidence, Undecided, listed, names_in
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, only_if
 from zkprov.model.survey.znode_stats import Compared
 from zkprov.model.text.shell import ShellCommand, shell_command
@@ -64,10 +62,11 @@ class UnderOneLeader:
             or self._stuck_leader()
         )
 
-    def _proved(self, signs: Signs) -> tuple[Evidence, ...]:
-        """What the signs prove. The rest is kept as suspected."""
-        self.suspected += signs.suspected
-        return signs.proved
+    def _proved(self, signs: Iterable[Evidence]) -> tuple[Evidence, ...]:
+        """What the signs prove. Those that are `Undecided` until the next survey are kept as suspected."""
+        found = list(signs)
+        self.suspected += [sign for sign in found if isinstance(sign, Undecided)]
+        return tuple(sign for sign in found if not isinstance(sign, Undecided))
 
     def _epoch_loop(self) -> Incident | None:
         evidence = self._proved(members_that_cannot_join(self._topology, self._leader, self._observations.earlier))

@@ -8,7 +8,7 @@ from __future__ import annotations
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.topology.server_reports import epoch_of, leads
 from zkprov.checks.topology.topology import Topology
-from zkprov.checks.verdict import Evidence, Signs
+from zkprov.checks.verdict import Evidence, Undecided
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 SHUT_S = 5.0
@@ -16,7 +16,7 @@ SHUT_S = 5.0
 
 def stuck_leader_evidence(
     topology: Topology, leader: Leader, earlier: Survey | None, commits: bool | None, shut_s: float
-) -> Signs:
+) -> list[Evidence]:
     """Signs that the leader cannot commit.
 
     `commits`: as in `Observations`
@@ -28,13 +28,12 @@ def stuck_leader_evidence(
     """
     facts = topology.survey.by_name(leader.name)
     if commits or facts is None or facts.srvr.value is None:
-        return Signs()
+        return []
     if commits is None and not _opens_no_session(topology.survey, leader):
-        return Signs()
+        return []
 
     why = facts.config.detail or "no answer in time"
     what = f"leads, answers srvr, but opens no session ({why}); zxid {facts.srvr.value.zxid:#x}"
-    about_leader = Evidence(facts.name, what)
 
     # if other answers are late too, this machine or the leader's is slow
     answers_promptly = FactOutcome.TIMEOUT not in (facts.mntr.outcome, facts.conf.outcome, facts.zabstate.outcome)
@@ -44,7 +43,7 @@ def stuck_leader_evidence(
         and (commits is False or _opens_no_session(earlier, leader))
     )
     if not (was_stuck_before and shut_s >= SHUT_S and answers_promptly and _quorum_answers(topology)):
-        return Signs(suspected=(about_leader,))
+        return [Undecided(facts.name, what)]
 
     followers = [other for other in topology.survey.servers if other.name in leader.names and other is not facts]
     about_followers = [
@@ -52,7 +51,7 @@ def stuck_leader_evidence(
         for follower in followers
         if follower.config.value is None
     ]
-    return Signs(proved=(about_leader, *about_followers))
+    return [Evidence(facts.name, what), *about_followers]
 
 
 def _has_not_moved(before: ServerFacts | None, now: ServerFacts) -> bool:

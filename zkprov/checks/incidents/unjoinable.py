@@ -5,7 +5,7 @@ A server refuses a leader whose epoch is lower than the one that it has accepted
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Iterator, Sequence, Set
 
 import msgspec
 
@@ -14,12 +14,12 @@ from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.topology.server_reports import leads, member_at
 from zkprov.checks.topology.static_lists import differs_by_one
 from zkprov.checks.topology.topology import Topology
-from zkprov.checks.verdict import Evidence, Signs
+from zkprov.checks.verdict import Evidence, Undecided
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import ServerFacts, Survey
 
 
-def members_that_cannot_join(topology: Topology, leader: Leader, earlier: Survey | None) -> Signs:
+def members_that_cannot_join(topology: Topology, leader: Leader, earlier: Survey | None) -> Iterator[Evidence]:
     """Signs of members that cannot join `leader`, which is established.
 
     A server that has accepted an epoch belonged to a quorum that was about to follow its leader,
@@ -28,23 +28,18 @@ def members_that_cannot_join(topology: Topology, leader: Leader, earlier: Survey
     is proved only if the leader still has the older epoch in the next survey.
     """
     if leader.epoch is None:
-        return Signs()
-    proved = []
-    suspected = []
+        return
     for facts in filter(_waits_with_data, topology.survey.servers):
         accepted = _accepted_epoch(facts)
         if accepted <= leader.epoch or facts.name in leader.names or not _is_ours(topology, facts):
             continue
         phase = f", phase {facts.zabstate.value.phase}" if facts.zabstate.value else ""
         epochs = f"it has accepted epoch {accepted} (acceptedEpoch), but the leader is in {leader.epoch}"
-        evidence = Evidence(facts.name, f"runs, but does not serve{phase}: {epochs}")
+        what = f"runs, but does not serve{phase}: {epochs}"
 
         before = _not_serving_before(facts, leader, earlier)
-        if before is not None and _accepted_epoch(before) > leader.epoch:
-            proved.append(evidence)
-        else:
-            suspected.append(evidence)
-    return Signs(tuple(proved), tuple(suspected))
+        is_proved = before is not None and _accepted_epoch(before) > leader.epoch
+        yield Evidence(facts.name, what) if is_proved else Undecided(facts.name, what)
 
 
 def _waits_with_data(facts: ServerFacts) -> bool:
@@ -69,14 +64,12 @@ def _not_serving_before(facts: ServerFacts, leader: Leader, earlier: Survey | No
     return before
 
 
-def voters_left_alone(topology: Topology, leader: Leader, earlier: Survey | None) -> Signs:
+def voters_left_alone(topology: Topology, leader: Leader, earlier: Survey | None) -> Iterator[Evidence]:
     """Signs of a server with data that the other voters in its configuration have left.
 
     They follow another leader. That leader is not in its configuration. If this configuration is
     older than the leader's, the server is just a member that was down, and does not count.
     """
-    proved = []
-    suspected = []
     for facts in filter(_waits_with_data, topology.survey.servers):
         own = facts.disk.value.start_config if facts.disk.value else None
         if own is None:
@@ -88,14 +81,11 @@ def voters_left_alone(topology: Topology, leader: Leader, earlier: Survey | None
         if is_change_by_one and _has_shared_history(topology, leader, facts):
             continue
         left = f"of its members {own.members} ({own.source}), {topology.names_of(lost_voters)} follow {leader.name}"
-        evidence = Evidence(facts.name, f"has data, but does not serve; {left}")
+        what = f"has data, but does not serve; {left}"
 
         before = _not_serving_before(facts, leader, earlier)
-        if before is not None and before.disk.value is not None:
-            proved.append(evidence)
-        else:
-            suspected.append(evidence)
-    return Signs(tuple(proved), tuple(suspected))
+        is_proved = before is not None and before.disk.value is not None
+        yield Evidence(facts.name, what) if is_proved else Undecided(facts.name, what)
 
 
 def _has_shared_history(topology: Topology, leader: Leader, facts: ServerFacts) -> bool:

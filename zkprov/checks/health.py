@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence, Set
 import msgspec
 
 from zkprov.checks.causes.cause import Cause
-from zkprov.checks.cluster.client_ports import with_mixed_lines_warning
 from zkprov.checks.cluster.newcomers import Newcomer, ledger_of, newcomers_in
 from zkprov.checks.cluster.overwritten import with_repair_advice
 from zkprov.checks.cluster.properties import with_property_warnings
@@ -189,7 +188,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     excused = excused | restarts.without_sessions(topology)
     config = same_config(topology, purpose, excused_hosts, may_change=may_change, restarts=restarts)
     if purpose is Purpose.LOOK:
-        config = with_mixed_lines_warning(with_property_warnings(config, topology), topology)
+        config = with_property_warnings(config, topology)
     # in the order in which they are shown
     results = [
         one_leader(topology, purpose, doubted_s=doubted_s, earlier=earlier),

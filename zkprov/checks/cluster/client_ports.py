@@ -11,7 +11,6 @@ from __future__ import annotations
 from zkprov.checks.cluster.time_limits import number_of
 from zkprov.checks.cluster.unlike_members import listeners_of
 from zkprov.checks.topology.topology import Topology
-from zkprov.checks.verdict import Evidence, GateResult
 from zkprov.model.cluster.server import ClientAddress
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestion, Verb, manual_step
@@ -39,12 +38,6 @@ def mixed_lines_warning(topology: Topology) -> str:
         return ""
     known = topology.names_of(_with_port(topology))
     return f"Curator clients know only {known}, because the other server lines have no client port"
-
-
-def with_mixed_lines_warning(result: GateResult, topology: Topology) -> GateResult:
-    """The result of `same config`, with that warning as its first one."""
-    warning = mixed_lines_warning(topology)
-    return result.with_warnings((Evidence("", warning), *result.warnings)) if warning else result
 
 
 def suggest_unmixing(topology: Topology) -> list[Suggestion]:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.client_ports import mixed_lines_warning
 from zkprov.checks.cluster.unlike_members import unlike_members
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.topology.server_reports import reported_release
@@ -100,7 +101,8 @@ def with_property_warnings(result: GateResult, topology: Topology) -> GateResult
     if unseen and result.verdict is Verdict.PASS:
         summary = f"{result.summary}; not all Java flags of {listed(unseen)} are compared: {voters[unseen[0]].unseen}"
         result = msgspec.structs.replace(result, summary=summary)
-    return result.with_warnings((*unlike_members(topology), *_differences(voters)))
+    mixed_lines = [Evidence("", warning)] if (warning := mixed_lines_warning(topology)) else []
+    return result.with_warnings((*mixed_lines, *unlike_members(topology), *_differences(voters)))
 
 
 def joiner_properties(

@@ -60,18 +60,14 @@ class Pods:
         self.is_forward_denied = False
         self.reading_s = 0.0
         """How long the last reading of a container has taken."""
-        self._cluster_domain = CLUSTER_DOMAIN
+        self.cluster_domain = CLUSTER_DOMAIN
+        """The DNS domain of the cluster, once the files of a pod have been read."""
         self._last: dict[str, LastReading] = {}
         self._names: dict[str, None] = {}
         """All pods that were ever in the inventory. A run may still name one that is scaled away."""
         self._state: ClusterState | ZkprovError | None = None
         self._shared_until = Deadline(0.0)
         self._asking = threading.Lock()
-
-    @property
-    def cluster_domain(self) -> str:
-        """The DNS domain of the cluster, once the files of a pod have been read."""
-        return self._cluster_domain
 
     @property
     def last_readings(self) -> dict[str, LastReading]:
@@ -106,7 +102,7 @@ class Pods:
         """The inventory, by the files of all running pods. Raises `ApiError` and `BadInput`."""
         state = self.state()
         with self._as_bad_input():
-            starts = [state.start_in(pod, self._cluster_domain, {}) for pod in state.wanted.values()]
+            starts = [state.start_in(pod, self.cluster_domain, {}) for pod in state.wanted.values()]
         if any(start.is_keeper for start in starts):
             raise BadInput(KEEPER, place=str(self.access.name), remedy="name a StatefulSet that runs ZooKeeper")
         if not state.wanted and not state.pods:
@@ -159,7 +155,7 @@ class Pods:
         self._names |= dict.fromkeys((*state.wanted, *state.pods))
         with self._as_bad_input():
             servers = {name: self._server_of(name, state) for name in self._names}
-        inventory = statefulset_inventory(self.access.name, state.statefulsets, servers, self._cluster_domain)
+        inventory = statefulset_inventory(self.access.name, state.statefulsets, servers, self.cluster_domain)
         self._names |= dict.fromkeys(host.name for host in inventory.hosts)
         return with_login(inventory, self.login, servers.values())
 
@@ -171,7 +167,7 @@ class Pods:
         if pod is None or (last is not None and last.pod.metadata.uid == pod.metadata.uid):
             return by_files
 
-        start = state.start_in(pod, self._cluster_domain, self.last_readings)
+        start = state.start_in(pod, self.cluster_domain, self.last_readings)
         if start.members is None and last is not None:
             return by_files
         folders = (start.zoo_cfg, start.data_dir, start.data_log_dir)
@@ -206,19 +202,19 @@ class Pods:
         return self._disk(name, state).while_running(reading)
 
     def _disk(self, name: str, state: ClusterState) -> PodDisk:
-        return PodDisk(name, state, self._cluster_domain, self.last_readings)
+        return PodDisk(name, state, self.cluster_domain, self.last_readings)
 
     def _read_container(self, name: str, state: ClusterState) -> PodReading:
         """It is read again if a file on its volume names another one, as zoo.cfg names the dynamic file."""
         existing = state.pods[name]
-        expected = state.expected_in(name, self._cluster_domain, self._last.get(name))
+        expected = state.expected_in(name, self.cluster_domain, self._last.get(name))
         for _ in range(MOST_READINGS):
             began = time.monotonic()
             reading = read_container(self.access.api, name, existing.container.name, expected)
             self.reading_s = time.monotonic() - began
             self._remember(name, LastReading(existing.pod, reading))
             asked = expected.kept_paths
-            expected = state.expected_in(name, self._cluster_domain, self._last.get(name))
+            expected = state.expected_in(name, self.cluster_domain, self._last.get(name))
             if set(expected.kept_paths) <= set(asked):
                 break
         return reading
@@ -227,7 +223,7 @@ class Pods:
         prefix = f"{self.access.name.namespace}.svc."
         for domain in last.reading.search_domains:
             if domain.startswith(prefix):
-                self._cluster_domain = domain.removeprefix(prefix).rstrip(".")
+                self.cluster_domain = domain.removeprefix(prefix).rstrip(".")
         if last.reading.disk is not None:
             self._last[name] = last
 

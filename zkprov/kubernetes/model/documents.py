@@ -24,7 +24,6 @@ class ObjectPart(msgspec.Struct, frozen=True, rename="camel"):
 class OwnerReference(ObjectPart, frozen=True):
     kind: str = ""
     name: str = ""
-    api_version: str = ""
     controller: bool = False
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-
 from zkprov.hosts.parts.service import NO_INSTANCE, OtherManager, Service, StopPostponed
 from zkprov.hosts.transport import FenceHolder
 from zkprov.kubernetes.connect.api import Eviction, EvictionOutcome
@@ -11,12 +9,11 @@ from zkprov.kubernetes.connect.resources import Resource
 from zkprov.kubernetes.connect.statefulset import StatefulSetAccess
 from zkprov.kubernetes.model.pod import read_pod, zookeeper_container
 from zkprov.kubernetes.model.pod_state import PodPhase, pod_state
-from zkprov.kubernetes.model.statefulset import ON_DELETE, StatefulSet, UpdateStrategy, read_statefulset
+from zkprov.kubernetes.model.statefulset import ON_DELETE, UpdateStrategy, read_statefulset
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.server_failure import MOST_CRASHES
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.printable import printable
-from zkprov.model.text.shell import shell_command
 
 
 class PodService(Service):
@@ -54,14 +51,9 @@ class PodService(Service):
         pods = [read_pod(pod) for pod in self._access.pods(document).values()]
         if statefulset.is_observed and all(pod.revision == statefulset.update_revision for pod in pods):
             return None
-        return self._rolling_update(statefulset)
-
-    def _rolling_update(self, statefulset: StatefulSet) -> OtherManager:
-        patch = json.dumps(ON_DELETE, separators=(",", ":"))
-        words = shell_command("patch statefulset {} -p {:text}", statefulset.name, patch)
         return OtherManager(
             f"Kubernetes is carrying out a rolling update of {self._access.name} (updateStrategy: RollingUpdate)",
-            (Suggestion(self._access.name.kubectl(words), "stops it; set OnDelete in your manifest too"),),
+            (Suggestion(self._access.name.patch(ON_DELETE), "stops it; set OnDelete in your manifest too"),),
         )
 
     def why_stop_must_wait(self) -> str:

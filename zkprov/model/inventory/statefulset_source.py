@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 
 import msgspec
@@ -45,6 +46,10 @@ class StatefulSetName(msgspec.Struct, frozen=True):
     @property
     def path(self) -> str:
         return f"statefulset:{self}@{self.context}" if self.context else f"statefulset:{self}"
+
+    def patch(self, change: object) -> ShellCommand:
+        text = json.dumps(change, separators=(",", ":"))
+        return self.kubectl(shell_command("patch statefulset {} -p {}", self.name, text))
 
     def kubectl(self, words: str) -> ShellCommand:
         """A command for its namespace. `words`: what follows the options; its values come from `shell_command`."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Sequence
 
 from zkprov.checks.blocker import Blocker
@@ -10,11 +9,10 @@ from zkprov.checks.verdict import listed
 from zkprov.kubernetes.manifest.checks.blockers import danger, doubt, weakness
 from zkprov.kubernetes.manifest.checks.rollout import Rollout
 from zkprov.kubernetes.manifest.checks.servers import Outlook
-from zkprov.kubernetes.model.documents import Document
 from zkprov.kubernetes.model.statefulset import ON_DELETE, UpdateStrategy
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.text.shell import ShellCommand, shell_command
+from zkprov.model.text.shell import shell_command
 
 _RETAIN = {"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}
 
@@ -27,7 +25,7 @@ def check_acceptance(outlook: Outlook) -> Iterator[Blocker]:
             Rule.NEWCOMERS,
             "the manifest needs a new StatefulSet, and deleting the present one would erase all data",
             ["its persistentVolumeClaimRetentionPolicy has whenDeleted: Delete"],
-            Suggestion(_patch(rollout, _RETAIN), "first: keeps the claims; then check again"),
+            Suggestion(rollout.name.patch(_RETAIN), "first: keeps the claims; then check again"),
         )
     if rejections := list(_rejections(rollout)):
         is_certain = acceptance.immutable_fields or acceptance.rejections or _has_both_strategies(rollout)
@@ -55,7 +53,7 @@ def _rejections(rollout: Rollout) -> Iterator[tuple[str, Suggestion]]:
     has_both = _has_both_strategies(rollout)
     if is_on_delete and acceptance.may_keep_rolling_update:
         reason = "OnDelete allows no field rollingUpdate; the present StatefulSet has it, and it might stay"
-        yield reason, Suggestion(_patch(rollout, ON_DELETE), "first: restarts no pod; then check again")
+        yield reason, Suggestion(rollout.name.patch(ON_DELETE), "first: restarts no pod; then check again")
     elif has_both:
         reason = "updateStrategy has the type OnDelete, and also the field rollingUpdate"
         yield reason, manual_step("remove that field; with Helm: --set updateStrategy.rollingUpdate=null")
@@ -87,8 +85,3 @@ def _applied_in_part(outlook: Outlook, what: str, reasons: Sequence[str], remedi
         if server.pod.gets_other_objects and present and after_crash and present.config.ids != after_crash.config.ids:
             return danger(Rule.SPARE_VOTER, what, [*reasons, "the members would not match the pods"], *remedies)
     return weakness(what, reasons, *remedies)
-
-
-def _patch(rollout: Rollout, patch: Document) -> ShellCommand:
-    text = json.dumps(patch, separators=(",", ":"))
-    return rollout.name.kubectl(shell_command("patch statefulset {} -p {:text}", rollout.name.name, text))

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from zkprov.kubernetes.containers.pod_template import renamed
-from zkprov.kubernetes.containers.same_start import has_same_start, starting_containers
-from zkprov.kubernetes.model.pod import REVISION_LABEL, Container, Pod
+from zkprov.kubernetes.containers.same_start import has_same_start, has_same_start_after, starting_containers
+from zkprov.kubernetes.model.pod import Container, Pod
 from zkprov.kubernetes.model.statefulset import StatefulSet
 from zkprov.model.cluster.members import Members
 
@@ -24,7 +24,7 @@ def changed_texts(former: Pod, new: Pod) -> list[tuple[str, str]] | None:
     """Each argument and variable of the start that differs, before and after. None if anything else differs."""
     if has_same_start(former, new):
         return []
-    if not has_same_start(_without_texts(former), _without_texts(new)):
+    if not has_same_start_after(_without_texts, former, new):
         return None
     return [(old, text) for old, text in zip(_texts(former), _texts(new), strict=True) if old != text]
 
@@ -111,17 +111,6 @@ def _texts(pod: Pod) -> list[str]:
     return texts
 
 
-def _without_texts(pod: Pod) -> Pod:
-    def blank(container: Container) -> Container:
-        variables = tuple(replace(variable, value="") for variable in container.env)
-        return replace(
-            container, command=("",) * len(container.command), args=("",) * len(container.args), env=variables
-        )
-
-    spec = replace(
-        pod.spec,
-        containers=tuple(map(blank, pod.spec.containers)),
-        init_containers=tuple(map(blank, pod.spec.init_containers)),
-    )
-    labels = {key: value for key, value in pod.metadata.labels.items() if key != REVISION_LABEL}
-    return replace(pod, spec=spec, metadata=replace(pod.metadata, labels=labels))
+def _without_texts(container: Container) -> Container:
+    variables = tuple(replace(variable, value="") for variable in container.env)
+    return replace(container, command=("",) * len(container.command), args=("",) * len(container.args), env=variables)

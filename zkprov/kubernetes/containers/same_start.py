@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 from msgspec.structs import replace
 
@@ -48,18 +49,23 @@ def has_same_start(former: Pod, new: Pod) -> bool:
 
 def has_same_start_but_for_tags(former: Pod, new: Pod) -> bool:
     """Like `has_same_start`, but each image may be another one of its repository."""
-    return has_same_start(_without_tags(former), _without_tags(new))
+    return has_same_start_after(_without_tag, former, new)
 
 
-def _without_tags(pod: Pod) -> Pod:
-    def untagged(containers: tuple[Container, ...]) -> tuple[Container, ...]:
-        return tuple(replace(container, image=_TAG.sub("", container.image)) for container in containers)
+def _without_tag(container: Container) -> Container:
+    return replace(container, image=_TAG.sub("", container.image))
 
-    spec = replace(
-        pod.spec, containers=untagged(pod.spec.containers), init_containers=untagged(pod.spec.init_containers)
-    )
-    labels = {key: value for key, value in pod.metadata.labels.items() if key != REVISION_LABEL}
-    return replace(pod, spec=spec, metadata=replace(pod.metadata, labels=labels))
+
+def has_same_start_after(change: Callable[[Container], Container], former: Pod, new: Pod) -> bool:
+    """`has_same_start` without the revisions, and after `change` has removed a difference from each container."""
+
+    def changed(pod: Pod) -> Pod:
+        containers = tuple(map(change, pod.spec.containers))
+        spec = replace(pod.spec, containers=containers, init_containers=tuple(map(change, pod.spec.init_containers)))
+        labels = {key: value for key, value in pod.metadata.labels.items() if key != REVISION_LABEL}
+        return replace(pod, spec=spec, metadata=replace(pod.metadata, labels=labels))
+
+    return has_same_start(changed(former), changed(new))
 
 
 def lookup_in_start(spec: PodSpec, objects: Objects) -> str:

@@ -8,10 +8,10 @@ import pytest
 
 from zkprov.kubernetes.containers.pod_template import pod_of, spec_in_pod
 from zkprov.kubernetes.containers.same_spec import has_same_template
-from zkprov.kubernetes.model.documents import MalformedObject
+from zkprov.kubernetes.model.documents import MalformedObject, OwnerReference
 from zkprov.kubernetes.model.objects import ObjectKind, Objects, Reference, needed_objects
 from zkprov.kubernetes.model.pod import NoZooKeeperContainer, read_pod, zookeeper_container
-from zkprov.kubernetes.model.statefulset import Owner, UpdateStrategy, read_statefulset
+from zkprov.kubernetes.model.statefulset import UpdateStrategy, read_statefulset
 from zkprov.model.container.spec import ContainerSpec
 
 SETTINGS = Reference(ObjectKind.CONFIG_MAP, "settings")
@@ -63,7 +63,7 @@ def test_reads_ordinals_percentages_and_the_owner() -> None:
     ]
     read = read_statefulset(document)
     assert (read.ordinals, read.max_unavailable, read.partition) == (range(1, 6), 2, 2)
-    assert read.owner == Owner("B", "b", "")
+    assert read.owner == OwnerReference("B", "b", controller=True)
     assert [read.ordinal_of(name) for name in ("zk-12", "zk-01", "zk-a-1")] == [12, None, None]
 
 

@@ -7,7 +7,7 @@ import msgspec
 from zkprov.model.cluster.closed_ports import ClosedPort
 from zkprov.model.cluster.members import Members
 from zkprov.model.security import sasl, tls_mode
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 from zkprov.plan.step_kinds import ABOUT_ALL_SERVERS, LEAVING, PASSIVE, TITLES, StepKind
 
 # The values of `Step.layout`: how the systemd unit starts the server after a restart
@@ -108,7 +108,7 @@ class Step(msgspec.Struct, frozen=True):
 
     def season_title(self, newcomer: str) -> str:
         """The title of a wait for the newcomer with this name."""
-        return f"wait {duration_text(self.wait_s)}: {newcomer} is a newcomer"
+        return f"wait {duration_text(in_whole_minutes(self.wait_s))}: {newcomer} is a newcomer"
 
     @property
     def writes_drop_in(self) -> bool:

@@ -1,7 +1,16 @@
 """What zkprov says while a host stays broken, where `scenarios/broken_hosts.txt` cannot show it."""
 
 from tests.simulation.support.scene import Scene
-from zkprov.model.suggestion import ABORT, RESUME, inventory_edit, manual_step, only_if, step_then, suggestion_lines
+from zkprov.model.suggestion import (
+    ABORT,
+    RESUME,
+    Verb,
+    inventory_edit,
+    manual_step,
+    only_if,
+    step_then,
+    suggestion_lines,
+)
 from zkprov.model.ways_on import ways_on
 
 REMOVE_LEADER = "remove zk3 --override R4 --reason x"
@@ -46,7 +55,7 @@ def test_an_edit_of_the_inventory_rules_out_every_form_of_resume():
     edit = inventory_edit("correct zkprov_data_dir")
     mount, then_resume = step_then("mount it", RESUME.command)
     assert ways_on((edit, mount, then_resume))[1:] == (edit, mount)
-    assert ways_on((edit, *only_if("it is slow", "zkprov resume --step-timeout 10m")))[1:] == (edit,)
+    assert ways_on((edit, *only_if("it is slow", Verb.RESUME.command(step_timeout="10m"))))[1:] == (edit,)
 
 
 def test_an_edited_dynamic_file_gets_its_correction():

@@ -38,7 +38,7 @@ from zkprov.model.host.disk_facts import History
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 
 SEASON_S = 900.0
 """The newcomer period by default: 15 minutes."""
@@ -353,5 +353,5 @@ def wait_for_newcomers(topology: Topology, present: Iterable[Newcomer], server_i
     if not awaited:
         return ()
     names = topology.names_of(newcomer.id for newcomer in awaited)
-    duration = duration_text(awaited[-1].left_s)
+    duration = duration_text(in_whole_minutes(awaited[-1].left_s))
     return (manual_step(f"wait {duration}, until the newcomer period of {names} ends (R2)"),)

@@ -23,7 +23,7 @@ from zkprov.checks.cluster.newcomers import Newcomer, newcomers_rule, newcomers_
 from zkprov.checks.topology.change_by_one import ChangeByOne
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
 from zkprov.model.rules import Rule
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 
 
 def objections_to_stop(
@@ -98,7 +98,9 @@ def _newcomers_as_quorum(change: ChangeByOne, newcomers: Sequence[Newcomer]) -> 
     evidence = [f"{change}", str(new_majority)]
     if awaited := newcomers_to_await(after, newcomers, change.extra):
         last = awaited[-1]
-        evidence.append(f"first wait {duration_text(last.left_s)}, until {change.name_of(last.id)} is no newcomer")
+        evidence.append(
+            f"first wait {duration_text(in_whole_minutes(last.left_s))}, until {change.name_of(last.id)} is no newcomer"
+        )
     yield Blocker(Rule.NEWCOMERS, "the newest voters could elect a leader on their own", tuple(evidence))
 
 

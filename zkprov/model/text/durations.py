@@ -71,6 +71,11 @@ def duration_text(seconds: float) -> str:
     return f"{text} {rest_s:02} s" if rest_s else text
 
 
+def in_whole_minutes(seconds: float) -> float:
+    """Rounds a long wait that is running out, so that its text does not change every second."""
+    return seconds if seconds < 120 else round(seconds / 60) * 60
+
+
 @lru_cache(maxsize=256)
 def utc(ms: int) -> str:
     """A time in milliseconds since 1970, such as `2026-12-21 15:25:35 UTC`."""

@@ -33,7 +33,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 from zkprov.operations.draft import Draft
 from zkprov.plan.plan import Joiner
 from zkprov.plan.rules.quorum_groups import SeatCandidate, advice_for_early_vote, refuse_lone_quorum, seat_for
@@ -121,7 +121,7 @@ def explain_vote(blocker: Blocker, draft: Draft, joiner: Joiner) -> Blocker:
 
 def _suggest_waiting(draft: Draft, joiner: Joiner, after: Members) -> Suggestion:
     awaited = newcomers_to_await(after, draft.newcomers_before, joiner.server.id)
-    wait = duration_text(awaited[-1].left_s)
+    wait = duration_text(in_whole_minutes(awaited[-1].left_s))
     if not draft.request.has_wait_option:
         return Suggestion(draft.command, f"again, in {wait}")
     names = listed((newcomer.id for newcomer in awaited), draft.names)

@@ -10,7 +10,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import first_stop
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 from zkprov.operations.draft import Draft
 from zkprov.plan.rules.refusals import with_advice
 from zkprov.plan.rules.ways_out import replace_members
@@ -31,7 +31,8 @@ def explain_vote(blocker: Blocker, draft: Draft, periods: Mapping[int, float]) -
     if blocker.rule is Rule.NEWCOMERS:
         ageing = sorted(periods.keys() - draft.never_ageing)
         times = (
-            f"{draft.names.get(one, one)} is a newcomer for another {duration_text(periods[one])}" for one in ageing
+            f"{draft.names.get(one, one)} is a newcomer for another {duration_text(in_whole_minutes(periods[one]))}"
+            for one in ageing
         )
         blocker = blocker._replace(evidence=(*blocker.evidence, *times))
 

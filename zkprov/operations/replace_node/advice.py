@@ -10,7 +10,7 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.model.cluster.server import Server
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step, step_then
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 from zkprov.operations.draft import Draft
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.refusals import AGAIN
@@ -28,7 +28,7 @@ def explain_return(blocker: Blocker, draft: Draft, server: Server) -> Blocker:
         missing = draft.health.topology.names_of(draft.live.voters - draft.in_sync - {server.id})
         return blocker._replace(next=step_then(f"bring {missing} back first", draft.command))
     wait_s = newcomers_to_await(draft.live, draft.newcomers_before, server.id)[-1].left_s
-    return blocker._replace(next=(Suggestion(draft.command, f"again, in {duration_text(wait_s)}"),))
+    return blocker._replace(next=(Suggestion(draft.command, f"again, in {duration_text(in_whole_minutes(wait_s))}"),))
 
 
 def suggest_for_old_disk(draft: Draft, name: str, server: Server) -> Suggestions:

@@ -21,7 +21,7 @@ from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.checks.vote.taking import ok_to_remove
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, Verb, manual_step, step_then
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 
 
 def replace_members(health: Health) -> Suggestions:
@@ -152,7 +152,7 @@ def _replace(health: Health, names: Sequence[str]) -> Suggestions:
 
     command = replace if len(names) == 1 else remove
     if rules or (len(names) == 1 and _must_await_newcomers(health, names[0])):
-        duration = duration_text(max(newcomer.left_s for newcomer in health.newcomers))
+        duration = duration_text(in_whole_minutes(max(newcomer.left_s for newcomer in health.newcomers)))
         return manual_step(f"wait {duration}, until no voter is a newcomer (R2)"), command
     return (command,)
 

@@ -6,7 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 from zkprov.model.text.printable import printable
 from zkprov.plan.bounds import LONGEST_S
 from zkprov.plan.difference import Difference
@@ -79,7 +79,7 @@ def _bounded_s(forecast: Forecast) -> float:
 def _duration_text(plan: Plan, forecast: Forecast) -> str:
     text = about(forecast)
     if forecast.waits_s > 0:
-        text += f", with {duration_text(min(forecast.waits_s, _bounded_s(forecast)))} of waits"
+        text += f", with {duration_text(in_whole_minutes(min(forecast.waits_s, _bounded_s(forecast))))} of waits"
 
     working_steps = sum(step.kind not in WAITS for step in plan.steps)
     if not forecast.measured_steps:
@@ -98,7 +98,7 @@ def _waits(plan: Plan) -> Iterator[str]:
     for step in plan.steps:
         if step.kind is StepKind.SEASON:
             newcomer = plan.name_of(step.server)
-            yield f"{duration_text(step.wait_s)} in step {step.number}, while {newcomer} is a newcomer"
+            yield f"{duration_text(in_whole_minutes(step.wait_s))} in step {step.number}, while {newcomer} is a newcomer"
     yield from map(str, plan.waits)
 
 

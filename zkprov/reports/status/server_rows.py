@@ -13,7 +13,7 @@ from zkprov.checks.topology.topology import ServerStanding
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, FactOutcome, ServerFacts
-from zkprov.model.text.durations import duration_text
+from zkprov.model.text.durations import duration_text, in_whole_minutes
 from zkprov.model.text.printable import printable
 
 KNOWN = (FactOutcome.OK, FactOutcome.ABSENT)
@@ -193,6 +193,6 @@ def _note_of_member(facts: ServerFacts, health: Health, member_id: int) -> str:
     if _mode(facts) is None:
         return "serves; its mode is unknown"
     if newcomer := next((n for n in health.known_newcomers if n.id == member_id), None):
-        return f"newcomer for another {duration_text(newcomer.left_s)}"
+        return f"newcomer for another {duration_text(in_whole_minutes(newcomer.left_s))}"
     master = observer_master(facts, health.topology.survey)
     return "" if master is None else f"served by {health.topology.name_of(master)}"

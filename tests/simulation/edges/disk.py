@@ -112,7 +112,7 @@ def _history(data: Data | None, *, is_in_use: bool) -> History:
     if data is None:
         return History()
     if data.snapshot is None:
-        return History(accepted=data.accepted_epoch or None, was_read=True)
+        return History(accepted=data.accepted_epoch or None, started_empty=True, was_read=True)
     return History(
         data.accepted_epoch,
         data.current_epoch,

@@ -109,6 +109,7 @@ class PodFiles(FetchedFiles):
             newest=max(known_times, default=None),
             damaged=tuple(damaged),
             snapshot_bytes=max(sizes, default=0) or None,
+            started_empty="-1" in epochs.values(),
         )
 
     def _epoch_text(self, path: Path) -> str | None:

@@ -81,6 +81,7 @@ class History(msgspec.Struct, frozen=True):
         1970 by the host's clock. Without a snapshot, `oldest_s` is when the leader made the first transaction
     `snapshot_bytes`: size of the newest complete snapshot, unless it is compressed
     `log_bytes`: the length of the newest log, without its padding; None without a readable log, and in a pod
+    `started_empty`: whether a server has started here without data and without a vote, and has not joined since
     `was_read`: whether the folders were listed, even if nothing was found in them
     `began_in_process`: whether the server that runs now found no data here at its start
     `doubt`: why a start may not load all of the data, in words; read like `last`
@@ -100,6 +101,7 @@ class History(msgspec.Struct, frozen=True):
     oldest_s: float | None = None
     newest_s: float | None = None
     snapshot_bytes: int | None = None
+    started_empty: bool = False
     was_read: bool = False
     began_in_process: bool = False
     log_bytes: int | None = 0

@@ -429,6 +429,7 @@ class _DiskReading:
             newest_s=facts.newest,
             snapshot_bytes=facts.snapshot_bytes,
             log_bytes=facts.log_bytes,
+            started_empty=facts.started_empty,
             doubt="its newest transaction log is damaged" if facts.has_damaged_log else "",
             was_read=True,
         )

@@ -67,6 +67,7 @@ class DataDirFacts(msgspec.Struct, frozen=True):
     damaged: tuple[str, ...] = ()
     snapshot_bytes: int | None = None
     log_bytes: int | None = None
+    started_empty: bool = False
     has_damaged_log: bool = False
     last_s: float | None = None
     committed: int | None = None

@@ -30,7 +30,7 @@ class _Reading(NamedTuple):
 
 
 class DiskReadings:
-    """Use it with `with`, within one event loop.
+    """Use it within one event loop, and close it.
 
     `stalled`: the hosts that have used up the patience of an earlier survey. They get none until they answer again.
     """
@@ -45,10 +45,7 @@ class DiskReadings:
         """The same for the present round."""
         self._is_waiting = False
 
-    def __enter__(self) -> DiskReadings:
-        return self
-
-    def __exit__(self, *_: object) -> None:
+    def close(self) -> None:
         for reading in self._readings.values():
             reading.result.cancel()
 

@@ -15,7 +15,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.security.admin_access import AdminAccess
-from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, SharedAddress
+from zkprov.model.survey.facts import ClientSession, Fact, FactOutcome, Mode, ServerFacts, Survey
 from zkprov.model.survey.own_line import means_itself, with_own_addresses
 from zkprov.model.survey.server_settings import allows_few_connections
 from zkprov.observe import admin_server, four_letter_words, znodes
@@ -60,15 +60,6 @@ class Questions(NamedTuple):
     dependents: Sequence[Dependent] = ()
 
 
-class Asked(NamedTuple):
-    """The result of all questions. `local_ends`: this machine's ends of the connections that were used."""
-
-    servers: tuple[ServerFacts, ...]
-    shared: tuple[SharedAddress, ...]
-    local_ends: frozenset[tuple[str, int]]
-    resolved: tuple[tuple[str, str], ...]
-
-
 class SurveyRound:
     """Asks all servers of one survey at once. `number` is always that of a target in `Answers`."""
 
@@ -77,10 +68,8 @@ class SurveyRound:
         self._sessions = held
         self._crowded = frozenset(held.crowded)
         self._timeout_s = timeout_s
-        self._want_sessions = questions.want_sessions
+        self._questions = questions
         self._words_asked = [word for word in WORDS if word in questions.words]
-        self._discover = questions.discover
-        self._dependents = questions.dependents
         self._answers = Answers()
         self._targets = self._answers.targets
         self._facts = self._answers.facts
@@ -92,11 +81,11 @@ class SurveyRound:
         self._target_of_task: dict[asyncio.Task[None], int] = {}
         self._bug: BaseException | None = None
 
-    async def ask(self, targets: Sequence[Target]) -> Asked:
+    async def ask(self, began: float) -> Survey:
         self._dialer = self._sessions.dialer(self._timeout_s)
-        for target in merge(targets):
+        for target in merge(self._questions.targets):
             self._answers.add(target)
-        if self._discover:
+        if self._questions.discover:
             self._discovery = Discovery(self._answers, self._dialer, self._sessions, asker=self)
 
         try:
@@ -113,7 +102,7 @@ class SurveyRound:
                 self._start_for(number, self._ask_admin_server)
             self._word_tasks = [self._start_for(number, self._ask_words) for number in asked]
             self._disk_tasks = [self._start_for(number, self._read_disk) for number in asked]
-            if self._discovery and self._want_sessions:
+            if self._discovery and self._questions.want_sessions:
                 for number in asked:
                     self._start_for(number, partial(self._search_behind, self._discovery))
             await self._wait_for_answers()
@@ -122,7 +111,7 @@ class SurveyRound:
                 task.cancel()
         if self._bug:
             raise self._bug
-        return await self._result()
+        return await self._result(began)
 
     async def _wait_for_answers(self) -> None:
         """Wait until all questions have ended. Those to absent hosts that are silent end early."""
@@ -173,7 +162,7 @@ class SurveyRound:
 
     async def _read_znodes(self, number: int) -> None:
         at = self._targets[number].client
-        if not at or not self._want_sessions or not self._targets[number].gets_session:
+        if not at or not self._questions.want_sessions or not self._targets[number].gets_session:
             return
         facts = self._facts[number]
         if refused := await self._refused(number):
@@ -195,7 +184,7 @@ class SurveyRound:
             self.start(self._begin_epoch(number, at))
         if config.value and self._discovery:
             await self._discovery.ask_listed_members(config.value, number)
-        if self._dependents and (config.value or config.outcome is FactOutcome.ABSENT):
+        if self._questions.dependents and (config.value or config.outcome is FactOutcome.ABSENT):
             facts["dependents"] = await self._dialer.fact(f"dependents@{at}", partial(self._read_dependents, at))
 
     async def _search_behind(self, discovery: Discovery, number: int) -> None:
@@ -257,7 +246,7 @@ class SurveyRound:
 
     async def _read_dependents(self, at: HostPort) -> tuple[DependentState, ...]:
         session = await self._sessions.session(at, self._dialer)
-        return tuple(await asyncio.gather(*(read_state(session, dependent) for dependent in self._dependents)))
+        return tuple(await asyncio.gather(*map(partial(read_state, session), self._questions.dependents)))
 
     def _opened_by(self, at: HostPort, config: Fact[Members]) -> Fact[int]:
         """The id of the server that opened the session, if it belongs to an ensemble."""
@@ -411,7 +400,7 @@ class SurveyRound:
     async def _measure_mismatches(self, number: int, at: HostPort) -> None:
         facts = self._facts[number]
         counted = mismatches_in(value_of(facts, "mntr") or {})
-        if self._want_sessions and counted:
+        if self._questions.want_sessions and counted:
             facts["new_mismatches"] = await self._sessions.mismatch_growth.measure(self._dialer, at, counted)
 
     async def _recent_mntr(self, number: int, at: HostPort) -> Fact[dict[str, str]] | None:
@@ -456,7 +445,7 @@ class SurveyRound:
             for ask in (self._read_znodes, self._ask_words):
                 self.start(ask(number))
 
-    async def _result(self) -> Asked:
+    async def _result(self, began: float) -> Survey:
         servers = await self._answers.with_ids(self._dialer)
         session_ids = {server.name: self._sessions.id_at(server.client) for server in servers if server.client}
         servers, shared = separate_shared(servers, session_ids, self._behind)
@@ -464,9 +453,16 @@ class SurveyRound:
         servers = own_answers(with_own_addresses(servers))
         self._sessions.silent.note(servers)
         self._note_crowded(servers)
-        servers = [server for server in servers if belongs_in_survey(server)]
-        return Asked(
-            merge_aliases(servers, session_ids), shared, frozenset(self._dialer.local_ends), self._dialer.resolved()
+        merged = merge_aliases([server for server in servers if belongs_in_survey(server)], session_ids)
+        own = self._sessions.own_ids
+        return Survey(
+            self._questions.ensemble,
+            began,
+            round(self._dialer.since(), 3),
+            tuple(_without_own(server, own, self._dialer.local_ends) for server in merged),
+            dependents=tuple(self._questions.dependents),
+            shared=shared,
+            resolved=self._dialer.resolved(),
         )
 
     def _note_crowded(self, servers: Sequence[ServerFacts]) -> None:
@@ -478,6 +474,18 @@ class SurveyRound:
                 self._sessions.crowded.add(server.client)
             else:
                 self._sessions.crowded.discard(server.client)
+
+
+def _without_own(server: ServerFacts, own: frozenset[str], local_ends: Collection[tuple[str, int]]) -> ServerFacts:
+    if server.cons.value is None:
+        return server
+
+    def is_client(connection: ClientSession) -> bool:
+        is_from_here = (connection.address.host, connection.address.port) in local_ends
+        return bool(connection.session) and connection.session not in own and not is_from_here
+
+    clients = tuple(filter(is_client, server.cons.value))
+    return msgspec.structs.replace(server, cons=msgspec.structs.replace(server.cons, value=clients))
 
 
 def _also_refused(source: str, refused: Fact[Any]) -> Fact[Any]:

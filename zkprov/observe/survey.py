@@ -8,16 +8,14 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Collection, Sequence
-from contextlib import nullcontext
+from contextlib import closing, nullcontext
 from typing import NamedTuple
-
-import msgspec
 
 from zkprov import debug_log
 from zkprov.debug_log import Shown
 from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.limits import SLOW_HOST_S
-from zkprov.model.survey.facts import ClientSession, ServerFacts, Survey
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.observe.disk_readings import DiskReadings
 from zkprov.observe.questions import WORDS, Questions, SurveyRound
 from zkprov.observe.sessions import Loop, Sessions
@@ -91,52 +89,21 @@ def _longest_s(timeout_s: float) -> float:
 
 
 async def _survey(request: SurveyRequest, timeout_s: float, clock: Callable[[], float]) -> Survey:
-    with DiskReadings(timeout_s, request.sessions.stalled_hosts) as disks:
+    with closing(DiskReadings(timeout_s, request.sessions.stalled_hosts)) as disks:
         while True:
-            survey = await _ask_all(request, timeout_s, clock, disks)
+            survey = await SurveyRound(request.sessions, timeout_s, request.questions, disks).ask(began=clock())
+            if debug_log.is_on():
+                _log_survey(survey)
             if not disks.needs_another_round(survey.servers):
                 return survey
 
 
-async def _ask_all(request: SurveyRequest, timeout_s: float, clock: Callable[[], float], disks: DiskReadings) -> Survey:
-    began = clock()
-    started = time.monotonic()
-    questions, sessions = request
-    survey_round = SurveyRound(sessions, timeout_s, questions, disks)
-    servers, shared, local_ends, resolved = await survey_round.ask(questions.targets)
-    own = sessions.own_ids
-    took = time.monotonic() - started
-    servers = tuple(_without_own(s, own, local_ends) for s in servers)
-    if debug_log.is_on():
-        _log_survey(questions.ensemble, servers, took)
-    return Survey(
-        questions.ensemble,
-        began,
-        round(took, 3),
-        servers,
-        dependents=tuple(questions.dependents),
-        shared=shared,
-        resolved=resolved,
-    )
-
-
-def _log_survey(ensemble: str, servers: Sequence[ServerFacts], took_s: float) -> None:
+def _log_survey(survey: Survey) -> None:
+    servers = survey.servers
     subject = f"survey of {servers[0].name}" if len(servers) == 1 else f"survey of {len(servers)} servers"
     modes = ", ".join(f"{server.name} {_mode_or_outcome(server)}" for server in servers)
-    debug_log.note(ensemble, subject, modes, f"took {took_s:.2f} s", shown=Shown.NOW_AND_THEN)
+    debug_log.note(survey.ensemble, subject, modes, f"took {survey.took:.2f} s", shown=Shown.NOW_AND_THEN)
 
 
 def _mode_or_outcome(server: ServerFacts) -> str:
     return server.srvr.value.mode if server.srvr.value else server.srvr.outcome
-
-
-def _without_own(server: ServerFacts, own: frozenset[str], local_ends: Collection[tuple[str, int]]) -> ServerFacts:
-    if server.cons.value is None:
-        return server
-
-    def is_client(connection: ClientSession) -> bool:
-        is_from_here = (connection.address.host, connection.address.port) in local_ends
-        return bool(connection.session) and connection.session not in own and not is_from_here
-
-    clients = tuple(filter(is_client, server.cons.value))
-    return msgspec.structs.replace(server, cons=msgspec.structs.replace(server.cons, value=clients))

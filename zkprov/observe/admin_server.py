@@ -89,19 +89,9 @@ class ConnectionsAnswer(AdminAnswer):
     secure_connections: list[ConnectionInfo] = []
 
 
-COMMANDS: dict[type[AdminAnswer], str] = {
-    ConnectionsAnswer: "connections",
-    MonitorAnswer: "monitor",
-    ZabStateAnswer: "zabstate",
-    LeaderAnswer: "leader",
-    VotingViewAnswer: "voting_view",
-    HashAnswer: "hash",
-}
-
-
 def parse_zabstate(body: bytes) -> ZabState:
     """Raises `QuestionFailed`. A standalone server has no such state, and counts as NOT_SERVING."""
-    answer = decode(body, ZabStateAnswer)
+    answer = decode(body, ZabStateAnswer, "zabstate")
     if answer.myid is None and not answer.zabstate:
         raise QuestionFailed(FactOutcome.NOT_SERVING, "the server is standalone, or has no quorum")
     phase = answer.zabstate.upper()
@@ -131,7 +121,7 @@ def _not_an_answer(command: str, body: bytes) -> QuestionFailed:
 
 def parse_leader(body: bytes) -> LeaderView:
     """Raises `QuestionFailed`, with ABSENT for a standalone server."""
-    answer = decode(body, LeaderAnswer)
+    answer = decode(body, LeaderAnswer, "leader")
     if answer.is_leader is None or answer.leader_id is None or answer.leader_ip is None:
         raise _not_an_answer("leader", body)
     return LeaderView(answer.is_leader, answer.leader_id, answer.leader_ip)
@@ -139,7 +129,7 @@ def parse_leader(body: bytes) -> LeaderView:
 
 def parse_voting_view(body: bytes) -> tuple[int, ...]:
     """The ids of the voters, sorted; empty for a standalone server. Raises `QuestionFailed`."""
-    answer = decode(body, VotingViewAnswer)
+    answer = decode(body, VotingViewAnswer, "voting_view")
     if answer.current_config is None:
         raise _not_an_answer("voting_view", body)
     return tuple(sorted(answer.current_config))
@@ -147,7 +137,7 @@ def parse_voting_view(body: bytes) -> tuple[int, ...]:
 
 def parse_hash(body: bytes) -> Digests:
     """Digests by zxid; a zxid with two different digests is kept apart. Raises `QuestionFailed`."""
-    answer = decode(body, HashAnswer)
+    answer = decode(body, HashAnswer, "hash")
     if answer.digests is None:
         raise _not_an_answer("hash", body)
     by_zxid: dict[int, set[int]] = {}
@@ -159,7 +149,7 @@ def parse_hash(body: bytes) -> Digests:
 
 def parse_monitor(body: bytes) -> Srvr:
     """The same values as `srvr`, except the zxid, which is 0. Raises `QuestionFailed`."""
-    answer = decode(body, MonitorAnswer)
+    answer = decode(body, MonitorAnswer, "monitor")
     if answer.server_state not in set(Mode) or not answer.version:
         raise _not_an_answer("monitor", body)
     return Srvr(
@@ -173,7 +163,7 @@ def parse_monitor(body: bytes) -> Srvr:
 
 def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
     """The sessions that are not zkprov's, on the plain and the secure port. Raises `QuestionFailed`."""
-    answer = decode(body, ConnectionsAnswer)
+    answer = decode(body, ConnectionsAnswer, "connections")
     if answer.connections is None:
         raise _not_an_answer("connections", body)
     sessions = []
@@ -196,7 +186,7 @@ def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
 A = TypeVar("A", bound=AdminAnswer)
 
 
-def decode(body: bytes, kind: type[A]) -> A:
+def decode(body: bytes, kind: type[A], command: str) -> A:
     """Decode an answer. Raises `QuestionFailed` if it reports an error or does not answer this command."""
     try:
         answer = msgspec.json.decode(body, type=kind)
@@ -204,7 +194,7 @@ def decode(body: bytes, kind: type[A]) -> A:
         raise QuestionFailed(FactOutcome.JUNK, f"not the JSON of an AdminServer: {str(error)[:200]}") from None
     if answer.error is not None:
         raise _reported_error(answer.error)
-    if answer.command != COMMANDS[kind]:
+    if answer.command != command:
         raise QuestionFailed(FactOutcome.JUNK, f"it answered another command: {excerpt(answer.command)}")
     return answer
 

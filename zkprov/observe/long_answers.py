@@ -47,16 +47,14 @@ class _Answer:
     `reply`: the answer, or the beginning of a long `mntr` with everything that zkprov needs.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, dialer: Dialer, at: HostPort, word: str) -> None:
         self.asked = time.monotonic()
         self.sent = False
         self.size = 0
         self.reply: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        # reading the exception silences asyncio if the survey has ended
-        self.reply.add_done_callback(lambda reply: reply.cancelled() or reply.exception())
-        self.reading: asyncio.Task[None] | None = None
+        self.reading = asyncio.create_task(self._read(dialer, at, word))
 
-    async def read(self, dialer: Dialer, at: HostPort, word: str) -> None:
+    async def _read(self, dialer: Dialer, at: HostPort, word: str) -> None:
         """Send `word` and read the answer to its end."""
         try:
             async with asyncio.timeout(REST_S), dialer.connect(at) as (reader, writer):
@@ -77,17 +75,11 @@ class _Answer:
                         self.reply.set_result(enough)
                     if dialer.ends_late(at) and LAST_LINES[word].search(part):
                         break
-                self._settle(received)
+                if not self.reply.done():
+                    self.reply.set_result(received)
         except Exception as error:
-            self._settle(error)
-
-    def _settle(self, result: bytes | Exception) -> None:
-        if self.reply.done():
-            return
-        if isinstance(result, Exception):
-            self.reply.set_exception(result)
-        else:
-            self.reply.set_result(result)
+            if not self.reply.done():
+                self.reply.set_exception(error)
 
 
 class LongAnswers:
@@ -110,11 +102,10 @@ class LongAnswers:
 
         async def question() -> T:
             last = self._last.get((at, word))
-            if last and last.reading and not last.reading.done():
+            if last and not last.reading.done():
                 await asyncio.wait({last.reading})
-            answer = _Answer()
+            answer = _Answer(dialer, at, word)
             self._last[at, word] = answer
-            answer.reading = asyncio.create_task(answer.read(dialer, at, word))
             try:
                 text = await shared_result(answer.reply)
             finally:
@@ -133,7 +124,7 @@ class LongAnswers:
 
     async def end(self) -> None:
         """Wait up to `END_S` for the rest of long answers, and cancel all others."""
-        reading = {a.reading: a.size > LONG for a in self._last.values() if a.reading and not a.reading.done()}
+        reading = {a.reading: a.size > LONG for a in self._last.values() if not a.reading.done()}
         if long := [task for task, is_long in reading.items() if is_long]:
             await asyncio.wait(long, timeout=END_S)
         for task in reading:

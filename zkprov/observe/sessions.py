@@ -73,11 +73,10 @@ class Loop:
             future.cancel()
             raise
 
-    def close(self, last: Coroutine[Any, Any, None] | None = None) -> None:
+    def close(self, last: Coroutine[Any, Any, None]) -> None:
         """Run `last`, then end the thread. A second call does nothing."""
         if self.closed:
-            if last is not None:
-                last.close()
+            last.close()
             return
         with contextlib.suppress(TimeoutError):
             self.run(self._end(last), CLOSE_S + END_S + 2)
@@ -86,9 +85,8 @@ class Loop:
         if not self._thread.is_alive():
             self._loop.close()
 
-    async def _end(self, last: Coroutine[Any, Any, None] | None) -> None:
-        if last is not None:
-            await last
+    async def _end(self, last: Coroutine[Any, Any, None]) -> None:
+        await last
         rest = [t for t in asyncio.all_tasks() if t is not asyncio.current_task()]
         for task in rest:
             task.cancel()
@@ -344,10 +342,10 @@ class Sessions:
         """Close all sessions, and the loop unless it is shared. A second call does nothing."""
         if self.loop.closed:
             return
-        if not self._is_loop_shared:
+        if self._is_loop_shared:
+            self.release()
+        else:
             self.loop.close(self.end_all())
-            return
-        self.release()
 
     def release(self) -> None:
         """Close all sessions. The next survey opens new ones."""

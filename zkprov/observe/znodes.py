@@ -112,23 +112,14 @@ class RetiredDocument(Document, frozen=True, kw_only=True):
 
     @property
     def flaw(self) -> str:
-        return Retired(
-            id=self.id, host=self.host, client=self.client, since_ms=0, where=self.where, fate=self.fate
-        ).flaw
+        return self._as_written(since_ms=0).flaw
 
     def retired(self, since_ms: int) -> Retired:
-        host = plain_name(self.host)
-        reason = printable(self.reason)
-        return Retired(
-            id=self.id,
-            host=host,
-            client=self.client,
-            since_ms=since_ms,
-            where=self.where,
-            fate=self.fate,
-            last_list=self.last_list,
-            reason=reason,
-        )
+        entry = self._as_written(since_ms)
+        return msgspec.structs.replace(entry, host=plain_name(self.host), reason=printable(self.reason))
+
+    def _as_written(self, since_ms: int) -> Retired:
+        return Retired(self.id, self.host, self.client, since_ms, self.where, self.fate, self.last_list, self.reason)
 
 
 class BrokersDocument(Document, frozen=True, kw_only=True):
@@ -308,12 +299,6 @@ class _ForbiddenEntry(ValueError):
     """The ACL of an entry forbids zkprov to read it."""
 
 
-class _EnsembleEntry(NamedTuple):
-    uuid: str = ""
-    founding: bool = False
-    absent: Absent = Absent()
-
-
 class _LedgerReader:
     """Reads the ledger once. Entries that cannot be read are added to `problems`."""
 
@@ -328,7 +313,7 @@ class _LedgerReader:
             self._session.stat(LEDGER),
             read_open_znodes(self._session),
             asyncio.gather(
-                self._or_default(self._ensemble, _EnsembleEntry()),
+                self._or_default(self._ensemble, LedgerEntries()),
                 self._or_default(self._members, dict[int, LedgerMember]()),
                 self._or_default(self._retired_servers, tuple[Retired, ...]()),
                 self._or_default(self._pause_reason, ""),
@@ -342,10 +327,11 @@ class _LedgerReader:
         if root is None:
             raise QuestionFailed(FactOutcome.ABSENT, "no ledger: zkprov never changed this ensemble")
 
+        ensemble: LedgerEntries
         ensemble, members, retired, paused, lock_holder, run = entries
         invalid = sorted(problem.path for problem in self._problems if isinstance(problem, InvalidEntry))
-        return LedgerEntries(
-            uuid=ensemble.uuid,
+        return msgspec.structs.replace(
+            ensemble,
             members=members,
             retired=retired,
             paused=paused,
@@ -353,9 +339,7 @@ class _LedgerReader:
             run=_line_of(run),
             run_data=run,
             now_ms=self._clock.now_ms,
-            founding=ensemble.founding,
             open=open_znodes,
-            absent=ensemble.absent,
             moved=moved,
             invalid=tuple(invalid),
         )
@@ -390,16 +374,17 @@ class _LedgerReader:
         # a pause without a reason is valid too
         return "no reason given" if await self._session.stat(path) else ""
 
-    async def _ensemble(self) -> _EnsembleEntry:
+    async def _ensemble(self) -> LedgerEntries:
+        """Only the fields that come from `/zkprov/ensemble`."""
         path = f"{LEDGER}/ensemble"
         znode = await self._znode(path)
         if znode is None:
-            return _EnsembleEntry()
+            return LedgerEntries()
         data, stat = znode
         document = decode(data, EnsembleDocument, path)
         # once clients have data in it, it is an ensemble like any other, even if `bootstrap` did not finish
         founding = document.founding and not await self._has_client_data()
-        return _EnsembleEntry(document.uuid, founding, Absent(document.down, stat.czxid))
+        return LedgerEntries(uuid=document.uuid, founding=founding, absent=Absent(document.down, stat.czxid))
 
     async def _has_client_data(self) -> bool:
         names = await self._session.children("/") or []

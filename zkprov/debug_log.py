@@ -16,6 +16,7 @@ import threading
 import time
 import traceback
 from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
 from enum import Enum, auto
 from typing import NamedTuple, Self
 
@@ -297,10 +298,8 @@ def _about_dropped(count: int) -> str:
 
 
 def _with_time(line: str) -> str:
-    now = time.time()
-    time_of_day = time.strftime("%H:%M:%S", time.gmtime(now))
-    milliseconds = int(now % 1 * 1000)
-    return f"{time_of_day}.{milliseconds:03d} {line}"
+    time_of_day = datetime.now(UTC).time().isoformat("milliseconds")
+    return f"{time_of_day} {line}"
 
 
 class _Handler(logging.Handler):

@@ -161,7 +161,11 @@ class Dialer:
 
     def end_now(self) -> None:
         """Move the deadline to this moment, so that all open questions time out."""
-        self.deadline = self._latest_deadline = self._loop.time()
+        self._latest_deadline = self._loop.time()
+        self._move_deadline(self._latest_deadline)
+
+    def _move_deadline(self, instant: float) -> None:
+        self.deadline = instant
         for limit in self._timeouts:
             if not limit.expired():
                 limit.reschedule(self.deadline)
@@ -173,13 +177,9 @@ class Dialer:
         time_s = max(self._timeout_s, ROUND_TRIPS * self._slowest_answer_s, 2 * opening_s)
         later = min(max(self.began, opened_at) + time_s, self._latest_deadline)
         self._prolonging = None
-        if later <= self.deadline:
-            return
-        self.deadline = later
-        for limit in self._timeouts:
-            if not limit.expired():
-                limit.reschedule(later)
-        self._prolonging = self._loop.call_at(later - JUST_BEFORE_S, self._prolong)
+        if later > self.deadline:
+            self._move_deadline(later)
+            self._prolonging = self._loop.call_at(later - JUST_BEFORE_S, self._prolong)
 
     async def resolve(self, at: HostPort) -> tuple[Address, ...]:
         """The addresses of `at`, in the resolver's order, looked up once. Raises `QuestionFailed` if there are none."""
@@ -369,13 +369,11 @@ async def read_all(
 
     `last_lines`: matches the end of a complete answer, after which the end of the stream is not waited for
     """
-    parts: list[bytes] = []
-    size = 0
+    received = bytearray()
     while part := await reader.read(65536):
-        size += len(part)
-        if size > cap:
+        received += part
+        if len(received) > cap:
             raise QuestionFailed(FactOutcome.TOO_LARGE, f"more than {cap} bytes")
-        parts.append(part)
         if last_lines is not None and last_lines.search(part):
             break
-    return b"".join(parts)
+    return bytes(received)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import _thread
 import asyncio
+import contextlib
 from collections import deque
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Any, TypeVar
 
 T = TypeVar("T")
 
@@ -66,24 +67,16 @@ def _future_of(call: Callable[[], T]) -> tuple[asyncio.Future[T], Callable[[], N
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
 
-    def settle(result: T | None, error: BaseException | None) -> None:
-        if future.done():
-            return
-        if error is not None:
-            future.set_exception(error)
-        else:
-            future.set_result(result)  # type: ignore[arg-type]
+    def settle(set_outcome: Callable[[Any], None], outcome: object) -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed, and its callers are gone
+            loop.call_soon_threadsafe(lambda: None if future.done() else set_outcome(outcome))
 
     def work() -> None:
-        result: T | None = None
-        error: BaseException | None = None
         try:
             result = call()
-        except BaseException as raised:
-            error = raised
-        try:
-            loop.call_soon_threadsafe(settle, result, error)
-        except RuntimeError:
-            return  # the loop is closed, and its callers are gone
+        except BaseException as error:
+            settle(future.set_exception, error)
+        else:
+            settle(future.set_result, result)
 
     return future, work

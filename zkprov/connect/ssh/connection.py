@@ -17,10 +17,12 @@ from zkprov.connect.ssh.auth import log_in
 from zkprov.connect.ssh.config import BIND_INTERFACE, PROXY_USE_FDPASS, SshTarget
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.connect.ssh.host_keys import HostKeys
+from zkprov.connect.ssh.run_program import last_line
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import SshObstacle, UnreachableError
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.environment import for_others
+from zkprov.system.subprocesses import ends_within
 from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
@@ -134,9 +136,7 @@ class Carrier:
             self.sock.close()
         if self._command is not None:
             self._command.terminate()
-            try:
-                self._command.wait(1.0)
-            except subprocess.TimeoutExpired:
+            if not ends_within(self._command, 1.0):
                 self._command.kill()
                 self._command.wait()
         if self._stderr is not None:
@@ -144,15 +144,12 @@ class Carrier:
 
     def last_error_line(self) -> str:
         """The last line that the command wrote to stderr."""
-        if self._stderr is None:
+        if self._command is None or self._stderr is None:
             return ""
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            if self._command is not None:
-                self._command.wait(0.2)
+        ends_within(self._command, 0.2)
         with contextlib.suppress(OSError, ValueError):
             self._stderr.seek(0)
-            lines = self._stderr.read(10_000).decode(errors="replace").strip().splitlines()
-            return printable(lines[-1]) if lines else ""
+            return last_line(self._stderr.read(10_000))
         return ""
 
 

@@ -38,8 +38,5 @@ class Permission(NamedTuple):
     subresource: str = ""
 
     def __str__(self) -> str:
-        return f"{self.verb} {self.rule_resource}"
-
-    @property
-    def rule_resource(self) -> str:
-        return f"{self.resource.plural}/{self.subresource}" if self.subresource else self.resource.plural
+        text = f"{self.verb} {self.resource.plural}"
+        return f"{text}/{self.subresource}" if self.subresource else text

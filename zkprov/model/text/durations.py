@@ -72,7 +72,7 @@ def duration_text(seconds: float) -> str:
 
 
 def in_whole_minutes(seconds: float) -> float:
-    """Rounds a long wait that is running out, so that its text does not change every second."""
+    """Rounds a long estimate, or a wait that is running out, whose seconds would only be noise."""
     return seconds if seconds < 120 else round(seconds / 60) * 60
 
 

@@ -69,7 +69,7 @@ def forecast_rows(plan: Plan) -> list[tuple[str, str]]:
 
 def about(forecast: Forecast) -> str:
     """The expected duration, such as `about 3 min`."""
-    return f"about {duration_text(math.ceil(_bounded_s(forecast) / ROUNDED_TO_S) * ROUNDED_TO_S)}"
+    return f"about {duration_text(in_whole_minutes(math.ceil(_bounded_s(forecast) / ROUNDED_TO_S) * ROUNDED_TO_S))}"
 
 
 def _bounded_s(forecast: Forecast) -> float:

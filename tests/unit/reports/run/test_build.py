@@ -201,7 +201,7 @@ class TestAxis:
     def test_what_lies_between_attempts_is_shortened(self) -> None:
         axis = Axis([(0.0, 10.0), (86_410.0, 86_420.0)])
         (gap,) = axis.gaps
-        assert axis.length == 21.0 and (gap.begin, gap.end, gap.lasted) == (10.0, 11.0, "24 h 0 min")
+        assert axis.length == 21.0 and (gap.begin, gap.end, gap.lasted) == (10.0, 11.0, "24 h")
         assert [axis.place(t) for t in (-5.0, 0.0, 10.0, 500.0, 86_410.0, 86_415.0, 1e9)] == [0, 0, 10, 10, 11, 16, 21]
 
     def test_a_short_break_is_shown_as_long_as_it_was(self) -> None:

@@ -8,8 +8,9 @@ import os
 import pwd
 import stat
 
-from ..files.safe_files import MOST_LINKS, Refused, allows, entries, is_folder, status_of, user_groups
+from ..files.safe_files import Refused, allows, entries, is_folder, status_of, user_groups
 from ..files.vote_barrier import without_barrier
+from .server_owner import statuses_along, uid_of, user_name
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -182,27 +183,6 @@ def files_of_script(script: str, server: ServerFiles) -> "List[str]":
     return [*files, server.zoo_cfg]
 
 
-def statuses_along(path: str) -> "Iterator[os.stat_result]":
-    """Each folder and link on the way to a file, and the file itself, as far as they exist."""
-    path = os.path.abspath(path)
-    for _ in range(MOST_LINKS):
-        at = "/"
-        parts = path.split("/")[1:]
-        for number, part in enumerate(parts, 1):
-            above = at
-            at = os.path.join(at, part)
-            try:
-                status = os.lstat(at)
-            except OSError:
-                return
-            yield status
-            if stat.S_ISLNK(status.st_mode):
-                path = os.path.normpath(os.path.join(above, os.readlink(at), *parts[number:]))
-                break
-        else:
-            return
-
-
 def first_changeable(files: "List[str]", users: "Set[int]") -> "Optional[Tuple[str, str]]":
     """A file that one of these users can change, replace or create, and the name of that user."""
     for uid in sorted(users):
@@ -254,18 +234,3 @@ def data_files(folder: str) -> "Iterator[os.stat_result]":
             except FileNotFoundError:
                 # the server has just purged it
                 continue
-
-
-def uid_of(user: str) -> "Optional[int]":
-    try:
-        return pwd.getpwnam(user).pw_uid
-    except KeyError:
-        return None
-
-
-def user_name(uid: int) -> str:
-    """Empty if no user has that number, as for the files of an archive that root has unpacked."""
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return ""

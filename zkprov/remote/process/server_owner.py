@@ -14,7 +14,9 @@ from .proc import owner_of, proc_path
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List, Sequence, Set, Tuple
+    from typing import Iterator, List, Sequence, Set, Tuple
+
+ALLOWED, DENIED, NOT_TRIED = range(3)
 
 
 def server_users(zoo_cfg: str, user: str = "", folders: "Sequence[str]" = ()) -> "Set[int] | None":
@@ -22,11 +24,8 @@ def server_users(zoo_cfg: str, user: str = "", folders: "Sequence[str]" = ()) ->
 
     `user`, `folders`: the server's user and data folders in the inventory, if known.
     """
-    uids = set()  # type: Set[int]
-    try:
-        uids.add(pwd.getpwnam(user).pw_uid)
-    except KeyError:
-        pass
+    named = uid_of(user)
+    uids = set() if named is None else {named}
     for folder in [*folders, *data_folders(zoo_cfg)]:
         # the folder may belong to another user, but the server itself makes version-2
         for path in (folder, os.path.join(folder, "version-2")):
@@ -48,11 +47,23 @@ def data_folders(zoo_cfg: str) -> "List[str]":
     return [os.path.join(os.path.dirname(zoo_cfg), path) for path in named]
 
 
-def user_name_of(uid: int) -> str:
+def uid_of(user: str) -> "int | None":
+    try:
+        return pwd.getpwnam(user).pw_uid
+    except KeyError:
+        return None
+
+
+def user_name(uid: int) -> str:
+    """Empty if no user has that number, as for the files of an archive that root has unpacked."""
     try:
         return pwd.getpwuid(uid).pw_name
     except KeyError:
-        return str(uid)
+        return ""
+
+
+def user_name_of(uid: int) -> str:
+    return user_name(uid) or str(uid)
 
 
 def belongs_to(pid: int, users: "Set[int] | None") -> bool:
@@ -91,38 +102,55 @@ def may_write(pid: int, folder: "str | bytes", may_fork: bool = True) -> "bool |
         return os.access(folder, os.W_OK | os.X_OK)
     if not may_fork:
         return None
+    outcome = try_access_as(owner.st_uid, groups_of(owner), folder, os.W_OK | os.X_OK)
+    return outcome == ALLOWED if outcome in (ALLOWED, DENIED) else None
+
+
+def try_access_as(uid: int, groups: "List[int]", path: "str | bytes", access: int) -> "int | None":
+    """`ALLOWED`, `DENIED` or `NOT_TRIED`, from a new process with these rights; None if that was killed. Only root can ask."""
     child = os.fork()
     if child == 0:
-        code = 2
+        outcome = NOT_TRIED
         try:
-            os.setgroups(groups_of(owner))
-            os.setgid(owner.st_gid)
-            os.setuid(owner.st_uid)
-            code = 0 if os.access(folder, os.W_OK | os.X_OK) else 1
+            become_user(uid, groups[0], groups)
+            outcome = ALLOWED if os.access(path, access) else DENIED
         finally:
-            os._exit(code)
+            os._exit(outcome)
     _, wait_status = os.waitpid(child, 0)
-    # the exit code is in the second byte
-    return {0: True, 1 << 8: False}.get(wait_status)
+    return os.WEXITSTATUS(wait_status) if os.WIFEXITED(wait_status) else None
 
 
-def writer_of(program: str) -> "Tuple[int, int] | None":
-    """uid and gid of another user that could replace a program, or a folder or link in its path. None if only root or we can."""
-    path = os.path.abspath(program)
+def statuses_along(path: str, must_exist: bool = False) -> "Iterator[os.stat_result]":
+    """Each folder and link on the way to a file, and the file itself, as far as they exist.
+
+    `must_exist`: raise OSError for a part that is missing or hidden
+    """
+    path = os.path.abspath(path)
     for _ in range(MOST_LINKS):
         at = "/"
         parts = path.split("/")[1:]
         for number, part in enumerate(parts, 1):
             above = at
             at = os.path.join(at, part)
-            status = os.lstat(at)
-            if not is_trusted(status):
-                return status.st_uid, status.st_gid
+            try:
+                status = os.lstat(at)
+            except OSError:
+                if must_exist:
+                    raise
+                return
+            yield status
             if stat.S_ISLNK(status.st_mode):
                 path = os.path.normpath(os.path.join(above, os.readlink(at), *parts[number:]))
                 break
         else:
-            return None
+            return
+
+
+def writer_of(program: str) -> "Tuple[int, int] | None":
+    """uid and gid of another user that could replace a program, or a folder or link in its path. None if only root or we can."""
+    for status in statuses_along(program, must_exist=True):
+        if not is_trusted(status):
+            return status.st_uid, status.st_gid
     return None
 
 
@@ -133,8 +161,8 @@ def become_writer(program: str) -> None:
         become_user(*user)
 
 
-def become_user(uid: int, gid: int) -> None:
-    """Gives up the rights of root for those of this user, without further groups."""
-    os.setgroups([])
+def become_user(uid: int, gid: int, groups: "Sequence[int]" = ()) -> None:
+    """Gives up the rights of root for those of this user. Only a new process calls this."""
+    os.setgroups(groups)
     os.setgid(gid)
     os.setuid(uid)

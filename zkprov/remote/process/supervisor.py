@@ -6,9 +6,9 @@ import re
 import shutil
 import subprocess
 
-from .command_user import SYSTEM_PATH, first_changeable, user_name
+from .command_user import SYSTEM_PATH, first_changeable
 from .proc import command_line_of, owner_of, working_folder_of
-from .server_owner import belongs_to
+from .server_owner import belongs_to, user_name
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -12,6 +12,7 @@ import sys
 from ..files.history import list_data_files
 from ..files.safe_files import OPEN_FILE, Place, Refused, allows, open_file, user_groups
 from ..files.zoo_cfg import settings_in
+from ..process.server_owner import ALLOWED, NOT_TRIED, try_access_as
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -127,30 +128,13 @@ def why_no_user_writes(path: str, is_folder: bool) -> str:
 
 def is_allowed(path: str, access: int, account: "Account") -> bool:
     """False only if the kernel denies the access."""
-    uid, _ = account
+    uid, groups = account
     if uid == os.geteuid():
         return os.access(path, access) or not os.path.exists(path)
     if os.geteuid() != 0 or modes_allow(os.path.realpath(path), access, account):
         return True
     # an access list may allow more than the modes
-    child = os.fork()
-    if child == 0:
-        denied = False
-        try:
-            become(account)
-            denied = not os.access(path, access)
-        finally:
-            os._exit(int(denied))
-    _, wait_status = os.waitpid(child, 0)
-    return wait_status == 0 or not os.path.exists(path)
-
-
-def become(account: "Account") -> None:
-    """Gives up the rights of root for those of the account. Only a new process calls this."""
-    uid, groups = account
-    os.setgroups(groups)
-    os.setgid(groups[0])
-    os.setuid(uid)
+    return try_access_as(uid, groups, path, access) in (ALLOWED, NOT_TRIED) or not os.path.exists(path)
 
 
 def modes_allow(path: str, access: int, account: "Account") -> bool:

@@ -25,10 +25,10 @@ import subprocess
 import zipfile
 
 from ..problem import Problem
-from ..process.server_owner import become_writer
+from ..process.server_owner import become_user, become_writer
 from ..read.server_error import entries_in, error_of, public_line
 from ..stores.memory_file import memory_file, path_of
-from .access import account_of_unit, become
+from .access import account_of_unit
 from .options import for_trial
 
 TYPE_CHECKING = False
@@ -96,8 +96,9 @@ class Trial:
         """
 
         def drop_rights() -> None:
-            if self.account[0]:
-                become(self.account)
+            uid, groups = self.account
+            if uid:
+                become_user(uid, groups[0], groups)
             else:
                 become_writer(self.start.java_path)
 

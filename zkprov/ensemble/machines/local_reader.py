@@ -173,10 +173,7 @@ class LocalReader(HostReader):
 
 def _flags_of(process: ServerProcess) -> Flags | None:
     """None if the process has ended."""
-    try:
-        command = read_server_command(process.pid)
-    except OSError:
-        return None
+    command = read_server_command(process.pid)
     return flags_of(started_options(command)) if command else None
 
 

@@ -1,6 +1,5 @@
 """Resolves a name as the server's JVM does."""
 
-import contextlib
 import os
 import socket
 
@@ -12,11 +11,8 @@ HOSTS_FILE_FLAG = "-Djdk.net.hosts.file="
 
 def hosts_file_of(pid: int, planned_flags: "list[str]") -> str:
     """The path in `HOSTS_FILE_FLAG`, or nothing. `planned_flags` count if no server runs."""
-    flags = planned_flags
-    with contextlib.suppress(OSError):
-        command = read_server_command(pid)
-        if command is not None:
-            flags = [os.fsdecode(word) for word in command.words]
+    command = read_server_command(pid)
+    flags = [os.fsdecode(word) for word in command.words] if command else planned_flags
     paths = [flag[len(HOSTS_FILE_FLAG) :] for flag in flags if flag.startswith(HOSTS_FILE_FLAG)]
     return os.fsdecode(full_path(pid, os.fsencode(paths[-1]))) if paths else ""
 

@@ -6,7 +6,7 @@ Only for a program that has a process of its own, and no other thread yet. No co
 import os
 
 from ..files.file_changes import create_file
-from ..process.proc import proc_path, shares_with_us
+from ..process.proc import differs_from_own, proc_path
 
 NEW_NETWORK = 0x40000000
 NEW_MOUNTS = 0x20000
@@ -18,14 +18,6 @@ NAME_CACHE = "/var/run/nscd"
 
 class NotEntered(Exception):
     """The text says why this program cannot use the server's network."""
-
-
-def differs_from_own(pid: int, entry: str) -> bool:
-    """Whether the process is known to have another `entry` of /proc than this program."""
-    try:
-        return not shares_with_us(pid, entry)
-    except OSError:
-        return False
 
 
 def enter_network_of(pid: int, hosts_file: str = "") -> str:

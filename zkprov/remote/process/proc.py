@@ -124,6 +124,14 @@ def shares_with_us(pid: int, entry: str) -> bool:
     return os.path.samefile(proc_path(pid, entry), "/proc/self/" + entry)
 
 
+def differs_from_own(pid: int, entry: str) -> bool:
+    """Whether the process is known to have another `entry` of /proc than this program."""
+    try:
+        return not shares_with_us(pid, entry)
+    except OSError:
+        return False
+
+
 def services_of(pid: int) -> "List[str]":
     """The systemd services in the paths of its control groups, from the outermost to the innermost."""
     groups = _read(pid, "cgroup").decode("utf-8", "replace").split("\n")

@@ -10,10 +10,10 @@ from ..files.start_paths import start_folder
 from .proc import (
     ProcessStatus,
     command_line_of,
+    differs_from_own,
     list_pids,
     proc_path,
     services_of,
-    shares_with_us,
     threads_of,
     working_folder_of,
 )
@@ -58,32 +58,23 @@ class ServerCommand:
 def is_contained(pid: int) -> bool:
     """Whether a process is in a container of Docker or podman. False if we may not see that."""
     root = proc_path(pid, "root/")
-    try:
-        has_own_root = not shares_with_us(pid, "root/")
-    except OSError:
-        return False
+    has_own_root = differs_from_own(pid, "root/")
     return has_own_root and any(os.path.lexists(root + mark) for mark in (".dockerenv", "run/.containerenv"))
 
 
 def list_server_commands() -> "List[ServerCommand]":
-    commands = []
-    for pid in list_pids():
-        try:
-            command = read_server_command(pid)
-        except OSError:
-            # it has ended
-            continue
-        if command is not None:
-            commands.append(command)
-    return commands
+    return list(filter(None, map(read_server_command, list_pids())))
 
 
 def read_server_command(pid: int) -> "ServerCommand | None":
-    """None if the process is not a running server. Raises OSError if there is no such process."""
-    words = command_line_of(pid)
-    if MAIN_CLASS not in words[:-1]:
+    """None if the process is not a running server, or has ended."""
+    try:
+        words = command_line_of(pid)
+        if MAIN_CLASS not in words[:-1]:
+            return None
+        status = ProcessStatus(pid)
+    except OSError:
         return None
-    status = ProcessStatus(pid)
     if status.has_ended:
         return None
     at = words.index(MAIN_CLASS)

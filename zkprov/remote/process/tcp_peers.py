@@ -40,38 +40,32 @@ def readable(address: str) -> str:
     return socket.inet_ntop(socket.AF_INET6, raw)
 
 
-def sockets(
-    state: str, ports: "frozenset[int]", folder: str, users: "set[int] | None" = None
+def established(
+    own: "list[int]", folder: str = "/proc/net", users: "set[int] | None" = None
 ) -> "set[tuple[str, int, str, int]]":
-    """(address, port, remote address, remote port) of each socket in that state that has one of `ports`; without `ports`, of all.
+    """(address, port, remote address, remote port) of each connection to or from these ports, or the default ones.
 
     `users`: only sockets of these uids.
     """
+    ports = frozenset(own) | frozenset(DEFAULT_PORTS)
     connections = set()  # type: set[tuple[str, int, str, int]]
     for name in ("tcp", "tcp6"):
         try:
             with open(folder + "/" + name) as file:
                 next(file, None)
                 for line in file:
-                    if " " + state + " " not in line[:120]:
+                    if " " + ESTABLISHED + " " not in line[:120]:
                         continue
                     fields = line.split()
-                    if fields[STATE] != state or (users is not None and int(fields[UID]) not in users):
+                    if fields[STATE] != ESTABLISHED or (users is not None and int(fields[UID]) not in users):
                         continue
                     address, port = split_endpoint(fields[LOCAL])
                     remote_address, remote_port = split_endpoint(fields[REMOTE])
-                    if not ports or port in ports or remote_port in ports:
+                    if port in ports or remote_port in ports:
                         connections.add((readable(address), port, readable(remote_address), remote_port))
         except OSError:
             continue
     return connections
-
-
-def established(
-    own: "list[int]", folder: str = "/proc/net", users: "set[int] | None" = None
-) -> "set[tuple[str, int, str, int]]":
-    """The connections to or from these ports, or the default ones."""
-    return sockets(ESTABLISHED, frozenset(own) | frozenset(DEFAULT_PORTS), folder, users)
 
 
 def connected(own: "list[int]", among: "set[tuple[str, int, str, int]]") -> "list[tuple[str, int]]":

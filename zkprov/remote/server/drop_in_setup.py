@@ -7,7 +7,7 @@ from ..files.records import text_in
 from ..files.selinux import has_closed_link
 from ..problem import Problem
 from ..process.proc import working_folder_of
-from ..process.server_processes import list_server_commands
+from ..process.server_processes import read_server_command
 from ..process.systemd import show_unit, systemctl
 from ..software.jar_places import (
     RELEASE_DROP_INS,
@@ -95,9 +95,9 @@ def former_places(unit: str, server: int, recorded: "Dict[str, Any]") -> "Dict[s
     `server`: its pid if it was started without zkprov's drop-in, otherwise 0. `recorded`: the places at the adoption.
     """
     places = places_of_unit(unit)
-    for command in list_server_commands():
-        if not places and command.pid == server:
-            places = jar_places(classpath_of_process(server, command.words))
+    command = read_server_command(server)
+    if not places and command:
+        places = jar_places(classpath_of_process(server, command.words))
     return places or recorded
 
 

@@ -10,6 +10,7 @@ from ..problem import Problem
 from ..process.proc import environment_of, variables_in
 from ..process.systemd import systemctl
 from .releases import current, starts_current
+from .unit_command import classpath_of_call
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -17,8 +18,6 @@ if TYPE_CHECKING:
 
 
 DEFAULT_INSTALL_DIR = "/opt/zookeeper"
-CLASSPATH_OPTIONS = (b"-cp", b"-classpath", b"--class-path")
-CLASSPATH_PREFIXES = (b"--class-path=", b"-Djava.class.path=")
 JAR_OF_RELEASE = re.compile(r"zookeeper-(\d+\.\d+\.\d+)\.jar")
 FILES_OF_RELEASE = ("bin/zkServer.sh", "lib/zookeeper*.jar", "zookeeper*.jar")
 
@@ -33,13 +32,8 @@ def variables_of_process(pid: int) -> "Dict[str, str]":
 
 def written_classpath(words: "List[bytes]", variables: "Dict[str, str]") -> str:
     """The classpath as Java gets it: from the last option, otherwise from the environment, as since ZooKeeper 3.10."""
-    classpath = variables.get("CLASSPATH", "")
-    for at, word in enumerate(words[1:]):
-        if words[at] in CLASSPATH_OPTIONS:
-            classpath = word.decode("utf-8", "replace")
-        elif word.startswith(CLASSPATH_PREFIXES):
-            classpath = word.partition(b"=")[2].decode("utf-8", "replace")
-    return classpath
+    options = [word.decode("utf-8", "replace") for word in words[1:]]
+    return classpath_of_call(options, {"CLASSPATH": "", **variables})
 
 
 def classpath_entries(classpath: str, folder: str) -> "List[str]":

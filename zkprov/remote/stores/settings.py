@@ -81,9 +81,6 @@ def working_folder(pid: int, otherwise: str) -> str:
 
 def flags_of_server(pid: int) -> "dict[str, str]":
     """`settings_in_flags` of a running server; empty if `pid` is 0, or the server has ended."""
-    try:
-        command = read_server_command(pid)
-    except OSError:
-        return {}
+    command = read_server_command(pid)
     options = started_options(command) if command else []
     return settings_in_flags(flag for option in options for flag in expanded(option))

@@ -7,8 +7,7 @@ import base64
 import contextlib
 import os
 
-from ..files.file_changes import make_folders, open_to_append, own_folder, remove_file
-from ..files.locks import lock
+from ..files.file_changes import make_folders, own_folder, remove_file
 from ..files.records import text_in, write
 from ..files.safe_files import follow_no_links_in, status_of
 from ..problem import Problem
@@ -19,7 +18,7 @@ from ..server.disabled_marker import check_enabled, enable, is_disabled_by_repai
 from ..server.host_actions import disable
 from ..server.new_server import NewFiles, check_no_data, written_checksums
 from ..server.server_files import mark_disk
-from ..server.stop_server import await_observer_in, dynamic_file
+from ..server.stop_server import await_observer, dynamic_file
 from ..server.unit_start import check_ports_free
 from .by_compose import ByCompose
 from .by_unit import ByUnit
@@ -32,7 +31,7 @@ from .server import server_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Callable, Dict, Final, Iterator, List, Tuple, Union
+    from typing import Any, Callable, Dict, Final, List, Tuple, Union
 
     from ..requests.acts import ConfigureMounts, ContainerChanges, ContainerRequest, Restart, StopObserver
     from ..requests.parts import Container, Holder, Server
@@ -75,7 +74,8 @@ class ContainerActs(object):
             "current": lambda: self._images().current(self._image),
         }
         if request["act"] in CHANGES:
-            with alone(self._control):
+            # the fence has a lock of its own, so that a new attempt can take it meanwhile
+            with control_locked(self._control, ".container-lock"):
                 self._check_fence(request)
                 return self._change(request)
         if request["act"] == "note_move":
@@ -185,7 +185,7 @@ class ContainerActs(object):
 
         # the empty line tells zkprov that it can send the reconfig
         print(flush=True)
-        if not await_observer_in(file_in_use, running, **request["observer"]):
+        if not await_observer(file_in_use, running, **request["observer"]):
             return False
         self._check_fence(request)
         self._stop(request["patience"])
@@ -226,15 +226,6 @@ def give_folder(folder: str, owner: "Tuple[int, int]") -> None:
 
 def starter_of(control: str, container: "Container") -> "Union[ByCompose, ByUnit]":
     return ByUnit(container) if container["unit"] else ByCompose(control, container)
-
-
-@contextlib.contextmanager
-def alone(control: str) -> "Iterator[None]":
-    """Waits for other acts on this container. The fence has a lock of its own, so that a new attempt can take it meanwhile."""
-    make_folders(control)
-    with open_to_append(os.path.join(control, ".container-lock")) as file:
-        lock(file.fileno())
-        yield
 
 
 def answer(arguments: "ContainerRequest") -> "Dict[str, Any]":

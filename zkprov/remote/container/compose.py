@@ -4,7 +4,7 @@ import os
 import shutil
 
 from ..problem import Problem
-from .runtime import NoAnswer, labels_of, output_of
+from .runtime import labels_of, output_unless_failed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,16 +31,11 @@ def compose_program(runtime: str, labels: "Dict[str, str]") -> "List[str]":
     made_by_standalone = runtime == "podman" or labels.get(VERSION, "").startswith("1.")
     if is_installed and made_by_standalone:
         return [standalone]
-    try:
-        output_of([runtime, "compose", "version"])
-    except NoAnswer:
-        raise
-    except Problem:
-        if is_installed:
-            return [standalone]
-        text = f"neither `{runtime} compose` nor {standalone} is installed"
-        raise Problem("unhealthy", text, "install Compose there") from None
-    return [runtime, "compose"]
+    if output_unless_failed([runtime, "compose", "version"]) is not None:
+        return [runtime, "compose"]
+    if is_installed:
+        return [standalone]
+    raise Problem("unhealthy", f"neither `{runtime} compose` nor {standalone} is installed", "install Compose there")
 
 
 def compose_command(container: "Container", inspected: "Optional[Dict[str, Any]]") -> "List[str]":

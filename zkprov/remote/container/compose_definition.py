@@ -9,7 +9,7 @@ import shlex
 from ..problem import Problem
 from .compose import PROJECT, RESOLVE_S, compose_command, env_files, labelled_files, project_folder
 from .podman_compose import check_has_config, is_podman_compose, why_others_replaced
-from .runtime import NoAnswer, labels_of, output_of, time_of
+from .runtime import labels_of, output_of, output_unless_failed, time_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -83,23 +83,21 @@ def resolved_text(command: "List[str]", container: "Container") -> str:
     """The Compose files as one YAML text. Raises `Problem` without Compose's own words, which may quote a secret."""
     words = [*command, "config"]
     is_compose_2 = command[1] == "compose"
-    try:
-        if is_compose_2 and any("profiles" in text_of(path) for path in container["compose_files"]):
-            # Compose 2 leaves out a service with a profile. If the service is named, it leaves out the others
-            for attempt in (words, [*command, "--profile", "*", "config"]):
-                with contextlib.suppress(Problem):
-                    text = output_of(attempt, RESOLVE_S)
-                    if "\n  %s:\n" % container["service"] in text:
-                        return text
-            words.append(container["service"])
-        return output_of(words, RESOLVE_S)
-    except NoAnswer:
-        raise
-    except Problem:
-        if is_podman_compose(command):
-            check_has_config(command)
-        remedy = "to see why, run there: " + " ".join(map(shlex.quote, words))
-        raise Problem("unhealthy", "Compose cannot resolve " + container["compose_files"][0], remedy) from None
+    if is_compose_2 and any("profiles" in text_of(path) for path in container["compose_files"]):
+        # Compose 2 leaves out a service with a profile. If the service is named, it leaves out the others
+        for attempt in (words, [*command, "--profile", "*", "config"]):
+            with contextlib.suppress(Problem):
+                text = output_of(attempt, RESOLVE_S)
+                if "\n  %s:\n" % container["service"] in text:
+                    return text
+        words.append(container["service"])
+    resolved = output_unless_failed(words, RESOLVE_S)
+    if resolved is not None:
+        return resolved
+    if is_podman_compose(command):
+        check_has_config(command)
+    remedy = "to see why, run there: " + " ".join(map(shlex.quote, words))
+    raise Problem("unhealthy", "Compose cannot resolve " + container["compose_files"][0], remedy)
 
 
 def text_of_compose_files(container: "Container") -> str:
@@ -206,10 +204,5 @@ def has_other_hash(command: "List[str]", container: "Container", labels: "Dict[s
     """Whether Compose's hash of the service is not that of the container. True if Compose cannot tell it."""
     if is_podman_compose(command):
         return True
-    try:
-        answer = output_of([*command, "config", "--hash", container["service"]], RESOLVE_S)
-    except NoAnswer:
-        raise
-    except Problem:
-        return True
-    return labels.get(HASH) not in answer.split()
+    answer = output_unless_failed([*command, "config", "--hash", container["service"]], RESOLVE_S)
+    return answer is None or labels.get(HASH) not in answer.split()

@@ -49,6 +49,16 @@ def output_of(words: "List[str]", timeout_s: float = QUERY_S) -> str:
     return done.stdout.decode("utf-8", "replace")
 
 
+def output_unless_failed(words: "List[str]", timeout_s: float = QUERY_S) -> "Optional[str]":
+    """Like `output_of`, but None if the command fails. Raises `NoAnswer`."""
+    try:
+        return output_of(words, timeout_s)
+    except NoAnswer:
+        raise
+    except Problem:
+        return None
+
+
 def last_error(done: "subprocess.CompletedProcess[bytes]") -> str:
     lines = done.stderr.decode("utf-8", "replace").strip().splitlines()
     return lines[-1].strip()[:300] if lines else f"exit status {done.returncode}"
@@ -60,11 +70,8 @@ def inspect(runtime: str, kind: str, name: str) -> "Optional[Dict[str, Any]]":
     Raises `Problem` if the runtime does not answer.
     """
     command = [runtime, kind, "inspect", "--", name]
-    try:
-        answer = output_of(command)
-    except NoAnswer:
-        raise
-    except Problem:
+    answer = output_unless_failed(command)
+    if answer is None:
         # the exit status is the same for a missing object and a stopped daemon, so ask for a list
         if not is_listed(runtime, kind, name):
             return None

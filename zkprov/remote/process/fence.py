@@ -49,10 +49,10 @@ def check_fence(control: str, run: str, attempt: int) -> None:
 
 
 @contextlib.contextmanager
-def control_locked(control: str) -> "Iterator[None]":
+def control_locked(control: str, name: str = ".lock") -> "Iterator[None]":
     """Locks the control folder against other processes on this host. The lock ends with its process."""
     make_folders(control)
-    with open_to_append(os.path.join(control, ".lock")) as file:
+    with open_to_append(os.path.join(control, name)) as file:
         lock(file.fileno())
         yield
 

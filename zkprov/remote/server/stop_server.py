@@ -53,7 +53,7 @@ def stop(arguments: "StopRequest") -> bool:
         if arguments["act"] == "stop_observer" and not may_stop:
             # the empty line tells zkprov that it can send the reconfig
             print(flush=True)
-            may_stop = await_observer(zoo_cfg, running, **arguments["observer"])
+            may_stop = await_observer(lambda: dynamic_file(zoo_cfg), running, **arguments["observer"])
             check_own_fence()
         return may_stop
 
@@ -65,12 +65,7 @@ def stop(arguments: "StopRequest") -> bool:
     return may_stop
 
 
-def await_observer(zoo_cfg: str, running: "List[Tuple[int, int]]", server: int, version: int, wait_s: float) -> bool:
-    """`await_observer_in` for a server whose paths are those of the host."""
-    return await_observer_in(lambda: dynamic_file(zoo_cfg), running, server, version, wait_s)
-
-
-def await_observer_in(
+def await_observer(
     file_in_use: "Callable[[], str]", running: "List[Tuple[int, int]]", server: int, version: int, wait_s: float
 ) -> bool:
     """Waits until a configuration after `version` is in use in which `server` is an observer.

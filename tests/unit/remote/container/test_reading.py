@@ -95,7 +95,7 @@ class Project:
         (folder / "conf").mkdir()
         (folder / "conf/zoo.env").write_text("A=1\n")
         monkeypatch.setattr(compose_definition, "compose_command", lambda *_: ["docker-compose", "-f", "compose.yml"])
-        monkeypatch.setattr(compose_definition, "output_of", self._resolve)
+        monkeypatch.setattr(runtime, "output_of", self._resolve)
 
     def _resolve(self, *_: object) -> str:
         self.calls += 1
@@ -143,7 +143,7 @@ def test_an_error_of_compose_is_not_quoted(tmp_path: Path, monkeypatch: pytest.M
         raise Problem("unhealthy", "invalid interpolation in Xk9${pq7Zr")
 
     project = Project(tmp_path, monkeypatch)
-    monkeypatch.setattr(compose_definition, "output_of", fail)
+    monkeypatch.setattr(runtime, "output_of", fail)
     with pytest.raises(Problem, match="Compose cannot resolve") as raised:
         project.read()
     assert "Xk9" not in raised.value.text

@@ -71,7 +71,7 @@ def look_at_layout(arguments: "Fenced") -> Dict[str, Any]:
         "former": plain.get("release") or places.get("release") or record.get("release", ""),
         "releases": releases(arguments["install_dir"]),
         "folder": "" if linked and folder == linked_folder(arguments) else folder,
-        "java": java_major_of(pid) if pid else 0,
+        "java": java_of(executable_of(pid))["major"] if pid else 0,
         "ports": ports_of(pid) if pid else [],
         "shared": why_not_stopped(arguments["unit"], pid),
         "frozen": has_drop_in and "start" not in record,
@@ -95,10 +95,6 @@ def plain_start(unit: str) -> Dict[str, Any]:
     """`plain_record`, if the unit has a plain drop-in, or gets it back when zkprov's is removed; otherwise empty."""
     has_drop_in = is_there(plain_drop_in_path(unit)) or is_there(parked_drop_in_path(unit))
     return plain_record(unit) if has_drop_in else {}
-
-
-def java_major_of(pid: int) -> Any:
-    return java_of(executable_of(pid))["major"]
 
 
 def ports_of(pid: int) -> List[int]:

@@ -53,11 +53,10 @@ def kept_files(kept: str) -> "Dict[str, str]":
     return record_in(os.path.join(kept, "index"))
 
 
-def remove_start_files(unit: str) -> bool:
-    """Removes what lets the unit start another release, the drop-in first. Returns whether there was a drop-in."""
+def remove_start_files(unit: str) -> None:
+    """Removes what lets the unit start another release, the drop-in first."""
     drop_in = drop_in_path(unit)
-    had_drop_in = is_there(drop_in)
-    if had_drop_in:
+    if is_there(drop_in):
         remove_file(drop_in)
         sync_folder(os.path.dirname(drop_in))
     for path in (links_unit_path(unit), start_folder(unit), links_folder(unit)):
@@ -66,7 +65,6 @@ def remove_start_files(unit: str) -> bool:
         # it stays if it has other content
         with contextlib.suppress(OSError):
             os.rmdir(os.path.dirname(path))
-    return had_drop_in
 
 
 def move_drop_in(source: str, target: str) -> None:

@@ -7,6 +7,7 @@ ZooKeeper's user may have written the scripts, so the result must not be trusted
 import fnmatch
 import os
 import re
+from itertools import takewhile
 
 from ..files.safe_files import Refused, is_public, is_trusted, may_read, open_file
 from .syntax import NO_COMMAND, ScriptTooHard, parse_script
@@ -14,7 +15,7 @@ from .words import UNKNOWN, Scope, file_test, matching_files, negated
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Callable, Dict, List, Optional, Tuple
+    from typing import Any, Dict, List, Optional, Tuple
 
     Node = Tuple[Any, ...]
     JavaCall = Tuple[List[str], Dict[str, str]]
@@ -88,14 +89,6 @@ def merged_value(one: "Optional[str]", other: "Optional[str]") -> str:
     extends = longer.startswith(shorter + ":") or longer.endswith(":" + shorter)
     is_classpath = ".jar" in longer or "*" in longer
     return longer if shorter == longer or (extends and is_classpath) else UNKNOWN
-
-
-def count_leading(words: "List[str]", matches: "Callable[[str], object]") -> int:
-    """How many words at the beginning match."""
-    for at, word in enumerate(words):
-        if not matches(word):
-            return at
-    return len(words)
 
 
 def leaves_early(node: "Any") -> bool:
@@ -220,14 +213,14 @@ class ShellTrace:
         if words[:1] in (["export"], ["local"], ["readonly"], ["declare"], ["typeset"]):
             self.assign(scope, words[1:], export=words[0] == "export" or "-x" in words)
             return True
-        count = count_leading(words, ASSIGNMENT.match)
-        fields = scope.fields(words[count:])
+        assignments = list(takewhile(ASSIGNMENT.match, words))
+        fields = scope.fields(words[len(assignments) :])
         if not fields:
-            self.assign(scope, words[:count], export=False)
+            self.assign(scope, assignments, export=False)
             return None
-        if count:
+        if assignments:
             scope = scope.copy()
-            self.assign(scope, words[:count], export=True)
+            self.assign(scope, assignments, export=True)
         return self.run(scope, fields)
 
     def assign(self, scope: "Scope", words: "List[str]", export: bool) -> None:
@@ -328,11 +321,11 @@ class ShellTrace:
         self.follow(parse_script(text), inner)
 
     def launch_shell(self, scope: "Scope", arguments: "List[str]") -> None:
-        count = count_leading(arguments, lambda word: word.startswith("-"))
-        letters = "".join(word for word in arguments[:count] if not word.startswith("--"))
-        if "l" in letters or "--login" in arguments[:count]:
+        options = list(takewhile(lambda word: word.startswith("-"), arguments))
+        letters = "".join(word for word in options if not word.startswith("--"))
+        if "l" in letters or "--login" in options:
             forget_java(scope)
-        rest = arguments[count:]
+        rest = arguments[len(options) :]
         if rest and "c" in letters:
             self.run_text(scope, rest[0], rest[1:] or ["sh"])
         elif rest:

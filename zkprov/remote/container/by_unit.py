@@ -17,8 +17,6 @@ from .stopping import remove_remnant, stop_container
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List
-
     from ..requests.parts import Container
 
 EXIT_CODES = ("137", "143")
@@ -132,7 +130,7 @@ class ByUnit(object):
 def with_image(unit_text: str, image: str, other: str) -> str:
     """The unit's `ExecStart` with `other` in place of `image`; empty unless it is one command that names `image` once."""
     lines = [line for line in unit_text.splitlines() if not line.lstrip().startswith(("#", ";"))]
-    commands: "List[str]" = []
+    commands: "list[str]" = []
     for value in EXEC_START.findall("\n".join(lines).replace("\\\n", " ")):
         # an empty value removes the commands before it
         commands = [*commands, value.strip()] if value.strip() else []

@@ -15,8 +15,6 @@ from .runtime import inspect_container
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict, List
-
     from ..requests.parts import Container
 
 
@@ -30,8 +28,8 @@ class ImageChoice(object):
         self._source = source
         self._path = os.path.join(control, "images")
         record = record_in(self._path)
-        self._releases: "Dict[str, str]" = record.get("releases", {})
-        self._former: "Dict[str, str]" = record.get("former", {})
+        self._releases: "dict[str, str]" = record.get("releases", {})
+        self._former: "dict[str, str]" = record.get("former", {})
         self._rollback: "str" = record.get("rollback", "")
 
     def release_in(self, image: str) -> str:
@@ -74,7 +72,7 @@ class ImageChoice(object):
             text = f"{image} in {self._source} has ZooKeeper {after}, but the server has {before}"
             raise Problem("unhealthy", text, commands=[Command("upgrade", to=after)])
 
-    def available(self, image: str) -> "List[str]":
+    def available(self, image: str) -> "list[str]":
         """The releases that `switch` can choose. `image`: that of the definition."""
         images = [image, self._former["id"]] if self._former else [image]
         return sorted({self.release_in(name) for name in images} - {""})

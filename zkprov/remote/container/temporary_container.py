@@ -10,8 +10,6 @@ from .server import server_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List, Optional, Tuple
-
     from ..requests.parts import Container
 
 
@@ -26,14 +24,14 @@ class TemporaryContainer(object):
         jars, _release = content_of(self._runtime, self._image_id).server_jar(image)
         self.class_path = jars + "/*"
 
-    def java(self, folder: str, owner: "Optional[Tuple[int, int]]") -> "List[str]":
+    def java(self, folder: str, owner: "tuple[int, int] | None") -> "list[str]":
         """The words that run the image's Java. `owner`: uid and gid; None for root."""
         user = "%d:%d" % (owner or (0, 0))
         # `z` lets the container use the folder on a host with SELinux
         options = ["--rm", "--network=host", "--user", user, "--volume", f"{folder}:{folder}:z", "--entrypoint=java"]
         return [self._runtime, "run", "--name", self._name, *options, self._image_id]
 
-    def flags_of_server(self) -> "List[str]":
+    def flags_of_server(self) -> "list[str]":
         """The JVM flags of the host's own server; none if it does not run."""
         server = server_in(self._present)
         return [os.fsdecode(word) for word in server.words[1:]] if server else []

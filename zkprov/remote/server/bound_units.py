@@ -7,17 +7,12 @@ from ..files.file_changes import make_folders, remove_file
 from ..files.records import text_in, write
 from ..process.programs import run_program
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import List
-
-
 RUNS = (b"active", b"activating", b"reloading")
 BOUND_RECORDS = "/run/zkprov"
 """Empty after a boot, at which systemd starts the units itself."""
 
 
-def record_bound_units(unit: str, bound: "List[str]") -> None:
+def record_bound_units(unit: str, bound: "list[str]") -> None:
     """Records which of the units `bound` run, before the server's unit is stopped."""
     if not bound:
         return

@@ -16,11 +16,6 @@ from ..process.server_processes import servers_on
 from ..process.systemd import runs_systemd
 from ..waiting import wait_until
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import Dict, List, Optional, Tuple
-
-
 COMMAND_TIMEOUT_S = 120.0
 ENDS_WITHIN_S = 30.0
 """The least time that a server gets to end after its stop command has returned."""
@@ -31,7 +26,7 @@ OWN_SCOPE = ["systemd-run", "--scope", "--quiet", "--slice=system.slice", "--des
 class OperatorCommands(object):
     """All methods raise `Problem`. `environment`: the variables of the commands; without it, they get ours."""
 
-    def __init__(self, server: ServerFiles, environment: "Optional[Dict[str, str]]" = None) -> None:
+    def __init__(self, server: ServerFiles, environment: "dict[str, str] | None" = None) -> None:
         self.server = server
         self.environment = dict(os.environ if environment is None else environment)
 
@@ -70,7 +65,7 @@ class OperatorCommands(object):
                 problem += ": " + last_line
             raise Problem("unhealthy", problem, "run it manually to see why")
 
-    def run(self, text: str, outlives: bool = False) -> "Tuple[int, str]":
+    def run(self, text: str, outlives: bool = False) -> "tuple[int, str]":
         """The exit code, and the last line of the output. `outlives`: what it starts must outlive our session."""
         try:
             words = as_right_user(shlex.split(text), self.server)
@@ -85,7 +80,7 @@ class OperatorCommands(object):
             remedy = "correct it in the inventory (zkprov_start_command and its like)"
             raise Problem("unhealthy", f"`{text}` cannot be run: {error.strerror}", remedy) from None
 
-    def run_words(self, scope: "List[str]", words: "List[str]") -> "Tuple[int, str]":
+    def run_words(self, scope: "list[str]", words: "list[str]") -> "tuple[int, str]":
         runs_as_other_user = leaves_root(words)
         # with a pipe, we would wait for a server that keeps it open
         with tempfile.TemporaryFile() as output:
@@ -115,7 +110,7 @@ def is_contained(pid: int) -> bool:
         return False
 
 
-def own_scope() -> "List[str]":
+def own_scope() -> "list[str]":
     """The words that go before a command; none without root or systemd."""
     if os.geteuid() != 0 or not runs_systemd():
         return []

@@ -12,17 +12,12 @@ from ..process.systemd import systemctl
 from .releases import current, starts_current
 from .unit_command import classpath_of_call
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import Dict, List
-
-
 DEFAULT_INSTALL_DIR = "/opt/zookeeper"
 JAR_OF_RELEASE = re.compile(r"zookeeper-(\d+\.\d+\.\d+)\.jar")
 FILES_OF_RELEASE = ("bin/zkServer.sh", "lib/zookeeper*.jar", "zookeeper*.jar")
 
 
-def variables_of_process(pid: int) -> "Dict[str, str]":
+def variables_of_process(pid: int) -> "dict[str, str]":
     """The environment of a process; empty if we may not read it."""
     try:
         return variables_in(environment_of(pid).decode("utf-8", "replace"))
@@ -30,18 +25,18 @@ def variables_of_process(pid: int) -> "Dict[str, str]":
         return {}
 
 
-def written_classpath(words: "List[bytes]", variables: "Dict[str, str]") -> str:
+def written_classpath(words: "list[bytes]", variables: "dict[str, str]") -> str:
     """The classpath as Java gets it: from the last option, otherwise from the environment, as since ZooKeeper 3.10."""
     options = [word.decode("utf-8", "replace") for word in words[1:]]
     return classpath_of_call(options, {"CLASSPATH": "", **variables})
 
 
-def classpath_entries(classpath: str, folder: str) -> "List[str]":
+def classpath_entries(classpath: str, folder: str) -> "list[str]":
     """The entries that exist, as full paths. `folder`: the working folder of the server.
 
     Java ignores the others too: folders of a source tree, or an entry with a line break that a template has left.
     """
-    entries = []  # type: List[str]
+    entries = []  # type: list[str]
     for entry in filter(None, classpath.split(":")):
         path = os.path.join(folder, entry)
         exists = os.path.exists(os.path.dirname(path) if path.endswith("/*") else path)
@@ -50,7 +45,7 @@ def classpath_entries(classpath: str, folder: str) -> "List[str]":
     return entries
 
 
-def release_of_jars(entries: "List[str]") -> str:
+def release_of_jars(entries: "list[str]") -> str:
     """The release in the name of ZooKeeper's jar; empty if there is none."""
     for entry in entries:
         jars = sorted(glob.glob(entry)) if entry.endswith("/*") else [entry]
@@ -88,7 +83,7 @@ def release_started_by(unit: str, install_dir: str) -> str:
         return ""
 
 
-def former_place(zoo_cfg: str, classpath: "List[str]", unit_text: str) -> str:
+def former_place(zoo_cfg: str, classpath: "list[str]", unit_text: str) -> str:
     """Where zoo.cfg was before an adoption moved it. A link leads from there; without one, `zoo_cfg` itself.
 
     The inventory must name that place, or `adopt --revert` could not return the file.

@@ -8,11 +8,6 @@ from ..shell.trace import script_text
 from ..shell.words import matching_files
 from .jar_places import SERVER_JAR
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import List
-
-
 OTHER_ARTIFACTS = ("-tests.jar", "-sources.jar", "-javadoc.jar")
 
 
@@ -25,7 +20,7 @@ def java_major_of(java: str) -> int:
     return int(match.group(1)) if match else 0
 
 
-def jars_of_entry(entry: str) -> "List[str]":
+def jars_of_entry(entry: str) -> "list[str]":
     paths = matching_files(entry + ".jar") if entry.endswith("/*") else [entry]
     return [path for path in paths if path.endswith(".jar") and os.path.exists(path)]
 
@@ -34,7 +29,7 @@ def is_server_jar(path: str) -> bool:
     return bool(SERVER_JAR.fullmatch(os.path.basename(path))) and not path.endswith(OTHER_ARTIFACTS)
 
 
-def server_jars_of(classpath: "List[str]") -> "List[str]":
+def server_jars_of(classpath: "list[str]") -> "list[str]":
     """ZooKeeper's own jar, without links. A wildcard may give several, of which Java takes any."""
     for entry in classpath:
         jars = {os.path.realpath(jar) for jar in jars_of_entry(entry) if is_server_jar(jar)}

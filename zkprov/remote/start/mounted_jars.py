@@ -7,15 +7,10 @@ from ..software.jar_places import jar_places, jars_in_folder, logging_jars_of
 from ..software.start_software import jars_of_entry
 from ..software.unit_command import JavaStart
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import List
-
-
 LOGGING_PREFIXES = ("slf4j-", "logback-", "log4j-", "reload4j-")
 
 
-def classpath_with_release(own: JavaStart, lib: str, mounted_jar: str) -> "List[str]":
+def classpath_with_release(own: JavaStart, lib: str, mounted_jar: str) -> "list[str]":
     """The classpath of the unit's `own` start under zkprov's drop-in, with the release whose jars are in `lib`.
 
     `mounted_jar`: the jar that the drop-in shows in place of single jars; empty if the drop-in is not written yet
@@ -30,7 +25,7 @@ def classpath_with_release(own: JavaStart, lib: str, mounted_jar: str) -> "List[
     return classpath if own.complete else [*classpath, lib + "/*"]
 
 
-def reaches_mount(classpath: "List[str]", mounts: "List[List[str]]") -> bool:
+def reaches_mount(classpath: "list[str]", mounts: "list[list[str]]") -> bool:
     """Whether the classpath names a mounted jar, or all jars of a mounted folder. The host may have none there any more."""
     named = {os.path.dirname(entry) for entry in classpath if entry.endswith("/*")}
     named.update(entry for entry in classpath if entry.endswith(".jar"))
@@ -38,7 +33,7 @@ def reaches_mount(classpath: "List[str]", mounts: "List[List[str]]") -> bool:
     return not targets.isdisjoint(map(os.path.realpath, named))
 
 
-def linked_jars(lib: str, former_folder: str) -> "List[str]":
+def linked_jars(lib: str, former_folder: str) -> "list[str]":
     """The jars that `drop_in_files.LINK_JARS` would link. That script writes, so a survey cannot run it; a test compares both."""
     new = jars_in_folder(lib)
     former = jars_in_folder(former_folder)
@@ -55,7 +50,7 @@ def library_of(name: str) -> str:
     return re.sub(r"(-[0-9].*)?\.jar\Z", "", name)
 
 
-def replace_release(classpath: "List[str]", jars: "List[str]") -> "List[str]":
+def replace_release(classpath: "list[str]", jars: "list[str]") -> "list[str]":
     """The classpath with `jars` in the place of its release, or in front if it has none."""
     places = jar_places(classpath)
     if not places:
@@ -65,7 +60,7 @@ def replace_release(classpath: "List[str]", jars: "List[str]") -> "List[str]":
     def is_hidden(jar: str) -> bool:
         return os.path.realpath(jar) in places["files"] or os.path.realpath(os.path.dirname(jar)) == folder
 
-    entries = []  # type: List[str]
+    entries = []  # type: list[str]
     for entry in classpath:
         named = jars_of_entry(entry)
         visible = [jar for jar in named if not is_hidden(jar)]

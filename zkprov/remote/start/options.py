@@ -11,8 +11,6 @@ from ..software.unit_command import CLASSPATH_FLAGS
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict, List, Optional, Tuple
-
     from ..process.server_processes import ServerCommand
 
 
@@ -43,7 +41,7 @@ def start_time(server: "ServerCommand") -> float:
     return started_at(server.started) + START_UNCERTAIN_S
 
 
-def running_options(server: "ServerCommand") -> "Optional[List[str]]":
+def running_options(server: "ServerCommand") -> "list[str] | None":
     """None if a file with options is gone, or was written after the start of Java."""
     words = [os.fsdecode(word) for word in server.words[1:]]
     started = java_started_at(server.pid, server.started) + START_UNCERTAIN_S
@@ -53,12 +51,12 @@ def running_options(server: "ServerCommand") -> "Optional[List[str]]":
     return [option for word in words for option in expanded(word)]
 
 
-def limiting_options(options: "List[str]") -> "List[str]":
+def limiting_options(options: "list[str]") -> "list[str]":
     """Those that decide the heap. No other option leaves the host."""
     return list(filter(LIMITING.fullmatch, options))
 
 
-def for_trial(options: "List[str]", scratch: str) -> "Tuple[List[str], Dict[str, str]]":
+def for_trial(options: "list[str]", scratch: str) -> "tuple[list[str], dict[str, str]]":
     """The options without their effects on the host, and the system properties that need not be in the command line."""
     has_jmx_port = any(option.startswith(JMX + JMX_PORTS[0]) for option in options)
     words = []
@@ -93,7 +91,7 @@ def without_effect(option: str, scratch: str) -> str:
     return name + equals + (value if value[:1].isdigit() else "")
 
 
-def log_places(options: "List[str]", working_folder: str) -> "List[str]":
+def log_places(options: "list[str]", working_folder: str) -> "list[str]":
     """Where Java writes its own logs. From Java 9 on, it does not start unless it can write there.
 
     That is a log's folder, because Java renames a former log. Without rotation, it is that former log.

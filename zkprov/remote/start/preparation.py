@@ -6,11 +6,6 @@ import re
 from ..shell.words import UNKNOWN
 from ..software.unit_command import command_of_line, environment_of_unit, with_specifiers
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import Dict, List
-
-
 UNLESS_PREPARED = ", unless ExecStartPre corrects that"
 WRITES_NO_FILE = re.compile(r"sleep|true|echo|logger|test|mountpoint|getent|ping|mkdir|chown|chgrp|chmod|setfacl")
 GIVES_ACCESS = re.compile(r"\b(chown|chgrp|chmod|setfacl)\b")
@@ -22,7 +17,7 @@ COMPUTED = re.compile("[$`%s]" % UNKNOWN)
 class Preparation:
     """`settings`: those of the unit; empty if the server has none."""
 
-    def __init__(self, unit: str, settings: "Dict[str, List[str]]") -> None:
+    def __init__(self, unit: str, settings: "dict[str, list[str]]") -> None:
         lines = [with_specifiers(line, unit) for line in settings.get("ExecStartPre", [])]
         self.environment = environment_of_unit(unit, settings, {}) if lines else {}
         self.commands = [command_of_line(line, self.environment) for line in lines]
@@ -43,7 +38,7 @@ class Preparation:
         is_made = any(place == "/" or is_within(place, path) for place in self.places_in(commands))
         return self.may_write_files or self.may_give_access(path) or (is_made and not os.path.exists(path))
 
-    def places_in(self, commands: "List[List[str]]") -> "List[str]":
+    def places_in(self, commands: "list[list[str]]") -> "list[str]":
         """The paths that the commands name, with `/` for one that cannot be determined."""
         places = []
         for words in commands:

@@ -12,13 +12,11 @@ from .access import gid_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List, Optional, Set
-
     from .access import Account
     from .command import StartCommand
 
 
-def account_of_start(command: "StartCommand") -> "Optional[Account]":
+def account_of_start(command: "StartCommand") -> "Account | None":
     """None if it is unknown. A script must not choose any user for a trial, so only one that the server is known to have counts."""
     known = known_users(command.wanted["user"], command.wanted["data_folders"])
     for word in words_with_user(command):
@@ -31,7 +29,7 @@ def account_of_start(command: "StartCommand") -> "Optional[Account]":
     return None
 
 
-def words_with_user(command: "StartCommand") -> "List[str]":
+def words_with_user(command: "StartCommand") -> "list[str]":
     """Words such as `NAME` or `NAME:GROUP`, among others."""
     environment = command.start.environment
     if USER_WORDS in environment:
@@ -50,7 +48,7 @@ def words_with_user(command: "StartCommand") -> "List[str]":
     return words[: -len(typed)] or [pwd.getpwuid(os.geteuid()).pw_name]
 
 
-def known_users(user: str, data_folders: "List[str]") -> "Set[int]":
+def known_users(user: str, data_folders: "list[str]") -> "set[int]":
     """The user of the inventory, and the owners of the data."""
     uids = set()
     with contextlib.suppress(KeyError):

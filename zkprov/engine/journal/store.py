@@ -133,7 +133,7 @@ class Journal:
         database.check_structure(self._db, SCHEMA)
         self._db.execute("PRAGMA journal_mode=WAL")
         self._db.execute("PRAGMA synchronous=FULL")
-        if file_format == 0 or "document" not in tables:
+        if file_format == 0 or not tables >= {"run", "event", "document"}:
             self._create_tables()
         self._check_columns()
         path.chmod(0o600)

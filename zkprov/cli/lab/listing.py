@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 import msgspec
 
@@ -16,9 +14,6 @@ from zkprov.lab.record import LabList, LabSummary
 from zkprov.model.errors import ZkprovError
 from zkprov.model.suggestion import Verb
 from zkprov.model.text.printable import printable
-
-if TYPE_CHECKING:
-    from zkprov.lab.record import LabList, LabSummary
 
 
 @click.command("list")

@@ -13,13 +13,13 @@ from zkprov.cli.lab.name_option import existing_lab_option, for_this_lab, name_o
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.selected_ensemble import has_default_target
 from zkprov.cli.options.shared import prepare
+from zkprov.lab.lab import Lab
 from zkprov.model.suggestion import Command, Suggestion, Verb
 from zkprov.reports.words import commented
 from zkprov.terminal.line import working
 
 if TYPE_CHECKING:
     from zkprov.lab.incident import Incident
-    from zkprov.lab.lab import Lab
 
 
 def status_words(lab: Lab) -> Command:
@@ -125,7 +125,7 @@ def _add_server_command(
 ) -> None:
     """Add a command that calls the function `verb` of `lab.outage` for one server.
 
-    `result` follows the server's name in the message. `next_step` may use {host} and {named}.
+    `result` follows the server's name in the message. `next_step` gets that name.
     """
 
     @break_.command(verb, help=f"{summary}\n\nSERVER is its name or number: zk3 or 3.")

@@ -30,7 +30,7 @@ def test_refusal_has_the_remaining_time():
     scene = grown("5m", "2m")
     refusal = scene.play("zkprov plan remove-node zk1 zk2").refusal
     assert refusal.rule == "R2"
-    assert "zk5 is a newcomer for another 2 min 59 s" in refusal.evidence
+    assert "zk5 is a newcomer for another 3 min" in refusal.evidence
     assert scene.play("wait 3m", "remove zk1 zk2").exit_code == 0
 
 

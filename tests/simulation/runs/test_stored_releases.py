@@ -23,7 +23,6 @@ from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ledger.store import RUN, decode_run
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import UNFINISHED
-from zkprov.model.suggestion import suggestion_lines
 from zkprov.observe.znodes import EnsembleDocument, MemberDocument, decode
 from zkprov.plan.plan import Plan
 from zkprov.stored.migrations import is_before
@@ -152,7 +151,7 @@ def test_advice_gets_four_blanks_before_its_purpose(tmp_path: Path) -> None:
     assert b"--only zk3  starts it" in stored("1.8.5", "ended-journal.db")
     with closing(Journal(Path(unpacked("1.8.5", "ended-journal.db", tmp_path)))) as journal:
         ended = journal.events(journal.find_run("last").id, (RunEnded,))[-1].body
-    assert "zkprov restart --only zk3    starts it, if its host runs" in suggestion_lines(ended.next)
+    assert "zkprov restart --only zk3    starts it, if its host runs" in ended.next
 
 
 def test_the_report_of_the_first_build_has_moved_data_and_rewritten_files(tmp_path: Path) -> None:

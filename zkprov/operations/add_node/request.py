@@ -25,7 +25,6 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Verb, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.advice import how_to_list, suggest_wiping
-from zkprov.operations.add_node.containers import request_in_containers
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Unchanged
@@ -63,6 +62,9 @@ def request_add_node(
             return Decision(None, Observation(survey))
 
     if any(host.container for host in ensemble.inventory.hosts):
+        # imported late, because it brings the interpreter of scripts, which other ensembles do not need
+        from zkprov.operations.add_node.containers import request_in_containers
+
         survey = survey or ensemble.survey()
         settle_s = options.settle_s if wanted.has_settle else 0.0  # the default of `restart`
         for_restarts = replace(options, role=wanted.role or Role.PARTICIPANT, settle_s=settle_s)

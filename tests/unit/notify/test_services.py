@@ -20,7 +20,7 @@ from zkprov.notify.receiver import receiver_of
 from zkprov.reports.status.changes import SHAKY_S, Changes
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.notifications import MOST_SUGGESTIONS, watch_message
-from zkprov.stored.advice import json_with_advice
+from zkprov.stored.advice import json_with_advice, read_suggestion
 
 pytestmark = pytest.mark.slow
 
@@ -59,7 +59,7 @@ def watched(*surveys):
 def test_long_advice_is_not_cut_between_a_condition_and_its_command():
     steps = [f"look at zk{number}" for number in range(1, MOST_SUGGESTIONS)]
     advice = [*steps, "if it was wiped:", "zkprov replace-node zk1 --same-host", "zkprov history"]
-    document = msgspec.structs.replace(status_document(outage().health()), next=advice)
+    document = msgspec.structs.replace(status_document(outage().health()), next=tuple(map(read_suggestion, advice)))
     changes = Changes()
     notification = changes.seen(document, 0) or changes.seen(document, SHAKY_S)
     *_, condition, _label, command = watch_message(notification, tuple, this_machine()).summary.lines

@@ -258,7 +258,7 @@ def test_no_other_module_contacts_a_receiver():
             continue
         for node in ast.walk(ast.parse(path.read_text())):
             if isinstance(node, ast.Import | ast.ImportFrom):
-                module = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+                module = f"{'.' * node.level}{node.module}." if isinstance(node, ast.ImportFrom) else ""
                 for name, places in allowed.items():
                     if any(f"{module}{alias.name}.".startswith(f"{name}.") for alias in node.names):
                         assert str(path.relative_to(root)).startswith(places), f"{path} imports {name}"

@@ -229,7 +229,10 @@ def test_the_request_for_approval_is_sent_again_and_its_command_works_from_any_f
         words = shlex.split(hook.heard[0]["next"][0])
         assert f"   {shlex.join(words)}" in stand.said
         subprocess.run([sys.executable, "-m", *words], cwd=tmp_path, check=True)
-        assert CliRunner().invoke(command, [*words[1:-1], "other"]).exception.exit_code == 2
+        assert (
+            CliRunner().invoke(command, ["other" if word == "go" else word for word in words[1:]]).exception.exit_code
+            == 2
+        )
 
     hook.status, stand.clock.at = 503, time.time()
     stand.clock.at_each_wait.append(operator_answers)

@@ -79,6 +79,10 @@ class SshObstacle(Enum):
 
     SUDO = auto()
     """The login worked, but sudo needs a password or refuses."""
+    PYTHON = auto()
+    """The login worked, but no Python started."""
+    LOGIN = auto()
+    """No connection was opened: the host did not answer, or its key or the user's was refused."""
     JUMP_HOST = auto()
     """A jump host failed, and the message names it."""
     OTHER = auto()
@@ -102,6 +106,12 @@ class UnreachableError(NotHealthyError):
         super().__init__(problem, place=place, remedy=remedy)
         self.outcome = outcome
         self.obstacle = obstacle
+
+    @property
+    def with_remedy(self) -> str:
+        """The problem in one line with its remedy, for a message whose `next` is about something else."""
+        steps = [f"{step.purpose}: `{step.text}`" if step.command else step.purpose for step in self.next]
+        return f"{self.problem} ({'; '.join(steps)})" if steps else self.problem
 
 
 class NoAnswerError(NotHealthyError):

@@ -20,6 +20,7 @@ from zkprov.checks.gates.members_to_check import (
     why_unknown,
 )
 from zkprov.checks.gates.own_disk import has_only_wrong_id, how_to_find_server, suggest_correcting_id, why_not_its_disk
+from zkprov.checks.silence.unread_hosts import suggest_access
 from zkprov.checks.topology.change_by_one import ChangeByOne
 from zkprov.checks.topology.server_reports import (
     config_in_force,
@@ -112,7 +113,8 @@ def same_config(
 
     if change is not None and not may_change and not objections.failed:
         return _change_in_progress(topology, change, purpose)
-    how_to_read = _how_to_read([facts for _, facts in members if facts is not None])
+    asked = [facts for _, facts in members if facts is not None]
+    how_to_read = suggest_access(facts for facts in asked if facts.is_disk_unanswered) or _how_to_read(asked)
     result = gate_result(
         Gate.SAME_CONFIG,
         objections.failed,

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Set
 from typing import Any, NamedTuple
 
 from zkprov.checks.silence.broken_members import opens_no_session
+from zkprov.checks.silence.unread_hosts import describe_no_access
 from zkprov.checks.topology.server_reports import is_at
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, OutOfReach, Undecided, Unknown, unknown_from
@@ -97,4 +98,7 @@ def why_disk_unknown(topology: Topology, server: Server, facts: ServerFacts | No
     """The evidence for a member whose disk was not read."""
     if facts is None:
         return not_asked(topology, server)
-    return unknown_from(facts.name, str(facts.disk), is_unanswered=facts.is_disk_unanswered)
+    why = str(facts.disk)
+    if no_access := facts.disk.no_access:
+        why = f"{describe_no_access('its host', no_access)}: {no_access.problem}"
+    return unknown_from(facts.name, why, is_unanswered=facts.is_disk_unanswered)

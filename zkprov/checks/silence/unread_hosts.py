@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from zkprov.checks.topology.server_reports import config_on_disk, member_at
 from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.errors import NotHealthyError
+from zkprov.model.errors import NotHealthyError, SshObstacle
 from zkprov.model.suggestion import Suggestions, inventory_edit, manual_step
-from zkprov.model.survey.facts import FactOutcome, Survey
+from zkprov.model.survey.facts import FactOutcome, NoAccess, ServerFacts, Survey
 
 LEFT_NEWER_DATA = "not read, but the last run on this machine left newer data there"
 
@@ -20,6 +20,27 @@ def suggest_reaching(names: Collection[str]) -> Suggestions:
     if not names:
         return ()
     return (manual_step(f"make {', '.join(names)} reachable for zkprov"),)
+
+
+def describe_no_access(name: str, no_access: NoAccess) -> str:
+    """Such as `cannot log in to zk4`."""
+    match no_access.obstacle:
+        case SshObstacle.SUDO:
+            return f"cannot become root on {name}"
+        case SshObstacle.PYTHON:
+            return f"cannot start Python on {name}"
+    return f"cannot log in to {name}"
+
+
+def suggest_access(servers: Iterable[ServerFacts]) -> Suggestions:
+    """What cures each failure of the login, sudo or Python on their hosts. Hosts with the same remedy share it."""
+    names: dict[Suggestions, list[str]] = {}
+    for facts in servers:
+        if facts.disk.no_access:
+            names.setdefault(facts.disk.no_access.next or suggest_reaching(["it"]), []).append(facts.name)
+    return tuple(
+        step.with_purpose(f"{', '.join(hosts)}: {step.purpose}") for steps, hosts in names.items() for step in steps
+    )
 
 
 def unread_hosts(survey: Survey, names: Collection[str]) -> list[str]:

@@ -15,6 +15,8 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from zkprov.connect.ssh.config import ConfigRefused, SshTarget, target_of_access
 from zkprov.connect.ssh.connection import SshConnection, import_paramiko, open_connection
 from zkprov.connect.ssh.errors import changed, printable, unreachable
@@ -135,7 +137,7 @@ class Connections:
             except UnreachableError as problem:
                 self._sudo.forget(host)
                 raise self._with_host(problem, host) from None
-            document = document_of(host, answer, marker)
+            document = document_of(self._with_user(host), answer, marker)
             logged.answer(_outcome_of(document))
         return document
 
@@ -246,7 +248,7 @@ class Connections:
             # the password was changed on the host after sudo had accepted it
             self._sudo.forget(host)
         began = time.monotonic()
-        password = self._sudo.log_in(host, partial(self._try_password, host))
+        password = self._sudo.log_in(self._with_user(host), partial(self._try_password, host))
         if password is None:
             return answer
         login_s = time.monotonic() - began
@@ -320,6 +322,10 @@ class Connections:
             with self._lock:
                 self._targets[host.access] = target
         return target
+
+    def _with_user(self, host: InventoryHost) -> InventoryHost:
+        """For a remedy that names the user, who may come from `~/.ssh/config`."""
+        return replace(host, access=host.access and replace(host.access, user=self._target(host).user))
 
     def _with_host(self, problem: UnreachableError, host: InventoryHost) -> UnreachableError:
         """The problem with the host's name in the inventory, and with the place where it occurred."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zkprov.connect.ssh.config import SshTarget
 from zkprov.model.errors import SshObstacle, UnreachableError
+from zkprov.model.suggestion import Remedy
 from zkprov.model.survey.facts import FactOutcome
 
 
@@ -11,16 +12,16 @@ def unreachable(
     place: SshTarget | str,
     outcome: FactOutcome,
     problem: str,
-    remedy: str = "",
+    remedy: Remedy = "",
     *,
-    obstacle: SshObstacle = SshObstacle.OTHER,
+    obstacle: SshObstacle = SshObstacle.LOGIN,
 ) -> UnreachableError:
     """`place`: the host's name in the inventory, or the sshd where the login was tried."""
     where = place if isinstance(place, str) else f"{place.user}@{place}"
     return UnreachableError(problem, outcome=outcome.value, place=where, remedy=remedy, obstacle=obstacle)
 
 
-def denied_by_sudo(host_name: str, problem: str, remedy: str) -> UnreachableError:
+def denied_by_sudo(host_name: str, problem: str, remedy: Remedy) -> UnreachableError:
     return unreachable(host_name, FactOutcome.DENIED, problem, remedy, obstacle=SshObstacle.SUDO)
 
 

@@ -9,10 +9,10 @@ import base64
 import binascii
 import hashlib
 import hmac
-import re
 import time
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
+from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
@@ -21,9 +21,11 @@ from zkprov.connect.ssh.host_certificate import HostCertificate
 from zkprov.connect.ssh.key_format import names_key
 from zkprov.limited_read import read_text
 from zkprov.model.limits import KNOWN_HOSTS
+from zkprov.model.suggestion import Remedy, Suggestion, Suggestions, manual_step
 from zkprov.model.text.shell import shell_command
 
 _HASHED = "|1|"
+IF_SAME = "on this machine, if the fingerprint is the same"
 
 
 class KnownKey(msgspec.Struct, frozen=True):
@@ -36,7 +38,7 @@ class KnownKey(msgspec.Struct, frozen=True):
 
 class KeyRefusal(NamedTuple):
     problem: str
-    remedy: str
+    remedy: Remedy
 
 
 class _Line(NamedTuple):
@@ -69,20 +71,29 @@ class KnownHost(msgspec.Struct, frozen=True):
             why = certificate.why_invalid(self.names[-1], time.time())
             return KeyRefusal(f"its host certificate {why}", "give the host a new certificate") if why else None
 
-        file = next((file for file in self.files if file != "/dev/null"), "~/.ssh/known_hosts")
         show = shell_command("ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub", short(kind))
-        compare = f"compare it with `{show}` on the host"
-        add = f"then add what `{_scan_command(self.names[0])}` prints to {file}"
-
+        compare = Suggestion(show, "on the host's console, to compare the fingerprint")
         former = next((known for known in self.keys if known.kind == kind), None)
         if former is None:
-            return KeyRefusal(self._why_unknown(shown), f"{compare}; {add}")
+            return KeyRefusal(self._why_unknown(shown), (compare, *self._suggest_adding(kind, key)))
+
         problem = f"its host key has changed: it is {shown}, and {former.place} has {fingerprint(former.key)}"
         former_file, _, _ = former.place.rpartition(":")
-        remove = shell_command("ssh-keygen -f {} -R {}", former_file, self.names[0])
-        return KeyRefusal(
-            problem, f"another machine may answer at {at}; {compare}; if it is the same, `{remove}`, {add}"
-        )
+        remove = Suggestion(shell_command("ssh-keygen -f {} -R {}", former_file, self.names[0]), IF_SAME)
+        steps = (compare, remove, *self._suggest_adding(kind, key))
+        return KeyRefusal(f"{problem}; another machine may answer at {at}", steps)
+
+    def _suggest_adding(self, kind: str, key: bytes) -> Suggestions:
+        """Adds the very key that was compared. `ssh-keyscan` would ask again, and knows neither jump hosts nor aliases."""
+        steps = []
+        file = Path(self.files[0] if self.files else "/dev/null")
+        if file == Path("/dev/null"):
+            steps.append(manual_step("remove UserKnownHostsFile=/dev/null from the SSH options"))
+            file = Path("~/.ssh/known_hosts").expanduser()
+        if not file.parent.is_dir():
+            steps.append(Suggestion(shell_command("mkdir -p -m 700 {}", str(file.parent)), "on this machine"))
+        line = f"{self.names[0]} {kind} {base64.b64encode(key).decode()}"
+        return (*steps, Suggestion(shell_command("echo {} >> {}", line, str(file)), IF_SAME))
 
     def _why_unknown(self, shown: str) -> str:
         if self.keys:
@@ -143,13 +154,6 @@ def short(kind: str) -> str:
     if "rsa" in kind:
         return "rsa"
     return kind.removeprefix("ssh-")
-
-
-def _scan_command(name: str) -> str:
-    match = re.fullmatch(r"\[(.+)\]:(\d+)", name)
-    if match:
-        return shell_command("ssh-keyscan -p {} {}", match[2], match[1])
-    return shell_command("ssh-keyscan {}", name)
 
 
 def _text_of(file: str) -> str:

@@ -8,10 +8,12 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from zkprov.connect.ssh.errors import denied_by_sudo, printable, unreachable
-from zkprov.model.errors import UnreachableError
+from zkprov.model.errors import SshObstacle, UnreachableError
 from zkprov.model.inventory.hosts import PYTHON, InventoryHost
 from zkprov.model.limits import MAX_ANSWER
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.text.shell import shell_command
 from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
@@ -42,7 +44,7 @@ def script_of(program: str, arguments: Mapping[str, Any], marker: str) -> str:
 _UNANSWERED = {
     FactOutcome.TIMEOUT: ("no answer in time", "check whether the host or one of its disks is overloaded"),
     FactOutcome.TRUNCATED: ("the connection was lost", "try again"),
-    FactOutcome.DENIED: ("its sshd does not run commands for this user", ""),
+    FactOutcome.DENIED: ("its sshd does not run commands for this user", "give the user a shell, without ForceCommand"),
 }
 
 
@@ -71,7 +73,12 @@ class ReadySign(NamedTuple):
 
 
 def unanswered(place: str, outcome: FactOutcome) -> UnreachableError:
-    return unreachable(place, outcome, *_UNANSWERED[outcome])
+    return _failed(place, outcome, *_UNANSWERED[outcome])
+
+
+def _failed(place: str, outcome: FactOutcome, problem: str, remedy: str = "") -> UnreachableError:
+    """The failure of one program, on a host where others may run."""
+    return unreachable(place, outcome, problem, remedy, obstacle=SshObstacle.OTHER)
 
 
 class Output:
@@ -257,7 +264,7 @@ def document_of(host: InventoryHost, answer: Output, marker: str) -> Any:
     """The JSON document in the answer. Raises `UnreachableError`."""
     if len(answer.out) > MAX_ANSWER:
         what = f"the answer is larger than {MAX_ANSWER // 1024**2} MB"
-        raise unreachable(host.name, FactOutcome.TOO_LARGE, what, "look for very many files in the server's folders")
+        raise _failed(host.name, FactOutcome.TOO_LARGE, what, "look for very many files in the server's folders")
     # start-up files of the shell may print text before the marker
     before, ran, document = bytes(answer.out).partition(f"{marker}\n".encode())
     message = last_line(answer.error.replace(PROMPT.encode(), b""))
@@ -266,19 +273,29 @@ def document_of(host: InventoryHost, answer: Output, marker: str) -> Any:
     if answer.status != 0:
         how = "was ended by a signal" if answer.status < 0 else f"ended with exit code {answer.status}"
         why = f": {message}" if message else ""
-        raise unreachable(host.name, FactOutcome.JUNK, f"zkprov's program on the host {how}{why}")
+        raise _failed(host.name, FactOutcome.JUNK, f"zkprov's program on the host {how}{why}")
     try:
         return json.loads(document)
     except (ValueError, RecursionError):
-        raise unreachable(host.name, FactOutcome.JUNK, "the answer is not JSON") from None
+        raise _failed(host.name, FactOutcome.JUNK, "the answer is not JSON") from None
 
 
 def refusal_without_terminal(host: InventoryHost, message: str) -> UnreachableError | None:
     """For `Defaults requiretty`, which only sudo's message shows."""
     if host.access is None or "must have a tty" not in message:
         return None
-    remedy = f"add this line to sudoers there with visudo: Defaults:{host.access.user or 'USER'} !requiretty"
+    remedy = _suggest_sudoers_line(f"Defaults:{host.access.user} !requiretty", "as root on the host")
     return denied_by_sudo(host.name, f"sudo refuses: {message}", remedy)
+
+
+def suggest_allowing(host: InventoryHost) -> Suggestion:
+    """The line for changes in docs/security/trust.md. That for reading would only lead to the next refusal."""
+    line = f"{host.access and host.access.user} ALL=(root) NOPASSWD: /bin/sh -c *, /usr/bin/sh -c *"
+    return _suggest_sudoers_line(line, "as root on the host; `zkprov help security/trust` has a line for reading only")
+
+
+def _suggest_sudoers_line(line: str, purpose: str) -> Suggestion:
+    return Suggestion(shell_command("echo {} | EDITOR='tee -a' visudo -f /etc/sudoers.d/zkprov", line), purpose)
 
 
 def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError:
@@ -287,23 +304,22 @@ def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError
     if refusal := refusal_without_terminal(host, message):
         return refusal
     if access and access.sudo and status == 1:
-        shell = f"sh -c exec {access.python} {_WHOLE_STDIN}"
-        line = f"{access.user or 'USER'} ALL=(root) NOPASSWD: /bin/{shell}, /usr/bin/{shell}"
-        remedy = (
-            "add -K, or set ansible_become_password; or add this line to sudoers there with visudo: "
-            f"{line} (for status and plans; for changes see `zkprov help security/trust`)"
-        )
-        return denied_by_sudo(host.name, f"sudo requires a password, or refuses{why}", remedy)
-    if status == 127 or "not found" in message or "No such file" in message:
-        python = access.python if access else "python3"
-        if "sudo" in message:
-            return unreachable(host.name, FactOutcome.JUNK, f"the host has no sudo{why}", "install sudo there")
-        remedy = "install python3 there, or name one with ansible_python_interpreter"
-        return unreachable(host.name, FactOutcome.JUNK, f"the host has no {python}{why}", remedy)
+        give_password = manual_step("add -K, or set ansible_become_password; or let sudo work without a password")
+        remedies = (give_password, suggest_allowing(host))
+        return denied_by_sudo(host.name, f"sudo requires a password, or refuses{why}", remedies)
+
+    problem = f"Python did not start on the host (exit code {status}){why}"
     remedy = "name Python 3.6 or later with ansible_python_interpreter, and give the user a shell"
-    return unreachable(
-        host.name, FactOutcome.JUNK, f"Python did not start on the host (exit code {status}){why}", remedy
-    )
+    if status == 127 or "not found" in message or "No such file" in message:
+        if "sudo" in message:
+            problem, remedy = f"the host has no sudo{why}", "install sudo there, or set ansible_user: root"
+            return unreachable(host.name, FactOutcome.JUNK, problem, remedy, obstacle=SshObstacle.SUDO)
+        python = access.python if access else PYTHON
+        problem = f"the host has no {python}{why}"
+        remedy = "install python3 there, or name one with ansible_python_interpreter"
+        if python != PYTHON:
+            remedy = f"install {python} there, or correct ansible_python_interpreter"
+    return unreachable(host.name, FactOutcome.JUNK, problem, remedy, obstacle=SshObstacle.PYTHON)
 
 
 def last_line(text: bytes | bytearray) -> str:

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 
 from zkprov.connect.ssh.errors import changed, denied_by_sudo
-from zkprov.connect.ssh.run_program import PROMPT, CommandOutput, last_line, refusal_without_terminal
+from zkprov.connect.ssh.run_program import PROMPT, CommandOutput, last_line, refusal_without_terminal, suggest_allowing
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
 
@@ -72,15 +72,14 @@ class SudoLogins:
             return self._find(host) if self._find else None
         except BadInput as error:
             problem = f"sudo requires a password, which cannot be read: {error.problem}"
-            raise denied_by_sudo(host.name, problem, error.remedy) from None
+            raise denied_by_sudo(host.name, problem, error.next) from None
 
 
 def _refusal(host: InventoryHost, answer: CommandOutput, password: SudoPassword) -> UnreachableError:
     if answer.prompts > 1:
         problem = f"sudo rejects the password from {password.source}"
-        return denied_by_sudo(host.name, problem, "correct the password")
+        return denied_by_sudo(host.name, problem, f"correct the password in {password.source}")
     message = last_line(answer.error.replace(PROMPT.encode(), b""))
     if refusal := refusal_without_terminal(host, message):
         return refusal
-    remedy = "check the password, and allow the user in sudoers there; see `zkprov help security/trust`"
-    return denied_by_sudo(host.name, f"sudo refuses: {message or 'it gave no reason'}", remedy)
+    return denied_by_sudo(host.name, f"sudo refuses: {message or 'it gave no reason'}", suggest_allowing(host))

@@ -7,18 +7,20 @@ from __future__ import annotations
 
 from enum import StrEnum
 from functools import cached_property
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, ServerAddress
 from zkprov.model.cluster.server_ids import session_byte
+from zkprov.model.errors import SshObstacle
 from zkprov.model.host.backup import Backup
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import Suggestions
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.model.text.durations import utc
 
@@ -77,6 +79,14 @@ IN_WORDS = {
 """Why a fact has no value, if it has no detail."""
 
 
+class NoAccess(NamedTuple):
+    """Why no program runs on a host, and what cures that."""
+
+    obstacle: SshObstacle
+    problem: str
+    next: Suggestions
+
+
 class Fact(msgspec.Struct, Generic[T], frozen=True):
     """One answer. `value` is set exactly if the outcome is OK.
 
@@ -86,6 +96,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     `has_forbidden_part`: whether `detail` names a znode or a file that zkprov's user has no right to read
     `has_no_route`: whether the network has refused the connection, and not the host
     `fence`: for a host without files, the run that has its fence
+    `no_access`: for a question to a host, if the login, sudo or Python has failed
     """
 
     source: str
@@ -97,6 +108,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     has_forbidden_part: bool = False
     has_no_route: bool = False
     fence: str = ""
+    no_access: NoAccess | None = None
 
     def __post_init__(self) -> None:
         if (self.outcome is FactOutcome.OK) != (self.value is not None):
@@ -321,9 +333,11 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `session`: its id, taken from the id of a session that it opened. For clients, nothing else
         identifies a member of a static ensemble
     `new_mismatches`: by how much a new transaction has raised `MISMATCHES`; asked only if that is not 0
+    `is_closed_here`: whether its client port has turned out to answer only over SSH, which the inventory does not say
     `is_recreated`: whether its container may be created again at any time. Only its disk tells what it then starts with
     `has_container`: whether the inventory says that it runs in a container or a pod
     `opened_by_inventory`: the ports that the inventory wants on all addresses, as keys of `listening.PORTS`
+    `asked`: how the inventory wants it to run, as the public items of `traits.asked_by`
     `has_local_line`: whether its static configuration names it by an address that others cannot use, such as 0.0.0.0
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
     `listed_as`: the address of its server line, for a host or an address whose server does not say who it is.
@@ -357,6 +371,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     new_mismatches: Fact[int] = Fact("mismatches")
     is_recreated: bool = False
     has_local_line: bool = False
+    is_closed_here: bool = False
     how_to_reach: str = ""
     has_container: bool = False
     listed_as: ServerAddress | None = None
@@ -365,6 +380,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     why_backups_unread: str = ""
     moved_data: tuple[str, ...] = ()
     opened_by_inventory: frozenset[str] = frozenset()
+    asked: frozenset[tuple[str, str]] = frozenset()
 
     @property
     def why_ending(self) -> str:

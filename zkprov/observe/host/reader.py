@@ -21,7 +21,7 @@ from zkprov.model.host.logins import LoginFiles
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.host.server_state import ServerState
 from zkprov.model.host.start_facts import StartChange, StartFacts
-from zkprov.model.survey.facts import Fact, FactOutcome, Reach
+from zkprov.model.survey.facts import Fact, FactOutcome, NoAccess, Reach
 from zkprov.observe.host.files import NotFetched
 from zkprov.observe.host.key_stores import unread_stores
 from zkprov.observe.host.passed_trials import remember_trial
@@ -76,8 +76,9 @@ class HostReader:
         return UnreachableError(problem, outcome=FactOutcome.JUNK, place=self.host.name, remedy=remedy)
 
     def _unread(self, question: str, error: UnreachableError) -> Fact[Any]:
-        detail = f"{error.problem} ({error.remedy})" if error.remedy else error.problem
-        return Fact(f"{question}@{self.host.name}", FactOutcome(error.outcome), detail=detail)
+        no_access = None if error.obstacle is SshObstacle.OTHER else NoAccess(error.obstacle, error.problem, error.next)
+        source = f"{question}@{self.host.name}"
+        return Fact(source, FactOutcome(error.outcome), detail=error.with_remedy, no_access=no_access)
 
     # -- files
 

@@ -16,6 +16,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.client_ports import client_part_of_joiner
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
+from zkprov.checks.silence.unread_hosts import describe_no_access, suggest_access
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.model.cluster.members import Members
@@ -344,10 +345,11 @@ def empty_host_blocker(host: InventoryHost, topology: Topology) -> Blocker | Non
         return _doubt(f"{host.name} was not checked", ["the survey does not contain it"], show)
     if facts.up:
         return _running_server(host, facts, topology)
+    if no_access := facts.disk.no_access:
+        what = describe_no_access(host.name, no_access)
+        return _doubt(what, [no_access.problem], *suggest_access([facts]))
     if not facts.is_port_closed:
-        free_port = f"free port {host.client_port} of {host.address}, or give {host.name} another zkprov_client_port"
-        what = f"cannot determine what uses the client port of {host.name}"
-        return _doubt(what, [f"{facts.client}: {facts.srvr}"], manual_step(free_port))
+        return _unknown_port(host, facts)
     if facts.disk.value is None:
         return _unread_disk(host, facts.disk)
     return _used_disk(host, facts.disk.value)
@@ -356,6 +358,19 @@ def empty_host_blocker(host: InventoryHost, topology: Topology) -> Blocker | Non
 def _doubt(what: str, evidence: Iterable[str], *remedy: Suggestion) -> Blocker:
     """The blocker for a host that may be empty."""
     return Blocker(Rule.EMPTY_JOINER, what, tuple(evidence), remedy, code=ExitCode.NOT_HEALTHY)
+
+
+def _unknown_port(host: InventoryHost, facts: ServerFacts) -> Blocker:
+    """Only an answer shows that another program has the port."""
+    remedy = f"free port {host.client_port} of {host.address}, or give {host.name} another zkprov_client_port"
+    if facts.srvr.outcome is FactOutcome.NOT_ASKED:
+        remedy = f"set ansible_host or zkprov_address of {host.name} in the inventory, or correct your DNS"
+    elif facts.srvr.outcome is FactOutcome.TIMEOUT and not host.is_local:
+        remedy = (
+            f"open port {host.client_port} of {host.name} to this machine in its firewall, or set zkprov_tunnel: true"
+        )
+    what = f"cannot determine what uses the client port of {host.name}"
+    return _doubt(what, [f"{facts.client}: {facts.srvr}"], manual_step(remedy))
 
 
 def _running_server(host: InventoryHost, facts: ServerFacts, topology: Topology) -> Blocker:

@@ -34,8 +34,8 @@ def test_an_unknown_host_key_is_never_accepted(connections: Connections, keys: K
         shown = base64.b64encode(hashlib.sha256(base64.b64decode(keys.public("host").split()[1])).digest()).decode()
         assert f"ssh-ed25519 SHA256:{shown.rstrip('=')}" in str(found)
         assert str(keys.known_hosts) in str(found)
-        assert f"ssh-keyscan -p {sshd.port} 127.0.0.1" in found.remedy
-        assert "compare it with `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`" in found.remedy
+        assert f"[127.0.0.1]:{sshd.port} {keys.public('host')}" in found.remedy
+        assert found.next[0].text == "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
     assert keys.known_hosts.read_bytes() == before
     assert sshd.tried == 0
 

@@ -62,7 +62,7 @@ class FixedWatcher:
 def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     *survey, purpose = CASES[case]
     health = health_of((*survey, purpose.replace("change", "look")))
-    monkeypatch.setattr(status, "_watcher", lambda _, **__: FixedWatcher(health))
+    monkeypatch.setattr(status, "_watcher", lambda *_: FixedWatcher(health))
     file = tmp_path / "zk.prom"
     run = CliRunner().invoke
     text = run(zkprov, ["status"])

@@ -133,9 +133,9 @@ class Victim:
         """)
 
     def _look(self) -> Any:
-        """The document of `status`. If that advises `check` for the cause, as on a slow machine, the one of `check`."""
+        """The document of `status`. If that advises `check` for the cause, the one of `check`."""
         document = self.zkprov("status", "-o", "json").json
-        if cause_in(document).startswith("pending"):
+        if any(line.startswith("zkprov check") and "the cause" in line for line in document["next"]):
             return self.zkprov("check", "-o", "json", timeout_s=300).json
         return document
 

@@ -56,7 +56,7 @@ class Gate(StrEnum):
     - Java exists and is new enough, and the release is the one that runs or that the plan names.
     - The unit exists and is not masked, its dependencies and conditions are met, and its limits allow the present
       threads and files.
-    - ZooKeeper passes a trial start.
+    - ZooKeeper passes a trial start. `status` leaves that out, unless it watches.
     - The heap holds the data, and no other program listens at the server's ports.
     - The server keeps the settings that its data needs.
     - The server's user can read its files, and write its data and Java's GC log.

@@ -15,12 +15,11 @@ from zkprov.checks.causes.cause import Answers
 from zkprov.checks.causes.explain import cause_of
 from zkprov.checks.gates.damaged_data import damage_of
 from zkprov.checks.topology.topology import topology_of
-from zkprov.ensemble.surveys.causes import BRIEFLY_S
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.host.disk_facts import DiskSpace, History
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.host.server_state import ProcessState, ServerState, ServiceState
-from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Listener, Supervision
+from zkprov.model.host.start_facts import ROUTINE, DataFacts, DataFault, DataFaultKind, Listener, Supervision
 from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.notify.origin import Origin
@@ -191,7 +190,7 @@ def test_a_watch_asks_only_about_members_that_are_out_and_only_after_a_change(mo
     read = machines._state_of
     monkeypatch.setattr(machines, "_state_of", lambda machine: asked.append(machine.name) or read(machine))
     scene = Scene("healthy 3")
-    watcher = Watcher(Parts(scene).ensemble, readiness=True, causes_s=BRIEFLY_S)
+    watcher = Watcher(Parts(scene).ensemble, starts=ROUTINE)
     for change, kinds, questions in [
         ("wait 2s", [], 0),
         ("freeze zk2", ["frozen"], 1),

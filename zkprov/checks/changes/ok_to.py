@@ -7,7 +7,14 @@ from collections.abc import Callable, Collection, Sequence, Set
 import msgspec
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.changes.stop_or_remove import MOST_EVIDENCE, Leaver, OkToAnswer, in_removal_order, why_may_be_up
+from zkprov.checks.changes.stop_or_remove import (
+    MOST_EVIDENCE,
+    Leaver,
+    OkToAnswer,
+    in_removal_order,
+    member_named,
+    why_may_be_up,
+)
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
 from zkprov.checks.gates.start_obstacles import StartVerdict
@@ -23,10 +30,12 @@ from zkprov.checks.readiness.risks import (
     unmeasured_lines,
 )
 from zkprov.checks.silence.unread_hosts import LEFT_NEWER_DATA, unread_later_members, ways_past_later_members
+from zkprov.checks.topology.server_reports import leads
+from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
-from zkprov.model.host.start_facts import StartPart
+from zkprov.model.host.start_facts import UNCHANGED, UNTRIED, StartChange, StartPart
 from zkprov.model.rules import Rule
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 IGNORED_GATES = frozenset(
     {
@@ -50,6 +59,24 @@ IGNORED_GATES = frozenset(
 """The gates of a change whose failure does not by itself forbid a stop or a removal. Every other gate does."""
 OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
 """The gates of which an answer needs only a part. `readiness/risks.py` chooses it."""
+
+
+def starts_for_removal(topology: Topology, names: Sequence[str]) -> dict[str, StartChange]:
+    """The hosts whose next start decides the answer: none, unless the leader leaves. An election needs no trial."""
+    if not any(map(leads, _members_named(topology, names))):
+        return {}
+    return {facts.name: UNTRIED for facts in topology.members if topology.member_id(facts) in topology.live_voters}
+
+
+def starts_for_stop(topology: Topology, names: Sequence[str]) -> dict[str, StartChange]:
+    """Like `starts_for_removal`, with a trial for each server that is stopped."""
+    return starts_for_removal(topology, names) | {facts.name: UNCHANGED for facts in _members_named(topology, names)}
+
+
+def _members_named(topology: Topology, names: Sequence[str]) -> list[ServerFacts]:
+    """By their ids too, because a member may serve at another address than the inventory has."""
+    ids = {member_named(topology, name).id for name in names}
+    return [facts for facts in topology.members if facts.name in names or topology.member_id(facts) in ids]
 
 
 def complete_stop(

@@ -90,7 +90,7 @@ def next_start(
 
     least_needed_first = sorted(topology.members, key=lambda member: (member.serving, leads(member)))
     suggestions += first_data_repair(data_repairs.get(member.name, ()) for member in least_needed_first)
-    result = _result(members, failed, unknown, are_hosts_read=starts is not None)
+    result = _result(members, failed, unknown, starts)
     if warnings and not failed:
         result = msgspec.structs.replace(result, summary=f"{names_in(warnings)} would not start again as before")
 
@@ -102,15 +102,21 @@ def next_start(
 
 
 def _result(
-    members: Sequence[CheckedMember], failed: Sequence[Evidence], unknown: Sequence[Unknown], *, are_hosts_read: bool
+    members: Sequence[CheckedMember],
+    failed: Sequence[Evidence],
+    unknown: Sequence[Unknown],
+    starts: Mapping[str, StartVerdict] | None,
 ) -> GateResult:
-    """`are_hosts_read`: whether zkprov has seen what starts each server, and not only its files."""
+    """A pass claims only what was checked: the files, also what starts each server, or also its trial."""
     count = f"{len(members)} of {len(members)} members"
     passed = f"ZooKeeper accepts the files of {count}"
     sources: tuple[str, ...] = ("zoo.cfg and the files that it names",)
-    if are_hosts_read:
-        passed = f"{count} can start again"
-        sources += ("the unit or start command, and a trial start", "snapshots, transaction logs and epochs")
+    if starts is not None:
+        passed = f"{count} have what a start needs; no start was tried"
+        sources += ("the unit or start command", "snapshots, transaction logs and epochs")
+        if not any(start.is_untried for start in starts.values()):
+            passed = f"{count} can start again"
+            sources += ("a trial start",)
 
     are_files_read = bool(members) and all(_has_own_files(facts) for _, facts in members)
     return gate_result(

@@ -82,6 +82,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     `for_history`: what to do about an obstacle of `StartPart.HISTORY`, in order
     `warnings`: sentences to follow the name of a member that is down, and that may start nevertheless
     `weaknesses`: warnings about its set-up, which stop nothing
+    `is_untried`: whether no trial was asked for
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -93,6 +94,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     warnings: tuple[str, ...] = ()
     volatile: tuple[VolatilePlace, ...] = ()
     weaknesses: tuple[Evidence, ...] = ()
+    is_untried: bool = False
 
     def without(self, *parts: StartPart) -> StartVerdict:
         others = tuple(obstacle for obstacle in self.obstacles if obstacle.part not in parts)

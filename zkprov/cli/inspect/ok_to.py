@@ -49,15 +49,16 @@ def ok_to_stop(args: OkToStopArguments) -> None:
     Exit codes: 0 yes, 3 no, 4 no because a check gave no result, 5 no because a run is changing the ensemble.
     The hooks of that run get the usual answer.
     """
-    from zkprov.checks.changes.ok_to import complete_stop
+    from zkprov.checks.changes.ok_to import complete_stop, starts_for_stop
     from zkprov.checks.changes.stop_or_remove import names_in_survey
     from zkprov.checks.stop.rule import quorum_allows_stop
     from zkprov.ensemble.surveys.watch import Watcher
 
     ensemble = ensemble_of(args.target)
-    with Watcher(ensemble, clients=False, readiness=True) as watcher, working("checking the ensemble"):
+    with Watcher(ensemble, clients=False) as watcher, working("checking the ensemble"):
         health = watcher.watch_until_clear()
         names = names_in_survey(health, args.servers)
+        health = watcher.with_readiness(health, starts_for_stop(health.topology, names))
         answer = quorum_allows_stop(health, names)
         answer = complete_stop(answer, health, args.accepted)
     _print_and_exit(ensemble, health, "stop", answer, args.output)
@@ -81,16 +82,17 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
     Exit codes: 0 yes, 3 no, 4 no because a check gave no result, 5 no because a run is changing the ensemble.
     The hooks of that run get the usual answer.
     """
-    from zkprov.checks.changes.ok_to import complete_removal
+    from zkprov.checks.changes.ok_to import complete_removal, starts_for_removal
     from zkprov.checks.changes.stop_or_remove import names_in_survey
     from zkprov.checks.vote import taking
     from zkprov.ensemble.surveys.brokers import check_removal
     from zkprov.ensemble.surveys.watch import Watcher
 
     ensemble = ensemble_of(args.target)
-    with Watcher(ensemble, clients=False, readiness=True) as watcher, working("checking the ensemble"):
+    with Watcher(ensemble, clients=False) as watcher, working("checking the ensemble"):
         health = watcher.watch_until_clear()
         names = names_in_survey(health, args.servers)
+        health = watcher.with_readiness(health, starts_for_removal(health.topology, names))
         answer = taking.ok_to_remove(health, names)
         answer = check_removal(ensemble, health, complete_removal(answer, health))
     _print_and_exit(ensemble, health, "remove", answer, args.output)

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 
     from zkprov.checks.health import Health
     from zkprov.ensemble.surveys.watch import Watcher
+    from zkprov.model.host.start_facts import StartChange
     from zkprov.model.survey.znode_stats import Compared
     from zkprov.reports.status.document import StatusDocument
     from zkprov.reports.status.watch_update import WatchUpdate
@@ -85,6 +86,8 @@ def status(args: StatusArguments) -> None:
 
     The verdict is SAFE, DEGRADED, UNSAFE, DOWN or UNKNOWN. Exit codes: 0 safe or degraded, 3 unsafe, 4 down or unknown.
 
+    It starts no Java on the hosts. `zkprov check` and --watch also try the next start of each server.
+
     With --watch and --output json, each update is one line of JSON.
 
     With --listen, the watch is a service: it logs only changes, and a signal ends it with exit code 0.
@@ -110,9 +113,10 @@ def status(args: StatusArguments) -> None:
 
 
 def _show_once(args: StatusArguments) -> Health:
+    from zkprov.model.host.start_facts import READ_ONLY
     from zkprov.terminal.line import working
 
-    with outlets(args.metrics_file, notify=None) as monitoring, _watcher(args.target, is_routine=True) as watcher:
+    with outlets(args.metrics_file, notify=None) as monitoring, _watcher(args.target, READ_ONLY) as watcher:
         with working("asking the servers"):
             health = watcher.watch_until_clear()
         monitoring.publish(health, _print(health, watcher, args.output, is_check=False), _selection(watcher))
@@ -166,6 +170,7 @@ def _watch(args: StatusArguments) -> WatchUpdate:
 
 @contextlib.contextmanager
 def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
+    from zkprov.model.host.start_facts import ROUTINE
     from zkprov.reports.status.watch_update import Surveyed, WatchUpdate
 
     def next_update() -> tuple[WatchUpdate, PrintFrame]:
@@ -178,7 +183,7 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
         update = WatchUpdate(shown, [Surveyed(health, shown)], selections={document.ensemble.name: selection})
         return update, partial(_screen(health, is_check=False), shown)
 
-    with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target, is_routine=True) as watcher:
+    with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target, ROUTINE) as watcher:
         origin = origin_of(watcher.inventory)
         selection = _selection(watcher)
         yield next_update
@@ -280,6 +285,7 @@ def check(args: CheckArguments) -> None:
             raise click.UsageError(_NOT_FOR_FLEETS)
         show_fleet_status(args.target, args.fleet, args.output, strict=True)
     from zkprov.checks.masked_passwords import with_password_gate
+    from zkprov.model.host.start_facts import ROUTINE, UNCHANGED
 
     if (args.subtree or args.max_znodes) and not args.trees:
         raise click.UsageError("--subtree and --max-znodes need --trees")
@@ -289,7 +295,7 @@ def check(args: CheckArguments) -> None:
 
     with (
         outlets(args.metrics_file, notify=None) as monitoring,
-        _watcher(args.target, is_routine=is_plugin or bool(args.metrics_file)) as watcher,
+        _watcher(args.target, ROUTINE if is_plugin or args.metrics_file else UNCHANGED) as watcher,
         working("checking the ensemble"),
     ):
         health = watcher.watch_until_clear()
@@ -317,12 +323,10 @@ def _compare_trees(watcher: Watcher, health: Health, root: str, max_znodes: int 
         return watcher.with_trees(health, Scope(root, max_znodes), report)
 
 
-def _watcher(target: TargetOptions, *, is_routine: bool) -> Watcher:
-    from zkprov.ensemble.surveys.causes import BRIEFLY_S, TO_THE_END_S
+def _watcher(target: TargetOptions, starts: StartChange) -> Watcher:
     from zkprov.ensemble.surveys.watch import Watcher
 
-    causes_s = BRIEFLY_S if is_routine else TO_THE_END_S
-    return Watcher(ensemble_of(target), readiness=True, is_routine=is_routine, causes_s=causes_s)
+    return Watcher(ensemble_of(target), starts=starts)
 
 
 def _selection(watcher: Watcher) -> str:

@@ -12,6 +12,7 @@ from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.causes import Inquiry, can_ask_about
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
+from zkprov.model.host.start_facts import ROUTINE
 from zkprov.model.suggestion import ABORT, Suggestions, Verb
 
 CAUSE_S = 30.0
@@ -50,7 +51,7 @@ def explain_failed_start(
     if facts is None or facts.serving or not can_ask_about(ensemble, topology, facts):
         return None
 
-    inquiry = Inquiry(ensemble, topology, facts, is_routine=True)
+    inquiry = Inquiry(ensemble, topology, facts, ROUTINE)
     inquiry.wait_until(ensemble.clock.monotonic() + CAUSE_S)
     cause = inquiry.cause
     if cause is None or cause.kind in _NO_NEWS:

@@ -8,7 +8,7 @@ from functools import partial
 
 import msgspec
 
-from zkprov.checks.causes.cause import Answers, Cause, CauseKind
+from zkprov.checks.causes.cause import Answers, Cause, CauseKind, Cure
 from zkprov.checks.causes.explain import cause_of
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.checks.topology.topology import Topology
@@ -18,23 +18,25 @@ from zkprov.ensemble.surveys.host_files import read_state
 from zkprov.ensemble.surveys.readiness import try_links_to_join, why_not_during_run
 from zkprov.ensemble.surveys.recent_readiness import MAX_AGE_OF_FAULT_S, MAX_AGE_S
 from zkprov.model.errors import ZkprovError
-from zkprov.model.host.start_facts import StartChange
+from zkprov.model.host.start_facts import UNTRIED, StartChange
+from zkprov.model.suggestion import Verb
 from zkprov.model.survey.facts import ServerFacts
 
 BRIEFLY_S = 5.0
-"""How long `status` waits for a cause."""
+"""How long a routine look waits for a cause."""
 TO_THE_END_S = 600.0
 """More than the time limits of all questions together."""
 AGAIN_WHILE_STARTING_S = 4.0
+TRY_START = Verb.CHECK.suggest(purpose="tries its start, which may show the cause")
 
 
 class Inquiry:
     """The questions about one member. They run in the background, and `answers` grows.
 
-    `is_routine`: see `StartChange`. Such an inquiry ends as soon as it has the cause
+    `change`: how its next start is judged. A routine inquiry ends as soon as it has the cause
     """
 
-    def __init__(self, ensemble: Ensemble, topology: Topology, facts: ServerFacts, *, is_routine: bool) -> None:
+    def __init__(self, ensemble: Ensemble, topology: Topology, facts: ServerFacts, change: StartChange) -> None:
         self.answers = Answers(ensemble.inventory_host(facts.name))
         self.situation = _situation(topology, facts)
         self.ended_at: float | None = None
@@ -42,7 +44,7 @@ class Inquiry:
         self._ended = threading.Event()
         self._topology = topology
         self._facts = facts
-        self._is_routine = is_routine
+        self._change = change
         ensemble.tasks.start(self._run, "cause")
 
     @property
@@ -66,13 +68,12 @@ class Inquiry:
         self.answers = self.answers._replace(state=read_state(self._ensemble, name))
         if self._facts.disk.value is None:
             return
-        if self._is_routine:
-            self.answers = self.answers._replace(start=read_start(StartChange(is_routine=True, is_tried=False)))
+        if self._change.is_routine:
+            self.answers = self.answers._replace(start=read_start(UNTRIED))
         if self._is_open():
             self.answers = self.answers._replace(links=try_links_to_join(self._ensemble, self._topology, self._facts))
-        if self._is_open() or not self._is_routine:
-            tried = read_start(StartChange(is_routine=self._is_routine))
-            self.answers = self.answers._replace(start=tried, is_tried=True)
+        if self._is_open() or not self._change.is_routine:
+            self.answers = self.answers._replace(start=read_start(self._change), is_tried=self._change.is_tried)
 
     def _is_open(self) -> bool:
         cause = self.cause
@@ -92,12 +93,11 @@ def _situation(topology: Topology, facts: ServerFacts) -> object:
 
 
 class RecentCauses:
-    """For one survey after the other. `patience_s`: how long a survey waits for the first answers about a member."""
+    """For one survey after the other. `change`: see `Inquiry`."""
 
-    def __init__(self, ensemble: Ensemble, patience_s: float, *, is_routine: bool) -> None:
+    def __init__(self, ensemble: Ensemble, change: StartChange) -> None:
         self._ensemble = ensemble
-        self._patience_s = patience_s
-        self._is_routine = is_routine
+        self._change = change
         self._deadline = 0.0
         self._inquiries: dict[str, Inquiry] = {}
         self._earlier: dict[str, Answers] = {}
@@ -123,8 +123,8 @@ class RecentCauses:
             self._earlier[facts.name] = last.answers
         else:
             self._earlier.pop(facts.name, None)
-            self._deadline = now + self._patience_s
-        return Inquiry(self._ensemble, topology, facts, is_routine=self._is_routine)
+            self._deadline = now + (BRIEFLY_S if self._change.is_routine else TO_THE_END_S)
+        return Inquiry(self._ensemble, topology, facts, self._change)
 
     def results(self, topology: Topology) -> tuple[dict[str, Cause], dict[str, StartVerdict]]:
         """For the members of the last `ask`: name → its cause, and name → the verdict on its next start."""
@@ -137,9 +137,17 @@ class RecentCauses:
             if not answers.is_complete:
                 answers = self._earlier.get(name, answers)
             if cause := cause_of(topology, facts, answers):
-                causes[name] = cause
+                causes[name] = cause if self._change.is_tried else _with_advice_to_try(cause, answers)
             starts[name] = _start_verdict(topology, name, answers)
         return causes, starts
+
+
+def _with_advice_to_try(cause: Cause, answers: Answers) -> Cause:
+    """If a server fails by itself or is stuck, and logs no cause, only a trial can show one."""
+    state = answers.on_host
+    has_failed = cause.kind is CauseKind.CRASHED and not (state.service.is_killed or state.service.is_out_of_memory)
+    is_stuck = cause.kind in (CauseKind.HANGS, CauseKind.UNKNOWN) and cause.cure is Cure.START and state.process
+    return cause._replace(correction=(TRY_START, *cause.correction)) if has_failed or is_stuck else cause
 
 
 def _start_verdict(topology: Topology, name: str, answers: Answers) -> StartVerdict:

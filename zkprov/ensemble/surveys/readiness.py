@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
+import msgspec
+
 from zkprov.checks.changes.data_size import data_size, write_s
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.gates.data_consistency import joining_voter
@@ -19,7 +21,7 @@ from zkprov.ensemble.machines.protocol import is_accessible
 from zkprov.ensemble.server_files import with_kept_settings
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.links import LinkTest
-from zkprov.model.host.start_facts import UNCHANGED, UNTRIED, StartChange
+from zkprov.model.host.start_facts import UNTRIED, StartChange
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.system.clock import sleep
 from zkprov.system.tasks import at_once
@@ -32,19 +34,13 @@ PACE_PAUSES_S = (0.0, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5)
 
 
 def measure_readiness(
-    ensemble: Ensemble,
-    topology: Topology,
-    change: StartChange = UNCHANGED,
-    why_unmeasured: str = "",
-    without: Collection[str] = (),
+    ensemble: Ensemble, topology: Topology, changes: Mapping[str, StartChange], why_unmeasured: str = ""
 ) -> Readiness:
-    """The latent faults of all members. `why_unmeasured`: why links and pace are left out; empty to measure them.
+    """The latent faults. `changes`: the hosts whose next start is judged, and how.
 
-    `without`: the hosts whose next start is not read
+    `why_unmeasured`: why links and pace are left out; empty to measure them
     """
-    starts = judge_starts(
-        ensemble, topology, [facts.name for facts in topology.members if facts.name not in without], change
-    )
+    starts = _judge_starts(ensemble, topology, changes)
     if why_unmeasured:
         return Readiness(starts, why_unmeasured=why_unmeasured)
     size = data_size(topology.survey)
@@ -52,20 +48,24 @@ def measure_readiness(
     return Readiness(starts, try_links(ensemble, topology), measure_pace(ensemble, topology), snapshot_s)
 
 
-def judge_starts(
-    ensemble: Ensemble, topology: Topology, names: Collection[str], change: StartChange = UNTRIED
-) -> dict[str, StartVerdict]:
-    """Host → whether its server would start as it is now. By default, no trial runs."""
+def judge_starts(ensemble: Ensemble, topology: Topology, names: Collection[str]) -> dict[str, StartVerdict]:
+    """Host → whether its server would start as it is now. No trial runs."""
+    return _judge_starts(ensemble, topology, dict.fromkeys(names, UNTRIED))
 
+
+def _judge_starts(
+    ensemble: Ensemble, topology: Topology, changes: Mapping[str, StartChange]
+) -> dict[str, StartVerdict]:
     def judge(name: str) -> StartVerdict:
         facts = topology.survey.by_name(name)
         if facts is not None and facts.is_disk_unanswered:
             return unread_start(str(facts.disk), is_unanswered=True)
         if ensemble.inventory.host(name) is None or topology.survey.disk(name) is None:
             return unread_start("its host was not read", is_unanswered=False)
-        return judge_start(topology, name, ensemble.hosts.read_next_start(name, change))
+        verdict = judge_start(topology, name, ensemble.hosts.read_next_start(name, changes[name]))
+        return msgspec.structs.replace(verdict, is_untried=not changes[name].is_tried)
 
-    return dict(zip(names, at_once(ensemble.tasks, judge, list(names)), strict=True))
+    return dict(zip(changes, at_once(ensemble.tasks, judge, list(changes)), strict=True))
 
 
 def why_not_during_run(topology: Topology) -> str:
@@ -73,6 +73,11 @@ def why_not_during_run(topology: Topology) -> str:
     ledger = ledger_of(topology.survey)
     is_changing = ledger is not None and ledger.open_run is not None and ledger.open_run.running
     return "a run is changing the ensemble" if is_changing else ""
+
+
+def why_not_now(topology: Topology) -> str:
+    """Why a command that only looks leaves out links and pace; empty if it measures them."""
+    return why_not_during_run(topology) if sum(map(leads, topology.members)) == 1 else "that needs one leader"
 
 
 def try_links(

@@ -9,10 +9,7 @@ from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.readiness import (
-    measure_readiness,
-    why_not_during_run,
-)
+from zkprov.ensemble.surveys.readiness import measure_readiness, why_not_now
 from zkprov.model.host.start_facts import StartChange
 
 MAX_AGE_S = 300.0
@@ -29,21 +26,24 @@ class _Kept(NamedTuple):
 class RecentReadiness:
     """For repeated surveys, as in `status --watch`. A plan and a step always measure again."""
 
-    def __init__(self, ensemble: Ensemble, *, is_routine: bool) -> None:
-        """`is_routine`: see `StartChange`."""
+    def __init__(self, ensemble: Ensemble, change: StartChange) -> None:
         self._ensemble = ensemble
-        self._change = StartChange(is_routine=is_routine)
+        self._change = change
         self._kept: _Kept | None = None
 
     def of(self, topology: Topology, without: frozenset[str] = frozenset()) -> Readiness:
-        """It is measured again if the members, their processes or the leader have changed. `without`: see `measure_readiness`."""
+        """It is measured again if the members, their processes or the leader have changed.
+
+        `without`: the hosts whose next start is not read
+        """
         clock = self._ensemble.clock
-        why_not = _why_not_now(topology)
+        why_not = why_not_now(topology)
         processes = [facts.disk.value.process if facts.disk.value else None for facts in topology.members]
         roles = [(facts.serving, leads(facts)) for facts in topology.members]
         state = (why_not, without, topology.live, roles, [process.id if process else "" for process in processes])
         if self._kept is None or self._kept.state != state or clock.monotonic() >= self._kept.until:
-            readiness = measure_readiness(self._ensemble, topology, self._change, why_not, without)
+            changes = {facts.name: self._change for facts in topology.members if facts.name not in without}
+            readiness = measure_readiness(self._ensemble, topology, changes, why_not)
             self._kept = _Kept(state, clock.monotonic() + self._max_age_s(readiness), readiness)
         return self._kept.readiness
 
@@ -53,10 +53,6 @@ class RecentReadiness:
         if _has_unanswered(readiness):
             return MAX_AGE_OF_FAULT_S if was_unanswered else 0.0
         return MAX_AGE_OF_FAULT_S if _has_fault(readiness) else MAX_AGE_S
-
-
-def _why_not_now(topology: Topology) -> str:
-    return why_not_during_run(topology) if sum(map(leads, topology.members)) == 1 else "that needs one leader"
 
 
 def _has_unanswered(readiness: Readiness) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 import msgspec
@@ -23,7 +23,9 @@ from zkprov.ensemble.surveys.causes import RecentCauses
 from zkprov.ensemble.surveys.dependents import watch_brokers
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
+from zkprov.ensemble.surveys.readiness import measure_readiness, why_not_now
 from zkprov.ensemble.surveys.recent_readiness import RecentReadiness
+from zkprov.model.host.start_facts import StartChange
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared, Scope
@@ -48,22 +50,13 @@ class _Unchanged(NamedTuple):
 class Watcher:
     """Repeated surveys over the same sessions. Use it with `with`."""
 
-    def __init__(
-        self,
-        ensemble: Ensemble,
-        *,
-        clients: bool = True,
-        readiness: bool = False,
-        is_routine: bool = False,
-        causes_s: float = 0.0,
-    ) -> None:
-        """`clients`: whether to ask for each server's clients. `readiness`: whether to measure the latent faults too.
+    def __init__(self, ensemble: Ensemble, *, clients: bool = True, starts: StartChange | None = None) -> None:
+        """`clients`: whether to ask for each server's clients.
 
-        `is_routine`: see `StartChange`
-        `causes_s`: with `readiness`, how long to wait for the causes of members that are out; 0 not to ask for them
+        `starts`: how to judge the next starts; None to ask neither for latent faults nor why members are out
         """
-        self._causes = RecentCauses(ensemble, causes_s, is_routine=is_routine) if causes_s else None
-        self._readiness = RecentReadiness(ensemble, is_routine=is_routine) if readiness else None
+        self._causes = RecentCauses(ensemble, starts) if starts else None
+        self._readiness = RecentReadiness(ensemble, starts) if starts else None
         self._ensemble = ensemble
         self._clients = clients
         self._last: Survey | None = None
@@ -112,19 +105,20 @@ class Watcher:
 
         return with_broker_gate(self._ensemble, health)
 
-    def with_readiness(self, health: Health) -> Health:
-        """The same survey, judged again with the latent faults."""
-        self._readiness = RecentReadiness(self._ensemble, is_routine=False)
-        return self.judge(health.topology.survey)
+    def with_readiness(self, health: Health, changes: Mapping[str, StartChange]) -> Health:
+        """The same survey, judged again with the latent faults. `changes`: see `measure_readiness`."""
+        topology = health.topology
+        readiness = measure_readiness(self._ensemble, topology, changes, why_not_now(topology))
+        return self.judge(topology.survey, readiness=readiness)
 
-    def judge(self, survey: Survey, trees: Compared | None = None) -> Health:
+    def judge(self, survey: Survey, trees: Compared | None = None, readiness: Readiness | None = None) -> Health:
         """Judge a survey that was just taken, and remember for how long there are several leaders."""
         now = self.clock.monotonic()
         doubted = 0.0 if self._doubted_since is None else now - self._doubted_since
         # With trees, a survey is judged a second time. Compared with itself, its followers would seem to be stuck.
         earlier = self._before if survey is self._last else self._last
         commits = self._commits(survey, now)
-        readiness, causes = self._measure(topology_of(survey))
+        measured, causes = self._measure(topology_of(survey))
         health = check_health(
             survey,
             Purpose.LOOK,
@@ -135,7 +129,7 @@ class Watcher:
             trees=trees,
             shut_s=0.0 if self._shut_since is None else now - self._shut_since,
             credentials=self._ensemble.credentials.are_configured,
-            readiness=readiness,
+            readiness=readiness or measured,
         )
         health = msgspec.structs.replace(health, causes=causes)
         log_gates(health)
@@ -147,10 +141,8 @@ class Watcher:
 
     def _measure(self, topology: Topology) -> tuple[Readiness | None, dict[str, Cause]]:
         """The latent faults, and at the same time the causes. The inquiry about a member also reads its next start."""
-        if self._readiness is None:
+        if self._readiness is None or self._causes is None:
             return None, {}
-        if self._causes is None:
-            return self._readiness.of(topology), {}
         readiness = self._readiness.of(topology, without=self._causes.ask(topology))
         causes, starts = self._causes.results(topology)
         return readiness._replace(starts={**readiness.starts, **starts}), causes

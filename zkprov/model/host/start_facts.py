@@ -186,8 +186,9 @@ class StartChange(msgspec.Struct, frozen=True):
     `files`: the name and the text of each file that it writes; `unit` is zkprov's own unit
     `lines`: those that it then sets in zoo.cfg
     `is_new`: whether the server has no files and no data yet
-    `is_routine`: whether no stop depends on the answer. The running server, or the trial of an earlier command, is then proof enough
-    `is_tried`: False if only the facts are wanted, such as the release, and there is no time for a trial
+    `is_routine`: whether no stop depends on the answer. The trial of an earlier command is then proof enough
+    `is_tried`: False to start no Java. A routine look then still makes each check that only reads. Any other
+        reading then wants only the facts, such as the release
     """
 
     release: str = ""
@@ -206,3 +207,5 @@ class StartChange(msgspec.Struct, frozen=True):
 
 UNCHANGED = StartChange()
 UNTRIED = StartChange(is_tried=False)
+ROUTINE = StartChange(is_routine=True)
+READ_ONLY = StartChange(is_routine=True, is_tried=False)

@@ -18,6 +18,7 @@ from zkprov.ensemble.surveyor import MembersReader, should_ask_again
 from zkprov.ensemble.surveys.watch import AGAIN_S, Watcher
 from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
+from zkprov.model.host.start_facts import UNCHANGED
 from zkprov.model.survey.facts import Survey
 from zkprov.observe.sessions import Loop
 from zkprov.observe.survey import SurveyRequest, take_surveys
@@ -50,7 +51,8 @@ class _WatchedEnsemble:
 
     def add_readiness(self) -> None:
         if self.health is not None:
-            self.health = self.watcher.with_readiness(self.health)
+            changes = {facts.name: UNCHANGED for facts in self.health.topology.members}
+            self.health = self.watcher.with_readiness(self.health, changes)
             self.health = with_password_gate(self.health)
 
     def is_settled(self, health: Health) -> bool:

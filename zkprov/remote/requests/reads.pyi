@@ -22,6 +22,10 @@ class Failure(Logs):
 class State(Logs):
     client_port: int
 
+class Port(ServerLookup):
+    host: str
+    port: int
+
 class Running(ServerLookup):
     install_dir: str
     flags: list[str]
@@ -96,7 +100,6 @@ class NextStart(Unit):
     is_tried: bool
     is_routine: bool
     passed: Sequence[str]
-    trusts_running: bool
     trial_jar: str  # Base64
 
 class Logins(TypedDict):

@@ -40,7 +40,7 @@ def read_data_settings(command: "StartCommand") -> "Dict[str, Any]":
     may_be_edited = not server or flags != started or os.path.getmtime(command.zoo_cfg) > start_time(server)
     may_differ = changed or wanted["release"] or not server or (may_be_edited and not wanted["is_routine"])
     folders = data_folders_in(lines)
-    if may_differ and folders and wanted["is_tried"]:
+    if may_differ and folders and (wanted["is_tried"] or wanted["is_routine"]):
         facts["needs"] = data_needs(folders[0], folders[1], with_acls=any(map(OF_ACLS.fullmatch, changed)))
     return facts
 

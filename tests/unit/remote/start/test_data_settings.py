@@ -102,3 +102,4 @@ def test_searches_only_if_the_next_start_may_differ(host: Host, server_port: int
     assert read(host).settings.needs == changed.needs
     assert read(host, is_routine=True).settings.needs is None
     assert read(host, with_options(f"-D{TTL}=true")).settings.next == {TTL: "true"}
+    assert read(host, is_routine=True, is_tried=False).settings.needs == changed.needs

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.changes.ok_to import complete_stop
+from zkprov.checks.changes.ok_to import complete_stop, starts_for_stop
 from zkprov.checks.health import check_health
 from zkprov.checks.silence.unheard import unheard_servers
 from zkprov.checks.stop.rule import first_not_overridden, quorum_allows_stop
@@ -11,6 +11,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.readiness import measure_readiness
 from zkprov.hosts.host import Host
+from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.rules import Rule
 from zkprov.plan.plan import Plan
 
@@ -33,7 +34,9 @@ def _stop_blocker(ensemble: Ensemble, plan: Plan, name: str) -> Blocker | None:
         reasons = () if Rule.SPARE_VOTER in overrides else quorum_allows_stop(health, [name]).reasons
         return min(reasons, key=lambda reason: reason.rule is not Rule.SPARE_VOTER, default=None)
 
-    readiness = measure_readiness(ensemble, health.topology)
+    # it may lead by the next survey, and the others must then be able to elect a leader
+    changes = {facts.name: UNTRIED for facts in health.topology.members} | starts_for_stop(health.topology, [name])
+    readiness = measure_readiness(ensemble, health.topology, changes)
     # the measurements take longer than a survey may be old at a stop
     health = check_health(ensemble.survey(clients=False), earlier=health.topology.survey, readiness=readiness)
 

@@ -29,9 +29,7 @@ def test_a_quorum_of_the_first_members_is_replaced_under_load(make_lab: Any, tmp
         sampler.epochs.clear()  # a leader without a transaction tells the epoch before its own
         for leaves, comes in zip(old, new, strict=True):
             assert mode(leader) == "leader"
-            zkprov("replace-node", str(leaves.id), comes.name, *QUICK).expect(
-                0, "one quorum", f"wait 3 s: {comes.name}"
-            )
+            zkprov("replace-node", str(leaves.id), comes.name, *QUICK).expect(0, "one quorum")
     assert all(len(set(names)) <= 2 for names in sampler.leaders)
     assert len(sampler.epochs) <= 2, "an election beyond the handover"
     for host in remaining:

@@ -1,10 +1,11 @@
-"""`status`, `ok-to-remove` and the plan of a removal count the same newcomers."""
+"""`status`, `ok-to-remove` and the plan of a removal count the same newcomers. A plan waits for no others."""
 
 from __future__ import annotations
 
 import pytest
 
 from tests.simulation.support.scene import Scene
+from zkprov.operations.replace_node import plan as replace_plan
 from zkprov.plan.step_kinds import StepKind
 
 
@@ -32,6 +33,47 @@ def test_refusal_has_the_remaining_time():
     assert refusal.rule == "R2"
     assert "zk5 is a newcomer for another 3 min" in refusal.evidence
     assert scene.play("wait 3m", "remove zk1 zk2").exit_code == 0
+
+
+SECOND = ("replace zk2 zk5", "wait 5m")
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("size", "lines", "waits"),
+    [
+        (3, ("replace zk1 zk6",), []),
+        (3, ("replace zk3 zk6",), []),
+        (1, ("replace zk1 zk6",), [(6, 15)]),
+        (3, (*SECOND, "replace zk1 zk6"), [(5, 10)]),
+        (3, (*SECOND, "replace zk5 zk6"), []),
+        (4, (*SECOND, "replace zk1 zk6"), []),
+        (3, ("unlist zk5, zk7", "absent zk1", "sync"), []),
+        (3, ("unlist zk7", "absent zk1, zk2", "sync"), [(5, 15)]),
+        (3, ("absent zk1, zk2, zk3", "sync"), [(6, 15)]),
+        # the last configuration has one newcomer of two, but the one before it has two of three
+        (
+            3,
+            ("add zk5", "add zk6", "unlist zk7", "absent zk1, zk2, zk5", "sync --override R4 --reason test"),
+            [(5, 15)],
+        ),
+    ],
+)
+def test_a_removal_waits_only_until_newcomers_are_no_quorum(size, lines, waits):
+    """`waits`: the newcomer and the minutes."""
+    outcome = Scene(f"healthy {size}", "spare zk5, zk6, zk7").play(*lines)
+    planned = [(step.server, round(step.wait_s / 60)) for step in outcome.plan.steps if step.kind is StepKind.SEASON]
+    assert (outcome.exit_code, planned) == (0, waits), outcome
+
+
+def test_a_saved_replacement_keeps_a_wait_that_is_not_needed(monkeypatch):
+    """Up to 1.15.0, each replacement waited for its joiner."""
+    scene = Scene("healthy 3", "spare zk4")
+    with monkeypatch.context() as patch:
+        patch.setattr(replace_plan, "wait_until_votes_may_go", lambda draft, _: draft.wait_for_newcomer(4, "zk4", 900))
+        scene.play("zkprov plan replace-node zk1 zk4 --out plan.json")
+    outcome = scene.play("zkprov apply plan.json")
+    assert outcome.exit_code == 0 and any(event.kind == "seasoning" for event in outcome.events), outcome
 
 
 def test_sync_does_not_wait_for_the_default_period():

@@ -11,7 +11,7 @@ from tests.simulation.support.scene import Scene
 def test_the_plan_of_a_replacement_shows_the_old_and_the_new_server() -> None:
     scene = Scene("healthy 3", "spare zk4")
     planned = scene.play("zkprov plan replace-node zk1 zk4 --out plan.json --detailed-exitcode")
-    expect(planned, 10, "make zk4 a voter", "wait 15 min: zk4", "remove zk1", "stop zk1, move its data aside")
+    expect(planned, 10, "make zk4 a voter", "remove zk1", "stop zk1, move its data aside")
     plan = scene.play("zkprov plan replace-node zk1 zk4 --output json").plan
     assert (plan.kind, plan.leavers[0].host, plan.joiners[0].host) == ("replace", "zk1", "zk4")
 

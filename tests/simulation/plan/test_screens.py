@@ -173,7 +173,7 @@ def test_an_upgrade_that_is_interrupted_in_a_wait_says_who_runs_which_release():
 
 
 def test_the_wait_for_newcomers_never_runs_backwards():
-    scene = Scene("healthy 3", "spare zk4, zk5", "add zk4", "wait 2m", "replace zk1 zk5")
+    scene = Scene("healthy 3", "spare zk4, zk5", "replace zk2 zk4", "wait 2m", "replace zk1 zk5")
     left_s = [event.evidence["left_s"] for event in scene.last.events if event.kind == "seasoning"]
     assert len(left_s) > 1 and left_s == sorted(left_s, reverse=True)
 

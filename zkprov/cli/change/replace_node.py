@@ -53,7 +53,8 @@ _definition = ChangeDefinition(
     run_help=(
         "OLD is a member (host name or id), NEW a host of the inventory. zkprov shows the plan, asks for confirmation and runs "
         "it.\n\n"
-        "NEW is added first. When its newcomer period is over, OLD is removed. If OLD is down, it is removed first.\n\n"
+        "NEW is added first, and then OLD is removed. zkprov waits between the two only if newcomers would be a quorum "
+        "without OLD. If OLD is down, it is removed first.\n\n"
         "With --same-host, OLD keeps its id and gets the data of the leader, also in a static ensemble. OLD must be down, "
         "with an empty disk or with damaged data, which is moved aside. It is a newcomer again, and "
         "cannot vote until it is in sync (`db.autocreate=false`, ZooKeeper 3.6 or later)."

@@ -16,7 +16,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.removed_servers import is_left_behind
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named, why_may_be_up
-from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.newcomers import ledger_in, newcomers_rule
 from zkprov.checks.cluster.time_limits import number_of
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.own_disk import how_to_find_server, why_not_its_disk
@@ -250,6 +250,26 @@ def periods_for_removal(draft: Draft) -> dict[int, float]:
         if left_s > periods.get(newcomer.id, 0.0):
             periods[newcomer.id] = left_s
     return {server_id: left_s for server_id, left_s in periods.items() if server_id in draft.members.voters}
+
+
+def wait_until_votes_may_go(draft: Draft, losing: Sequence[NamedServer]) -> None:
+    """R2: if newcomers would be a quorum while these servers lose their votes in this order, appends the shortest wait."""
+    configs = [draft.members]
+    for server in losing:
+        if server.id in draft.members.voters:
+            configs.append(configs[-1].without(server.id))
+
+    periods = periods_for_removal(draft)
+    still_new = set(periods)
+    awaited = None
+    # joiners have equal periods here, so they must stay in the order of their promotions
+    for newcomer in sorted(periods, key=lambda server_id: periods[server_id]):
+        if newcomer not in draft.never_ageing and any(newcomers_rule(after, still_new) for after in configs[1:]):
+            still_new.remove(newcomer)
+            awaited = newcomer
+    if awaited is not None:
+        host = next((joiner.host for joiner in draft.joiners if joiner.server.id == awaited), "")
+        draft.wait_for_newcomer(awaited, host, periods[awaited])
 
 
 def _why_vote_must_stay(draft: Draft, named: NamedServer, server: Server, after: Members) -> list[Blocker]:

@@ -9,11 +9,10 @@ from collections.abc import Iterable, Sequence
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named
-from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.plan import append_new_hosts
-from zkprov.operations.remove_node.plan import append_removals, periods_for_removal
+from zkprov.operations.remove_node.plan import append_removals, wait_until_votes_may_go
 from zkprov.operations.restart.plan import RestartRequest
 from zkprov.operations.restart.security_rounds import Round
 from zkprov.operations.set_address.plan import append_move, changes_quorum_address
@@ -70,45 +69,25 @@ def plan_completion(draft: SyncDraft) -> None:
 
 def plan_removal_of_stopped(draft: SyncDraft, comparison: Comparison) -> Blocker | None:
     """Removes the absent members that are down. They come first: with them, a joiner could cost the quorum (R4)."""
-    down = [draft.named(member) for member in comparison.leaving if not member.serves]
+    down = in_removal_order(draft.named(member) for member in comparison.leaving if not member.serves)
     never_stopped = [member_named(draft.health.topology, name) for name in comparison.never_stopped]
     _wait_until_votes_may_go(draft, down)
-    return _remove(draft, [*never_stopped, *in_removal_order(down)])
+    return _remove(draft, [*never_stopped, *down])
 
 
 def plan_shrinking(draft: SyncDraft, comparison: Comparison) -> Blocker | None:
     """Removes the absent members that serve, and takes the votes of those that must observe."""
-    leaving = [draft.named(member) for member in comparison.leaving if member.serves]
+    leaving = in_removal_order(draft.named(member) for member in comparison.leaving if member.serves)
     demoted = comparison.becoming(Role.OBSERVER)
-    _wait_until_votes_may_go(draft, [*leaving, *map(draft.named, demoted)])
-    if refusal := _remove(draft, in_removal_order(leaving)):
+    _wait_until_votes_may_go(draft, [*leaving, *in_removal_order(map(draft.named, demoted))])
+    if refusal := _remove(draft, leaving):
         return refusal
     return _change_roles(draft, in_removal_order(map(draft.named, demoted)), Role.OBSERVER)
 
 
 def _wait_until_votes_may_go(draft: SyncDraft, losing: Sequence[NamedServer]) -> None:
-    """Waits for all newcomers, if they would be a quorum without these votes (R2), or if they replace them.
-
-    Until the newcomer period of a new voter ends, the disk of an old one is the safer one.
-    """
-    members = draft.members
-    votes = {server.id for server in losing if server.id in members.voters}
-    periods = {voter: left_s for voter, left_s in periods_for_removal(draft).items() if voter not in draft.never_ageing}
-    newcomers = periods.keys() - votes
-    if not votes or not newcomers:
-        return
-
-    remaining = members
-    for server_id in members.voters & votes:
-        remaining = remaining.without(server_id)
-    has_new_voters = any(joiner.server.votes for joiner in draft.joiners)
-    if not has_new_voters and newcomers_rule(remaining, newcomers) is None:
-        return
-
-    youngest = max(periods, key=lambda server_id: (periods[server_id], server_id))
-    joiner = next((joiner.host for joiner in draft.joiners if joiner.server.id == youngest), "")
     with draft.part(PlanKind.SYNC):
-        draft.wait_for_newcomer(youngest, joiner, periods[youngest])
+        wait_until_votes_may_go(draft, losing)
 
 
 def _remove(draft: SyncDraft, servers: Sequence[NamedServer]) -> Blocker | None:

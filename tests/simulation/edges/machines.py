@@ -1,6 +1,6 @@
 """The protocol `Machines` in a simulated world.
 
-All hosts are reached over SSH. The operator has no files of their own, and no archives on their machine.
+All hosts are reached over SSH. The operator has no files of their own, and their archives are never read.
 """
 
 from __future__ import annotations
@@ -252,6 +252,9 @@ class SimulatedMachines:
 
     def has_folder_here(self, path: str) -> bool:
         return False
+
+    def has_file_here(self, path: str) -> bool:
+        return True
 
     def archive_sha512(self, path: str) -> str | None:
         return None

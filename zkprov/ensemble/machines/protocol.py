@@ -150,6 +150,9 @@ class Machines(Protocol):
     def has_folder_here(self, path: str) -> bool:
         """Whether this machine has that folder."""
 
+    def has_file_here(self, path: str) -> bool:
+        """Whether this machine has that file."""
+
     def archive_sha512(self, path: str) -> str | None:
         """The checksum of an archive on this machine; None if it cannot be read."""
 

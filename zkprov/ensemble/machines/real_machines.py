@@ -250,6 +250,9 @@ class RealMachines:
     def has_folder_here(self, path: str) -> bool:
         return Path(path).is_dir()
 
+    def has_file_here(self, path: str) -> bool:
+        return Path(path).is_file()
+
     def archive_sha512(self, path: str) -> str | None:
         digest = hashlib.sha512()
         try:

@@ -132,7 +132,7 @@ class HasRelease(ReleaseAct[bool], tag="has_release", frozen=True):
 
 
 class CheckInstallable(ReleaseAct[None], tag="installable", frozen=True):
-    """`java_comes`: whether a missing Java is installed. `archive`: whether the release has one."""
+    """`java_comes`: whether a missing Java is installed. `is_listed`: whether `archive` is from zkprov_releases."""
 
     limit_s = 60.0  # it starts Java
     java: str
@@ -140,7 +140,8 @@ class CheckInstallable(ReleaseAct[None], tag="installable", frozen=True):
     java_comes: bool
     release: str
     classpath: str
-    archive: bool
+    archive: str
+    is_listed: bool
     replaces_unit: bool
     start_command: str = ""
 

@@ -222,7 +222,8 @@ class SystemdNewServer(NewServer):
             java_comes=host.java == "java",
             release=host.release or "",
             classpath=host.classpath,
-            archive=bool(source and source.archive),
+            archive=source.archive if source else "",
+            is_listed=host.release in host.releases,
             replaces_unit=replaces_unit,
         )
         self._transport.perform(check)

@@ -39,7 +39,8 @@ class Requirements(Folders):
     java_comes: bool
     release: str
     classpath: str
-    archive: bool | str  # only whether there is one counts
+    archive: str
+    is_listed: NotRequired[bool]  # whether zkprov_releases has the release; only for a trial of the download
     replaces_unit: bool
     start_command: str
 

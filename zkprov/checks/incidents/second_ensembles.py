@@ -82,11 +82,12 @@ def unrelated_ensembles(topology: Topology, sides: Sequence[SplitSide]) -> Itera
     A client that expects our ensemble there finds another one.
     """
     home = _home_side(topology, sides)
+    place = "an address of --connect" if topology.survey.from_connect else "a host of the inventory"
     unrelated = [side for side in sides if side.leader in topology.beside]
     for other in unrelated:
         shape = _shape(topology, home=None, other=other)
         both = _both(home, other)
-        what = _sentence(shape, topology, home, other) + "; it has other data, but is at a host of the inventory"
+        what = _sentence(shape, topology, home, other) + f"; it has other data, but is at {place}"
         incident = make_incident(shape, what, both, _compare_sides(topology, home, other))
         yield msgspec.structs.replace(with_brokers(incident, topology.survey, both), foreign=True)
     if unrelated:
@@ -94,7 +95,7 @@ def unrelated_ensembles(topology: Topology, sides: Sequence[SplitSide]) -> Itera
 
     for facts in topology.with_standing(ServerStanding.STRANGER):
         if facts.name in topology.beside:
-            what = f"{facts.name} belongs to an unrelated ensemble, but is at a host of the inventory"
+            what = f"{facts.name} belongs to an unrelated ensemble, but is at {place}"
             yield msgspec.structs.replace(make_incident(Shape.SECOND_LEADER, what, sides, evidence=()), foreign=True)
 
 

@@ -145,15 +145,15 @@ class StandingClassifier:
         return facts.name if facts else f"server {server_id}"
 
     def may_get_our_clients(self, facts: ServerFacts) -> bool:
-        """Whether an unrelated server is at a host of the inventory, or connected to our servers.
+        """Whether an unrelated server is at a host of the inventory or an address of `--connect`, or connected to our servers.
 
-        Clients may then reach another ensemble. The place of a retired server does not count,
+        Clients may then reach another ensemble. The place of a retired server counts only with `--connect`,
         because another ensemble may use it now.
         """
         is_connected = any(source.startswith(CONNECTED) for source in facts.known_as)
-        if "inventory" not in facts.known_as and not is_connected:
-            return False
-        if facts.client in self._retired_places or facts.name in self._retired_places:
+        is_retired = facts.client in self._retired_places or facts.name in self._retired_places
+        is_our_place = ("inventory" in facts.known_as or is_connected) and not is_retired
+        if not is_our_place and not facts.is_from_connect:
             return False
         own = own_config(facts)
         has_config = own is not None and bool(own.servers)

@@ -24,7 +24,11 @@ on:
     - cron: "17 3 * * *"
   workflow_dispatch:
     inputs:
-      abort: {description: Abort the unfinished run instead of making a new plan, type: boolean}
+      action:
+        description: Make a new plan, or finish the unfinished run
+        type: choice
+        options: [plan, resume, resume and cut off stranded clients, abort]
+        default: plan
 
 permissions: {contents: read}
 
@@ -40,7 +44,7 @@ env:
 jobs:
   plan:
     if: >-
-      github.event_name != 'schedule' && !inputs.abort &&
+      github.event_name != 'schedule' && (!inputs.action || inputs.action == 'plan') &&
       (github.event_name != 'pull_request' || github.event.pull_request.head.repo.full_name == github.repository)
     runs-on: [self-hosted, zookeeper]
     permissions: {contents: read, actions: read, pull-requests: write}
@@ -119,15 +123,22 @@ jobs:
             run/journal.db-wal
             run/report.html
 
-  abort:
-    if: github.ref == 'refs/heads/main' && inputs.abort
+  # This job has the newest commit of main, and so a hook that was merged after the run had stopped.
+  finish:
+    name: ${{ inputs.action || 'finish' }} # the approver sees it
+    if: github.ref == 'refs/heads/main' && inputs.action && inputs.action != 'plan'
     runs-on: [self-hosted, zookeeper]
     environment: zookeeper
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/zkprov
-      - run: exec zkprov abort --yes --lock-timeout 10m
+      - if: inputs.action == 'resume'
+        run: exec zkprov resume --until 5h --lock-timeout 10m
+      - if: inputs.action == 'resume and cut off stranded clients'
+        run: exec zkprov resume --accept stranded-clients --until 5h --lock-timeout 10m
+      - if: inputs.action == 'abort'
+        run: exec zkprov abort --yes --lock-timeout 10m
       - if: always()
         continue-on-error: true
         run: zkprov report last --html run/report.html

@@ -103,12 +103,18 @@ apply:
     - zkprov apply plan.json --yes --until 5h --lock-timeout 10m --junit junit.xml
 
 # If apply was cancelled or ended with exit 7, start one of these jobs. The pipeline does not wait for them.
+# For a hook that was merged after the run had stopped, start the job in a new pipeline on main.
 resume:
   extends: .change
   needs: []
   allow_failure: true
   script:
     - zkprov resume --until 5h --lock-timeout 10m --junit junit.xml
+
+resume-and-cut-off-stranded-clients:
+  extends: resume
+  script:
+    - zkprov resume --accept stranded-clients --until 5h --lock-timeout 10m --junit junit.xml
 
 abort:
   extends: .change

@@ -38,6 +38,8 @@ def commands_of_github() -> dict[str, list[str]]:
     found = {name: COMMAND.findall(script) for name, script in scripts.items()}
     show, plan = found["plan"]
     resume, *apply = found["apply"]
+    *_resumes, abort, report = found["finish"]
+    found["abort"] = [abort, report]
     # only a second attempt of the job `apply` has the step that resumes
     return found | {"comment": [plan], "plan": [show, plan], "apply": apply, "resume": [resume, *apply]}
 

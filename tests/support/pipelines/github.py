@@ -33,7 +33,7 @@ class WorkflowRun:
     event: str
     commit: str
     source: str = REPOSITORY
-    abort: bool = False
+    action: str = ""
     attempt: int = 1
     outputs: dict[str, str] = field(
         default_factory=lambda: {f"needs.plan.outputs.{name}": "" for name in WORKFLOW["jobs"]["plan"]["outputs"]}
@@ -58,7 +58,7 @@ class Github(Service):
         return self._plan(self._on_main("push"))
 
     def plan_again(self) -> Pipeline:
-        return self._plan(self._on_main("workflow_dispatch"))
+        return self._plan(self._dispatch("plan"))
 
     def approve(self, pipeline: Pipeline, cancel: Cancel | None = None) -> Job | None:
         return self._run_job("apply", pipeline.state, cancel)
@@ -67,11 +67,24 @@ class Github(Service):
         pipeline.state.attempt += 1
         return self.apply(pipeline)
 
+    def resume_newest(self) -> Job:
+        return self._finish("resume")
+
+    def cut_off_clients(self, pipeline: Pipeline) -> Job:
+        return self._finish("resume and cut off stranded clients")
+
     def abort(self, pipeline: Pipeline) -> Job:
-        run = self._on_main("workflow_dispatch")
-        run.abort = True
-        (job,) = self._run_jobs(run)
+        return self._finish("abort")
+
+    def _finish(self, action: str) -> Job:
+        (job,) = self._run_jobs(self._dispatch(action))
         return job
+
+    def _dispatch(self, action: str) -> WorkflowRun:
+        assert action in WORKFLOW[True]["workflow_dispatch"]["inputs"]["action"]["options"]
+        run = self._on_main("workflow_dispatch")
+        run.action = action
+        return run
 
     def run_nightly(self) -> Job:
         (job,) = self._run_jobs(self._on_main("schedule"))
@@ -124,7 +137,7 @@ class Github(Service):
             "github.event.pull_request.head.repo.full_name": run.source if is_request else "",
             "github.run_attempt": str(run.attempt),
             "github.token": "the-token-of-the-job",
-            "inputs.abort": run.abort,
+            "inputs.action": run.action,
             "secrets.SSH_KEY": self.team.ssh_key.strip(),
             "secrets.VAULT_PASSWORD": self.team.vault_password,
             "secrets.ZKPROV_SUPER_PASSWORD": self.team.super_password,

@@ -57,6 +57,12 @@ class Gitlab(Service):
     def resume(self, pipeline: Pipeline) -> Job:
         return self._start_manually("resume", pipeline)
 
+    def resume_newest(self) -> Job:
+        return self.resume(self.plan_again())
+
+    def cut_off_clients(self, pipeline: Pipeline) -> Job:
+        return self._start_manually("resume-and-cut-off-stranded-clients", pipeline)
+
     def abort(self, pipeline: Pipeline) -> Job:
         return self._start_manually("abort", pipeline)
 

@@ -76,6 +76,14 @@ class Service(ABC):
     def resume(self, pipeline: Pipeline) -> Job: ...
 
     @abstractmethod
+    def resume_newest(self) -> Job:
+        """Resumes with the newest commit of `main`."""
+
+    @abstractmethod
+    def cut_off_clients(self, pipeline: Pipeline) -> Job:
+        """Resumes with `--accept stranded-clients`."""
+
+    @abstractmethod
     def abort(self, pipeline: Pipeline) -> Job: ...
 
     @abstractmethod

@@ -94,7 +94,7 @@ def test_a_failed_apply_fails_the_pipeline_of_gitlab_and_can_be_resumed() -> Non
     jobs = gitlab.JOBS
     # GitLab's default for `allow_failure` is true for manual jobs
     may_fail = [name for name, job in jobs.items() if job.get("allow_failure", job.get("when") == "manual")]
-    assert may_fail == ["resume", "abort"]
+    assert may_fail == ["resume", "resume-and-cut-off-stranded-clients", "abort"]
     for name in may_fail:
         assert jobs[name]["needs"] == [], "GitLab skips a job that needs a failed one"
         assert jobs[name]["environment"] == jobs["apply"]["environment"]
@@ -120,10 +120,10 @@ def test_the_examples_let_the_user_pin_a_version() -> None:
 def test_each_job_that_changes_the_ensemble_needs_an_approval() -> None:
     changes = re.compile(r"zkprov (apply|resume|abort|sync)\b")
     changing = {name: job for name, job in github.WORKFLOW["jobs"].items() if changes.search(json.dumps(job))}
-    assert {name: job["environment"] for name, job in changing.items()} == {"apply": "zookeeper", "abort": "zookeeper"}
+    assert {name: job["environment"] for name, job in changing.items()} == {"apply": "zookeeper", "finish": "zookeeper"}
 
     changing = {name: job for name, job in gitlab.JOBS.items() if changes.search(json.dumps(job))}
-    assert list(changing) == ["apply", "resume", "abort"]
+    assert list(changing) == ["apply", "resume", "resume-and-cut-off-stranded-clients", "abort"]
     assert all((job["environment"], job["when"]) == ("zookeeper", "manual") for job in changing.values())
 
 

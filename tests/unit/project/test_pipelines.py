@@ -18,6 +18,7 @@ pytestmark = pytest.mark.programs
 ZKPROV = """#!/bin/sh
 wanted=$(cat inventory/hosts)
 echo "zkprov $1 for $wanted;" >&2
+[ "$1" != resume ] || echo "with $* and the hook $(cat hooks/before-remove);" >&2
 case "$1 $wanted" in
   "plan in sync") echo "in sync" ;;
   "$1 $1 fails") echo Refused; exit 3 ;;
@@ -132,6 +133,17 @@ def test_apply_reads_the_newest_inventory_and_resume_that_of_the_run(service: Se
     review_and_merge(service, "seven")
     service.apply(pipeline).expect(0, "zkprov apply for seven;")
     service.resume(pipeline).expect(0, "zkprov resume for five;")
+
+
+def test_a_stopped_run_continues_with_a_hook_that_was_merged_afterwards(service: Service, team: Team) -> None:
+    service.apply(review_and_merge(service, "five")).expect(0)
+    team.repository.merge(team.repository.propose({"hooks/before-remove": "corrected"}))
+    assert "--accept" not in service.resume_newest().expect(0, "the hook corrected;").log
+
+
+def test_a_stopped_run_continues_without_its_stranded_clients(service: Service) -> None:
+    job = service.cut_off_clients(review_and_merge(service, "five"))
+    assert "run/report.html" in job.expect(0, "with resume --accept stranded-clients").artifacts
 
 
 def test_a_missing_ssh_key_is_named_before_zkprov_runs(service: Service, team: Team) -> None:

@@ -8,11 +8,11 @@ from __future__ import annotations
 import contextlib
 from functools import partial
 
-from zkprov.engine.journal.event_kinds import RunResumed
+from zkprov.engine.journal.event_kinds import ClientWarning, RunResumed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.preconditions.open_run import names_another_run, open_run_error
-from zkprov.engine.preconditions.staleness import END_RUN, check_same_sources
+from zkprov.engine.preconditions.staleness import check_same_sources
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.ending import Ending, RunStop, carry_out
 from zkprov.engine.run.signals import early_signal_error
@@ -36,6 +36,7 @@ class QuorumlessRun(PlanRun):
     def __init__(self, plan: Plan, runner: Runner) -> None:
         super().__init__(plan, runner)
         self.runner = runner
+        self._about_hooks: list[str] = []
 
     def apply(self) -> Result:
         """Runs the plan. Raises a `ZkprovError` only if nothing was begun."""
@@ -56,7 +57,7 @@ class QuorumlessRun(PlanRun):
         if names_another_run(run_id, record.id):
             raise self.unfinished_error(record)
         self.runner.take_process_lock(record.id, record.attempt)
-        check_same_sources(self.ensemble, self.plan, END_RUN)
+        self.whole_plan, self._about_hooks = self.runner.with_present_hooks(self.whole_plan)
         check_time(self.runner, self.whole_plan, record.head, resumes=True)
         self.check_may_resume()
         self.attempt = record.attempt + 1
@@ -78,6 +79,8 @@ class QuorumlessRun(PlanRun):
     def _announce_and_run(self, first: int) -> Ending | Result:
         if self.is_retry:
             self.events.emit(RunResumed(head=first, attempt=self.attempt, first_by=self.plan.made_by))
+            for line in self._about_hooks:
+                self.events.emit(ClientWarning(what=line))
         else:
             self.announce()
         return self.take_all_steps(first)

@@ -21,7 +21,7 @@ from zkprov.checks.silence.unread_hosts import check_later_members_read
 from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.executor import Executor
 from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, traits_in
-from zkprov.engine.journal.event_kinds import RunResumed
+from zkprov.engine.journal.event_kinds import ClientWarning, RunResumed
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.last_members import with_recorded_members
 from zkprov.engine.journal.result import Result, RunOutcome
@@ -110,6 +110,8 @@ class Runner:
         self.is_orphaned: Callable[[], bool] = lambda: False
         self.limits = NewLimits()
         """The time limits for an unfinished run that is resumed or aborted."""
+        self.take_hooks: Callable[[Ensemble, Plan], tuple[Plan, list[str]]] | None = None
+        """Gives the plan of a resumed run the present hooks, and says so; None if they must be those of the plan."""
         ensemble.stop = stop
         ensemble.surveys.read_last_members = lambda survey: with_recorded_members(journal, survey)
         self.acceptance = Acceptance(ensemble, journal, handlers)
@@ -310,9 +312,9 @@ class Runner:
             return None
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
         _check_no_old_disks(accepted.plan, access.survey)
-        check_same_sources(self.ensemble, accepted.plan, END_RUN)
-        check_options(accepted.plan.options, self.ensemble.inventory)
-        trusted = self.acceptance.without_forgeries(accepted, access.survey)
+        plan, about_hooks = self.with_present_hooks(accepted.plan)
+        check_options(plan.options, self.ensemble.inventory)
+        trusted = self.acceptance.without_forgeries(msgspec.structs.replace(accepted, plan=plan), access.survey)
 
         head = trusted.head
         check_time(self, trusted.plan, head, resumes=True)
@@ -322,8 +324,15 @@ class Runner:
         ensure_ledger(self.ensemble, access.ledger, plan)
         executor = self._open_run(plan, access, head, attempt, trusted.clients)
         executor.events.emit(RunResumed(head=head, attempt=attempt, first_by=trusted.who))
+        for line in about_hooks:
+            executor.events.emit(ClientWarning(what=line))
         executor.gates.awaits_lost_members = self.limits.step_timeout_s is not None
         return executor.run_from(head)
+
+    def with_present_hooks(self, plan: Plan) -> tuple[Plan, list[str]]:
+        """The plan to resume, and what to say about its hooks. Raises `StaleError` if more than those has changed."""
+        check_same_sources(self.ensemble, plan, END_RUN, except_hooks=self.take_hooks is not None)
+        return self.take_hooks(self.ensemble, plan) if self.take_hooks else (plan, [])
 
     # Abort
 

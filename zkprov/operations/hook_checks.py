@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 import difflib
+import hashlib
 import os
 import re
 import shlex
 from collections.abc import Iterable, Sequence, Set
 from pathlib import Path
 
+from msgspec.structs import replace
+
+from zkprov.engine.preconditions.staleness import END_RUN
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.hosts.own_files import bound_files_digest, is_comparable
 from zkprov.hosts.ssh.events import HookPlay
 from zkprov.hosts.ssh.playbooks import HOOKS, find_hooks, hook_name, is_changed
-from zkprov.model.errors import BadInput
+from zkprov.limited_read import read_bytes
+from zkprov.model.errors import BadInput, StaleError
+from zkprov.model.limits import OWN_FOLDER
+from zkprov.model.suggestion import manual_step
 from zkprov.operations.hook_phases import REBOOT, Phases, phases_of_plan
 from zkprov.plan.plan import Plan
 from zkprov.plan.step_kinds import StepKind
@@ -34,13 +42,41 @@ def check_hooks(folder: Path, plan: Plan, ensemble: Ensemble) -> Plan:
             remedy = shlex.join(["chmod", "+x", str(command)])
             raise BadInput("this hook is not executable", place=str(command), remedy=remedy)
 
+    hooks = _hooks_in(folder, phases.possible)
+    digests = {path.name: hashlib.sha256(read_bytes(path, OWN_FOLDER)).hexdigest()[:12] for path in hooks}
+    plan = replace(plan, hooks=digests, bound_digest=bound_files_digest(ensemble.templates, folder))
     if warning := unused_hooks_text(folder, phases.possible):
         plan = plan.with_warnings(warning)
     # a plan with reboots has a note of its own for this hook
-    is_all_said = all(hook_name(path) == "before-reboot" for path in _hooks_in(folder, phases.possible))
-    if not is_all_said:
+    if any(hook_name(path) != "before-reboot" for path in hooks):
         plan = plan.with_notes(hooks_text(folder, phases))
     return plan.with_notes(*check_plays(ensemble, phases.possible))
+
+
+def take_hooks(ensemble: Ensemble, plan: Plan) -> tuple[Plan, list[str]]:
+    """For `resume`: the plan with the hooks as they are now, and lines about what differs.
+
+    Raises like `check_hooks`, and `StaleError` if a hook of the run is missing, because the folder may be the wrong one.
+    """
+    if not is_comparable(plan.templates_digest):
+        return plan, ["an old zkprov began this run, so it is unknown whether it had other templates or playbooks"]
+    folder = ensemble.playbooks
+    digest = ensemble.templates_digest()
+    if folder is None or digest == plan.templates_digest:
+        return plan, []
+
+    checked = check_hooks(folder, replace(plan, warnings=()), ensemble)
+    if missing := [name for name in plan.hooks if not any(find_hooks(folder, hook_name(Path(name))))]:
+        remedy = (manual_step("put it back, or replace it by a hook that does nothing"), END_RUN)
+        raise StaleError(f"a hook of the run is missing: {', '.join(missing)}", place=str(folder), remedy=remedy)
+    differences = [
+        f"{name} ({'changed' if name in plan.hooks else 'new'}, SHA-256 {own})"
+        for name, own in checked.hooks.items()
+        if own != plan.hooks.get(name)
+    ]
+    line = f"the run continues with other hooks from {folder}: {', '.join(differences) or 'only further files differ'}"
+    taken = replace(plan, templates_digest=digest, hooks=checked.hooks, bound_digest=checked.bound_digest)
+    return taken, [line, *checked.warnings]
 
 
 def check_plays(ensemble: Ensemble, phases: Set[str]) -> list[str]:

@@ -107,10 +107,8 @@ def test_only_a_plan_since_1_15_is_applied(release: str, tmp_path: Path, monkeyp
 def test_the_killed_run_is_resumed(release: str, tmp_path: Path) -> None:
     scene = killed_addition(release, tmp_path)
     outcome = scene.play("resume")
-    if release == SHIPPED_FILES_IN_DIGEST:
-        assert outcome.exit_code == ExitCode.STALE_PLAN and "playbooks or templates" in str(outcome.error)
-    else:
-        assert scene.summary == "done; members {1,2,3,4}" and not scene.fenced, outcome
+    assert scene.summary == "done; members {1,2,3,4}" and not scene.fenced, outcome
+    assert ("an old zkprov began this run" in outcome.text) is (release == SHIPPED_FILES_IN_DIGEST)
 
 
 @pytest.mark.parametrize("release", RELEASES)

@@ -331,7 +331,7 @@ class WatchingClients(EventBody, frozen=True, kw_only=True, tag="watching"):
 
 
 class ClientWarning(EventBody, frozen=True, kw_only=True, tag="warning"):
-    """A client may be lost, but the run continues."""
+    """The run continues, but a client may be lost, or the hooks differ from those of the plan."""
 
     what: str
 

@@ -27,7 +27,7 @@ def journal_version_of(document: RunDocument, record: Run | None) -> RunDocument
 def same_change(one: Plan, other: Plan) -> bool:
     """Whether both plans do the same to the same servers.
 
-    A run may change the order of its restarts, and notes how far it has come. `resume` may change its time limits.
+    A run may change the order of its restarts, and notes how far it has come. `resume` may change its time limits and hooks.
     """
     return _essence(one) == _essence(other)
 
@@ -36,7 +36,9 @@ def _essence(plan: Plan) -> tuple[bytes, list[bytes]]:
     """The plan and its sorted steps as JSON, without what a run may change."""
     restarted = tuple(msgspec.structs.replace(member, up=True) for member in plan.restarted)
     options = msgspec.structs.replace(plan.options, step_timeout_s=0.0, reboot_timeout_s=0.0)
-    without_steps = msgspec.structs.replace(plan, steps=(), restarted=restarted, options=options)
+    bound_digest = plan.bound_digest or plan.templates_digest
+    without_hooks = msgspec.structs.replace(plan, hooks={}, templates_digest="", bound_digest=bound_digest)
+    without_steps = msgspec.structs.replace(without_hooks, steps=(), restarted=restarted, options=options)
     steps = sorted(msgspec.json.encode(_essence_of_step(step)) for step in plan.steps)
     return msgspec.json.encode(without_steps), steps
 

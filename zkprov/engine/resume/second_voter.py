@@ -39,7 +39,7 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     vote = awaited_vote(topology, step.before, step.after, step.host)
     if isinstance(vote, str):
         raise _unread_error(ensemble, vote)
-    check_same_sources(ensemble, run.plan, manual_step(MANUALLY))
+    check_same_sources(ensemble, run.plan, manual_step(MANUALLY), except_hooks=True)
     host = ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id:
         raise _unread_error(ensemble, f"{step.host} has no fence of run {run.plan.id}")

@@ -21,6 +21,8 @@ ZXID = struct.Struct(">12xq")
 TIME_MS = struct.Struct(">20xq")
 """A transaction begins with its session, cxid, zxid, time and type."""
 END_MARK = b"B"
+FRAME_BYTES = RECORD_HEAD.size + len(END_MARK)
+"""What a record has besides its transaction."""
 SMALLEST_RECORD = 32
 LARGEST_RECORD = 256 << 20
 LARGEST_BY_DEFAULT = 2 << 20
@@ -69,7 +71,7 @@ class LogReader:
             else:
                 self.fails_start = True
                 return
-            self.at += RECORD_HEAD.size + length + 1
+            self.at += FRAME_BYTES + length
 
     def _read_record(self) -> "tuple[int, int, bytes]":
         """Checksum, length and transaction. The transaction is empty unless the end mark follows it."""

@@ -121,7 +121,10 @@ class Search:
                 raise Incomplete("a log is damaged")
 
     def read_transaction(self, body: bytes) -> None:
-        transaction = Transaction(body)
+        # most searches need no ACL, and most data has no TTL znode
+        transaction = Transaction(body, (CREATE_TTL,))
+        if self.with_acls or self.ttl_owners or transaction.changes:
+            transaction = Transaction(body)
         if transaction.kind == CREATE_SESSION:
             self.sessions.add(transaction.session)
         elif transaction.kind == CLOSE_SESSION:

@@ -7,12 +7,16 @@ from .data_format import LARGEST_RECORD
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, List, Tuple
+    from typing import Any, Container, List, Tuple
 
     Acl = List[Tuple[bytes, bytes]]
 
 HEADER = struct.Struct(">8s12xqi")
 """The session, the time and the type of a transaction."""
+LENGTH = struct.Struct(">i")
+OPERATION = struct.Struct(">ii")
+"""The type and the length of a part of a `MULTI`."""
+INCOMPLETE = "it ends in the middle of a record"
 
 # ZooDefs.OpCode
 CREATE_TTL = 21
@@ -36,7 +40,7 @@ class Fields:
     def take(self, size: int) -> bytes:
         content: bytes = self._read(size)
         if len(content) < size:
-            raise ValueError("it ends in the middle of a record")
+            raise ValueError(INCOMPLETE)
         return content
 
     def number(self) -> int:
@@ -59,12 +63,35 @@ class Fields:
 
 
 class Transaction:
-    """`changes`: the type and the fields of each operation. A `MULTI` has several, or none if one of them has failed."""
+    """`changes`: the type and the fields of each operation. A `MULTI` has several, or none if one of them has failed.
 
-    def __init__(self, body: bytes) -> None:
-        fields = Fields(io.BytesIO(body))
-        self.session, self.time_ms, self.kind = HEADER.unpack(fields.take(HEADER.size))
-        self.changes = [(self.kind, fields)]
-        if self.kind == MULTI:
-            changes = [(fields.number(), Fields(io.BytesIO(fields.buffer()))) for _ in range(fields.number())]
-            self.changes = [] if any(kind == ERROR for kind, _ in changes) else changes
+    `kinds`: if given, operations of other types are left out, which saves most of the time
+    """
+
+    def __init__(self, body: bytes, kinds: "Container[int] | None" = None) -> None:
+        if len(body) < HEADER.size:
+            raise ValueError(INCOMPLETE)
+        self.session, self.time_ms, self.kind = HEADER.unpack_from(body)
+        self.changes = []  # type: List[Tuple[int, Fields]]
+        for kind, begin, end in parts_of(body) if self.kind == MULTI else [(self.kind, HEADER.size, len(body))]:
+            if kinds is None or kind in kinds:
+                self.changes.append((kind, Fields(io.BytesIO(body[begin:end]))))
+
+
+def parts_of(multi: bytes) -> "List[Tuple[int, int, int]]":
+    """The type, the beginning and the end of each operation; none if one of them has failed."""
+    parts = []
+    end = HEADER.size + LENGTH.size
+    try:
+        for _ in range(LENGTH.unpack_from(multi, HEADER.size)[0]):
+            kind, size = OPERATION.unpack_from(multi, end)
+            if kind == ERROR:
+                return []
+            begin = end + OPERATION.size
+            end = begin + size
+            if not begin <= end <= len(multi):
+                raise ValueError(INCOMPLETE)
+            parts.append((kind, begin, end))
+    except struct.error:
+        raise ValueError(INCOMPLETE) from None
+    return parts

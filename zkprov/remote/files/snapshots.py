@@ -7,8 +7,8 @@ import struct
 import sys
 import zlib
 
-from .data_format import CHUNK, SNAPSHOT_END
-from .jute import Fields
+from .data_format import CHUNK, LARGEST_RECORD, SNAPSHOT_END
+from .jute import INCOMPLETE, LENGTH, Fields
 from .snappy import SnappyFile
 
 TYPE_CHECKING = False
@@ -49,9 +49,23 @@ class SnapshotReader:
 
     def znodes(self) -> "Iterator[Tuple[bytes, bytes, Tuple[bytes, int, int, bytes]]]":
         """The path of each znode, its value, and its `STAT`."""
-        fields = self._fields
-        for path in iter(fields.buffer, b"/"):
-            yield path, fields.buffer(), STAT.unpack(fields.take(STAT.size))
+        # `Fields` would take twice as long
+        read = self._stream.read
+        try:
+            (size,) = LENGTH.unpack(read(LENGTH.size))
+            while size <= LARGEST_RECORD:
+                path = read(size) if size > 0 else b""
+                if size == 1 and path == b"/":
+                    return
+                (size,) = LENGTH.unpack(read(LENGTH.size))
+                if size > LARGEST_RECORD:
+                    break
+                value = read(size) if size > 0 else b""
+                yield path, value, STAT.unpack(read(STAT.size))
+                (size,) = LENGTH.unpack(read(LENGTH.size))
+        except struct.error:
+            raise ValueError(INCOMPLETE) from None
+        raise ValueError(f"a record of {size} bytes")
 
     def end(self) -> bytes:
         """What follows the znodes: the seal, and perhaps a digest or a zxid with further seals."""

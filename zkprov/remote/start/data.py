@@ -8,7 +8,7 @@ import os
 import re
 import time
 
-from ..files.data_format import DAMAGE, LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_gap
+from ..files.data_format import DAMAGE, FRAME_BYTES, LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_gap
 from ..files.history import has_log_header, list_data_files, read_epochs
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
 from ..files.snapshots import has_right_seal
@@ -132,14 +132,15 @@ class DataReading:
             with open_file(path) as file:
                 begin = 0
                 reader = LogReader(file)
-                for _, zxid, _ in reader:
-                    self.largest = max(self.largest, file.tell() - begin)
-                    begin = file.tell()
+                for at, zxid, body in reader:
+                    end = at + len(body) + FRAME_BYTES
+                    self.largest = max(self.largest, end - begin)
+                    begin = end
                     if zxid > last + 1:
                         self.note_jump(last, zxid)
                     last = zxid if zxid > last else last
                     transactions_left -= 1
-                    if transactions_left < 0 or file.tell() > bytes_left:
+                    if transactions_left < 0 or end > bytes_left:
                         self.unknown.append("its logs are too large to be checked")
                         return max(last, logs[-1].zxid)
                 bytes_left -= file.tell()

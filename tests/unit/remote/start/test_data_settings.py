@@ -14,6 +14,7 @@ from tests.support import zookeeper_files as zk
 from tests.unit.remote.start.test_next_start import BY_SCRIPT, Host, files, host, read, server_port, with_options
 from zkprov.model.host.data_settings import AclUse, Content, DataNeeds
 from zkprov.remote.files import data_needs
+from zkprov.remote.files.jute import Transaction
 from zkprov.storage.transactions import CONTAINER, TTL_MARK
 
 __all__ = ["files", "host", "server_port"]
@@ -24,7 +25,9 @@ TTL = "zookeeper.extendedTypesEnabled"
 
 def needs_in(folder: Path) -> DataNeeds:
     data = str(folder / "version-2")
-    return msgspec.convert(data_needs.data_needs(data, data, with_acls=True), DataNeeds)
+    needs = data_needs.data_needs(data, data, with_acls=True)
+    assert data_needs.data_needs(data, data, with_acls=False) == {**needs, "acls": []}
+    return msgspec.convert(needs, DataNeeds)
 
 
 def after(folder: Path, nodes: list[zk.Node], *operations: tuple[int, bytes]) -> DataNeeds:
@@ -40,6 +43,9 @@ def after(folder: Path, nodes: list[zk.Node], *operations: tuple[int, bytes]) ->
         ([LEASE], [zk.multi(zk.delete("/lease"), zk.error())], {Content.TTL}),
         ([], [zk.ttl("/lease", None)], {Content.TTL}),
         ([], [zk.multi(zk.create("/a"), zk.ttl("/lease"))], {Content.TTL}),
+        ([], [zk.multi(zk.ttl("/lease"), zk.delete("/lease"))], set()),
+        ([], [zk.ttl("/lease"), zk.multi(zk.delete("/lease"))], set()),
+        ([], [zk.multi(zk.ttl("/lease"), zk.error())], set()),
         ([zk.node("/old", owner=CONTAINER + 5000)], [], {Content.OLD_TTL}),
         ([zk.node("/a", None, owner=CONTAINER), zk.node("/b", owner=TTL_MARK + (1 << 45))], [], set()),
     ],
@@ -78,6 +84,14 @@ def test_skips_a_snapshot_that_is_being_written(tmp_path: Path, ending: str) -> 
         needs = needs_in(tmp_path)
         assert {Content.TTL, Content.ONLY_ZXID, Content.SESSION_OF_255} <= needs.examples.keys()
         assert not needs.why_incomplete
+
+
+def test_an_incomplete_multi_is_not_read_as_a_whole_one() -> None:
+    whole = zk.body(1, zk.multi(zk.create("/a"), zk.ttl("/lease")))
+    end = whole.rindex(b"/lease")
+    for size in range(end):
+        with pytest.raises(ValueError, match="middle of a record"):
+            Transaction(whole[:size], kinds=())
 
 
 def test_says_what_it_has_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -29,6 +29,7 @@ PROGRAMS = {
     "layout": "server.layout:answer",
     "leave": "server.leave:answer",
     "listen": "links.listen:listen",
+    "listener": "read.listener:answer",
     "logins": "start.logins:answer",
     "new_server": "server.new_server:answer",
     "next_start": "start.next_start:next_start_facts",

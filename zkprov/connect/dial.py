@@ -7,6 +7,7 @@ the exit.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import errno
 import os
 import re
@@ -23,7 +24,7 @@ from zkprov.connect.logged_answers import connect_text, place_and_question, summ
 from zkprov.connect.shared_result import shared_result
 from zkprov.connect.threads import CallQueue, in_thread
 from zkprov.connect.tls import Tls, untrusted
-from zkprov.connect.tunnels import NO_TUNNELS, TunnelBroken, Tunnels
+from zkprov.connect.tunnels import NO_TUNNELS, PORT_CLOSED, Listener, TunnelBroken, Tunnels
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model import limits as answer_size
 from zkprov.model.cluster.server import HostPort, is_ip_address
@@ -49,6 +50,8 @@ ROUND_TRIPS = 15
 MORE_S = 10.0
 """Slow servers and links prolong a survey by this at most. It is also the time limit for an SSH connection."""
 JUST_BEFORE_S = 0.005
+HEAD_START_S = 0.3
+"""If a port has accepted no connection in this time, its host is asked over SSH what listens there."""
 
 
 class QuestionFailed(Exception):
@@ -118,7 +121,7 @@ class Dialer:
         self._timeouts: set[asyncio.Timeout] = set()
         self._prolonging: asyncio.TimerHandle | None = None
         self._tls = tls
-        self._tunnels = tunnels or NO_TUNNELS
+        self.tunnels = tunnels or NO_TUNNELS
         self._loop = asyncio.get_running_loop()
         self.began = self._loop.time()
         self.deadline = self.began + timeout_s
@@ -127,6 +130,7 @@ class Dialer:
         """This machine's ends of all connections, because `cons` lists them too."""
         self.limits = limits or Limits()
         self._resolved: dict[HostPort, asyncio.Task[tuple[Address, ...]]] = {}
+        self._listeners: dict[HostPort, asyncio.Task[Listener]] = {}
 
     def since(self) -> float:
         """Seconds since the survey began."""
@@ -138,7 +142,7 @@ class Dialer:
 
     def ends_late(self, at: HostPort) -> bool:
         """Whether a connection to `at` ends only a while after the server has closed it."""
-        return self._tunnels.ends_late and at in self._tunnels
+        return self.tunnels.ends_late and at in self.tunnels
 
     def at_least(self, usual_s: float) -> float:
         """`usual_s` for one short question, or more if servers are slow."""
@@ -183,7 +187,7 @@ class Dialer:
 
     async def resolve(self, at: HostPort) -> tuple[Address, ...]:
         """The addresses of `at`, in the resolver's order, looked up once. Raises `QuestionFailed` if there are none."""
-        if is_ip_address(at.host) or at in self._tunnels:  # a tunnelled name is resolved at the far end
+        if is_ip_address(at.host) or at in self.tunnels:  # a tunnelled name is resolved at the far end
             return ((at.host, at.port),)
         if at not in self._resolved:
             self._resolved[at] = self._loop.create_task(self._ask_resolver(at))
@@ -231,22 +235,16 @@ class Dialer:
         `context`: for TLS to an endpoint that is not a client port
         `turn`: which address of the name to try first; after the last one, the count begins again
         """
-        addresses = await self.resolve(at)
-        first = turn % len(addresses)
-        addresses = addresses[first:] + addresses[:first]
         if context is None and self._tls:
             context = self._tls.context_at(at)
 
         async with self.limits.sockets:
-            is_tunnelled = at in self._tunnels
-            tunnel = self._tunnels.way if is_tunnelled else ""
+            is_tunnelled = at in self.tunnels
+            tunnel = self.tunnels.way if is_tunnelled else ""
             # the line of the question tells enough about a plain connection
             shown = Shown.IF_CHANGED if context or is_tunnelled else Shown.DETAIL
             with Exchange(at, connect_text(has_tls=bool(context), tunnel=tunnel), shown):
-                if is_tunnelled:
-                    reader, writer = await self._open_through_tunnel(at, context)
-                else:
-                    reader, writer = await self._open_first_reachable(addresses, at, context)
+                reader, writer = await _streams_of(await self._open(at, turn), at, context)
             try:
                 local_end = writer.get_extra_info("sockname")
                 if local_end:
@@ -255,50 +253,87 @@ class Dialer:
             finally:
                 writer.transport.abort()
 
-    async def _open_through_tunnel(self, at: HostPort, context: ssl.SSLContext | None) -> Streams:
+    async def _open(self, at: HostPort, turn: int) -> socket.socket:
+        if at in self.tunnels:
+            return await self._open_through_tunnel(at)
+        if not self.tunnels.may_find(at):
+            return await self._open_directly(at, turn)
+
+        direct = self._loop.create_task(self._open_directly(at, turn))
+        try:
+            listener = await self._ask_host_if_unreached(at, direct)
+            if not _is_unreached(direct) or not listener.is_known or (listener.is_free and _is_refused(direct)):
+                return await direct
+        finally:
+            direct.cancel()
+        if listener.is_free:
+            raise QuestionFailed(FactOutcome.REFUSED, PORT_CLOSED)
+
+        # the server may have opened its port only just now, or a packet was lost
+        with contextlib.suppress(QuestionFailed, TimeoutError):
+            async with asyncio.timeout(self.at_least(HEAD_START_S)):
+                return await self._open_directly(at, turn + 1)
+        self.tunnels.found[at] = HostPort(listener.address, at.port)
+        return await self._open_through_tunnel(at)
+
+    async def _ask_host_if_unreached(self, at: HostPort, direct: asyncio.Task[socket.socket]) -> Listener:
+        """What the host says about the port. Nothing if `direct` succeeds first, or if the host is too late."""
+        await asyncio.wait({direct}, timeout=HEAD_START_S)
+        if not _is_unreached(direct) or not self.tunnels.may_find(at, is_refused=_is_refused(direct)):
+            return Listener()
+        asking = self._ask_host(at)
+        await asyncio.wait({direct, asking}, return_when=asyncio.FIRST_COMPLETED)
+        try:
+            return await shared_result(asking) if _is_unreached(direct) else Listener()
+        except asyncio.CancelledError:
+            if self._loop.time() < self.deadline:
+                raise
+            return Listener()  # the failure of `direct` says more than a time-out
+
+    def _ask_host(self, at: HostPort) -> asyncio.Task[Listener]:
+        """The questions of a survey to one port begin together, and share one answer."""
+        if at not in self._listeners or self._listeners[at].done():
+            asking = in_thread(partial(self.tunnels.listener, at), self.limits.threads)
+            self._listeners[at] = self._loop.create_task(asking)
+        return self._listeners[at]
+
+    async def _open_through_tunnel(self, at: HostPort) -> socket.socket:
         # its SSH connection may have to be opened first, which then moves the deadline
         left_s = max(0.01, self._latest_deadline - self._loop.time())
         try:
-            sock = await in_thread(partial(self._tunnels.open_connection, at, left_s), self.limits.threads)
+            return await in_thread(partial(self.tunnels.open_connection, at, left_s), self.limits.threads)
         except UnreachableError as problem:
-            raise QuestionFailed(FactOutcome(problem.outcome), self._tunnels.describe(problem)) from None
-        try:
-            return await asyncio.open_connection(sock=sock, ssl=context, server_hostname=at.host if context else None)
-        except ssl.SSLError as refused:
-            raise unanswered(refused) from None
-        except ConnectionError:
-            if context is None:
-                raise
-            raise QuestionFailed(FactOutcome.JUNK, NO_TLS) from None
-        except BaseException:
-            sock.close()
-            raise
+            failure = QuestionFailed(FactOutcome(problem.outcome), self.tunnels.describe(problem))
 
-    async def _open_first_reachable(
-        self, addresses: tuple[Address, ...], at: HostPort, context: ssl.SSLContext | None
-    ) -> Streams:
+        if failure.outcome is FactOutcome.REFUSED and (former := self.tunnels.found.get(at)):
+            # after a restart, the server may listen at another address
+            address = (await shared_result(self._ask_host(at))).address
+            if address not in ("", former.host):
+                self.tunnels.found[at] = HostPort(address, at.port)
+                return await self._open_through_tunnel(at)
+        raise failure
+
+    async def _open_directly(self, at: HostPort, turn: int) -> socket.socket:
+        addresses = await self.resolve(at)
+        first = turn % len(addresses)
+        addresses = addresses[first:] + addresses[:first]
         error: OSError | None = None
-        # the certificate must have the name from the inventory, whatever that resolves to
-        server_name = at.host if context else None
-        for remaining, (host, port) in zip(range(len(addresses), 0, -1), addresses, strict=True):
+        for remaining, address in zip(range(len(addresses), 0, -1), addresses, strict=True):
             # an address that does not answer must leave time for the next ones
             share_s = (self.deadline - self._loop.time()) / remaining
             try:
                 async with asyncio.timeout(share_s):
-                    return await asyncio.open_connection(host, port, ssl=context, server_hostname=server_name)
+                    sock = await self._connect_to(address)
             except TimeoutError:
                 if remaining == 1:
                     raise
-            except ssl.SSLError as refused:
-                raise unanswered(refused) from None
             except OSError as raised:
-                was_cut = isinstance(raised, ConnectionError) and not isinstance(raised, ConnectionRefusedError)
-                if was_cut and context:
-                    # it accepts connections, but closes them at the start of TLS
-                    raise QuestionFailed(FactOutcome.JUNK, NO_TLS) from None
-                if was_cut:
+                if isinstance(raised, ConnectionError) and not isinstance(raised, ConnectionRefusedError):
                     raise QuestionFailed(FactOutcome.TRUNCATED, CUT) from None
                 error = raised
+            else:
+                self.tunnels.keep_direct(at)
+                return sock
 
         code = error.errno if error is not None else None
         if code in (errno.EMFILE, errno.ENFILE):
@@ -306,6 +341,17 @@ class Dialer:
             raise QuestionFailed(FactOutcome.NOT_ASKED, "too many open files on this machine")
         reason = os.strerror(code).lower() if code else "cannot be reached"
         raise QuestionFailed(FactOutcome.REFUSED, reason, has_no_route=code != errno.ECONNREFUSED)
+
+    async def _connect_to(self, address: Address) -> socket.socket:
+        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+        sock = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+        try:
+            sock.setblocking(False)
+            await self._loop.sock_connect(sock, address)
+        except BaseException:
+            sock.close()
+            raise
+        return sock
 
     async def fact(self, source: str, question: Callable[[], Awaitable[T]]) -> Fact[T]:
         """The result of `question()` as a fact, whatever happens in it, and never after the deadline.
@@ -360,6 +406,35 @@ def unanswered(error: ssl.SSLError) -> QuestionFailed:
     """The outcome that a failed TLS handshake stands for."""
     why = untrusted(error)
     return QuestionFailed(FactOutcome.DENIED, why) if why else QuestionFailed(FactOutcome.JUNK, NO_TLS)
+
+
+async def _streams_of(sock: socket.socket, at: HostPort, context: ssl.SSLContext | None) -> Streams:
+    try:
+        # the certificate must have the name from the inventory, whatever that resolves to
+        return await asyncio.open_connection(sock=sock, ssl=context, server_hostname=at.host if context else None)
+    except ssl.SSLError as refused:
+        raise unanswered(refused) from None
+    except ConnectionError:
+        if context is None:
+            raise
+        # it accepts connections, but closes them at the start of TLS
+        raise QuestionFailed(FactOutcome.JUNK, NO_TLS) from None
+    except BaseException:
+        sock.close()
+        raise
+
+
+def _is_unreached(attempt: asyncio.Task[socket.socket]) -> bool:
+    """Whether a direct attempt has not shown so far that something listens."""
+    if not attempt.done():
+        return True
+    error = attempt.exception()
+    return error is not None and not (isinstance(error, QuestionFailed) and error.outcome is FactOutcome.TRUNCATED)
+
+
+def _is_refused(attempt: asyncio.Task[socket.socket]) -> bool:
+    error = attempt.exception() if attempt.done() else None
+    return isinstance(error, QuestionFailed) and error.outcome is FactOutcome.REFUSED and not error.has_no_route
 
 
 async def read_all(

@@ -161,7 +161,7 @@ class KazooHandler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo h
     def create_connection(
         self, address: tuple[str, int], hostname: str | None = None, timeout: float | None = None, **_: Any
     ) -> LimitedSocket:
-        tunnelled = self._numbered.get((address[0], address[1]))
+        tunnelled = self._tunnelled(address, hostname)
         server = str(tunnelled or HostPort(address[0], address[1]))
         tunnel = self._tunnels.way if tunnelled and self._tunnels else ""
         question = connect_text(has_tls=self._tls is not None, tunnel=tunnel)
@@ -171,9 +171,14 @@ class KazooHandler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo h
         self.endpoint = tunnelled or HostPort(hostname or address[0], address[1])
         return opened
 
+    def _tunnelled(self, address: tuple[str, int], hostname: str | None) -> HostPort | None:
+        """The endpoint, if a tunnel leads to it. A survey may have found that after the client got its host list."""
+        at = self._numbered.get((address[0], address[1])) or HostPort(hostname or address[0], address[1])
+        return at if self._tunnels is not None and at in self._tunnels else None
+
     def _open_to(self, address: tuple[str, int], hostname: str | None, limit_s: float) -> LimitedSocket:
         deadline = Deadline(limit_s)
-        tunnelled = self._numbered.get((address[0], address[1]))
+        tunnelled = self._tunnelled(address, hostname)
         if tunnelled is not None and self._tunnels is not None:
             try:
                 plain = self._tunnels.open_connection(tunnelled, limit_s)

@@ -1,10 +1,16 @@
-"""Ports that are reached over SSH, because they listen only on their own host, or are closed to this machine."""
+"""Ports that are reached over SSH, because they listen only on their own host, or are closed to this machine.
+
+The inventory shows that for some ports. For any other, `Dialer` finds it out, and the result lasts for the command. A port that
+has accepted a direct connection never gets a tunnel, which would hide that a change has closed it to clients.
+"""
 
 from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
+
+import msgspec
 
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
@@ -13,6 +19,9 @@ from zkprov.model.survey.facts import FactOutcome
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
+
+
+PORT_CLOSED = "its host is up, but the port is closed"
 
 
 class TunnelBroken(OSError):
@@ -24,41 +33,90 @@ class TunnelBroken(OSError):
         self.detail = detail
 
 
+class Listener(msgspec.Struct, frozen=True):
+    """What a host says about a port. `address`: where it reaches its server there. `is_free`: nothing listens on that port."""
+
+    address: str = ""
+    is_free: bool = False
+
+    @property
+    def is_known(self) -> bool:
+        return bool(self.address) or self.is_free
+
+
 class Tunnels:
-    """The tunnels of `hosts`. `connections` is called when one is opened."""
+    """The tunnels of `hosts`. `connections` is called when one is opened. `read_listener` raises `UnreachableError`."""
 
     way = "SSH"
     """What they lead through, for the debug log."""
     ends_late = False
     """Whether a connection ends here only a while after the server has closed it."""
 
-    def __init__(self, hosts: Sequence[InventoryHost], connections: Callable[[], Connections]) -> None:
+    def __init__(
+        self,
+        hosts: Sequence[InventoryHost],
+        connections: Callable[[], Connections],
+        read_listener: Callable[[InventoryHost, HostPort], Listener] = lambda host, at: Listener(),
+    ) -> None:
         self._connections = connections
+        self._read_listener = read_listener
         self._hosts: dict[HostPort, InventoryHost] = {}
+        self._allowed: dict[HostPort, InventoryHost] = {}
+        self._only_direct: set[HostPort] = set()
+        self.found: dict[HostPort, HostPort] = {}
+        """Endpoint as known on this machine → endpoint on the host, for the tunnels that the inventory does not ask for."""
         for host in hosts:
             self.add(host)
 
     def add(self, host: InventoryHost) -> None:
         self._hosts |= dict.fromkeys(host.tunnels, host)
 
+    def allow(self, host: InventoryHost) -> None:
+        """Let each port of the host get a tunnel if it turns out to need one."""
+        self._allowed |= {at: host for at in (host.client, host.admin) if at is not None and at not in self._hosts}
+
     def __contains__(self, at: HostPort) -> bool:
-        return at in self._hosts
+        return at in self._hosts or at in self.found
+
+    def may_find(self, at: HostPort, *, is_refused: bool = False) -> bool:
+        """Whether the host may be asked about this port. `is_refused`: whether the answer was that nothing listens.
+
+        Many servers have no AdminServer, so that answer is doubted only behind a firewall.
+        """
+        host = self._allowed.get(at)
+        if host is None or at in self._only_direct:
+            return False
+        return not is_refused or at == host.client or host.client in self.found
+
+    def keep_direct(self, at: HostPort) -> None:
+        if at in self._allowed:
+            self._only_direct.add(at)
+
+    def listener(self, at: HostPort) -> Listener:
+        """What the host says about a port of `may_find`; nothing if it cannot be asked. This blocks."""
+        try:
+            return self._read_listener(self._allowed[at], at)
+        except UnreachableError as problem:
+            if problem.outcome == FactOutcome.DENIED:
+                self.keep_direct(at)  # more logins may lock the account
+            return Listener()
 
     def open_connection(self, at: HostPort, timeout_s: float) -> socket.socket:
         """A socket that leads to `at`. This blocks. Raises `UnreachableError`."""
-        host = self._hosts[at]
-        return self._connections().forward(host, host.tunnels[at], timeout_s=timeout_s)
+        if host := self._hosts.get(at):
+            return self._connections().forward(host, host.tunnels[at], timeout_s=timeout_s)
+        return self._connections().forward(self._allowed[at], self.found[at], timeout_s=timeout_s)
 
     def describe(self, problem: UnreachableError) -> str:
         """Why a tunnel was not opened, as the detail of a fact."""
         if problem.outcome == FactOutcome.REFUSED:
-            return "its host is up, but the port is closed"
+            return PORT_CLOSED
         remedy = f" ({problem.remedy})" if problem.remedy else ""
         return f"over SSH: {problem.problem}{remedy}"
 
 
-def _no_connections() -> Connections:
+def no_connections() -> Connections:
     raise LookupError("there is no tunnel to open")
 
 
-NO_TUNNELS = Tunnels((), _no_connections)
+NO_TUNNELS = Tunnels((), no_connections)

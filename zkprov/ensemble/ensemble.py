@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
-from zkprov.connect.tunnels import Tunnels
+from zkprov.connect.tunnels import Listener, Tunnels
 from zkprov.ensemble.machines.compose_hosts import ComposeHosts
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines.protocol import Machines, PlaySettings
@@ -103,7 +103,15 @@ class Ensemble:
         self.probes = ServerProbes(self.hosts, self.servers, self.tasks, timeout_s)
 
     def _new_tunnels(self, inventory: Inventory) -> Tunnels:
-        return Tunnels(inventory.hosts, lambda: self.machines.connections)
+        def read_listener(host: InventoryHost, at: HostPort) -> Listener:
+            from zkprov.observe.host import listener  # imported late, because most ensembles do not need it
+
+            return listener.read_listener(self.machines.connections, host, at)
+
+        tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections, read_listener)
+        for host in filter(inventory.may_tunnel, inventory.hosts):
+            tunnels.allow(host)
+        return tunnels
 
     def _new_hosts(self, inventory: Inventory) -> EnsembleHosts:
         return EnsembleHosts(inventory, self.machines, self.play_settings)

@@ -117,14 +117,14 @@ class Surveys:
         """Take note of a full survey.
 
         Returns False instead if it shows servers that were not asked: retired ones in its ledger, or further services
-        in a Compose project. The next survey asks them.
+        in a Compose project, or those that turned out to need a tunnel. The next survey asks them.
         """
         retired = retired_in(survey)
         lacks_services = self.compose.complete(survey, frozenset(server.host for server in retired))
         if not set(retired).issubset(self._retired):
             self._retired = retired
             return False
-        if lacks_services:
+        if lacks_services or any(map(_has_new_tunnel, survey.servers)):
             return False
 
         if any(facts.srvr.value for facts in survey.servers):
@@ -151,6 +151,11 @@ class Surveys:
     def secrets_seen(self) -> tuple[Withheld, ...]:
         """For messages: the secrets on the servers' disks."""
         return tuple(self._secrets.values())
+
+
+def _has_new_tunnel(facts: ServerFacts) -> bool:
+    """A target that is known to have a tunnel has an `address`, by which a survey finds its server line."""
+    return facts.is_closed_here and facts.address is None and "inventory" in facts.known_as
 
 
 def _without_silent_parts(target: Target, facts: ServerFacts | None) -> Target:

@@ -44,7 +44,9 @@ async def list_sessions(held: Sessions, dialer: Dialer, server: ServerFacts, hos
         return Listing(answer)
 
     # behind a tunnel or published ports, that number may lead to another server
-    is_direct = host is not None and not host.has_image and server.client not in host.tunnels
+    is_direct = (
+        host is not None and not host.has_image and server.client not in host.tunnels and not server.is_closed_here
+    )
     at = HostPort(server.client.host, port) if port and is_direct else None
     if at and (other_dialer := dialer if uses_tls else held.tls_dialer(at, dialer.deadline - dialer.began)):
         other = await _ask_cons(held, other_dialer, at, is_secure=not uses_tls)

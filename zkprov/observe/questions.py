@@ -446,7 +446,7 @@ class SurveyRound:
                 self.start(ask(number))
 
     async def _result(self, began: float) -> Survey:
-        servers = await self._answers.with_ids(self._dialer)
+        servers = [self._with_way(server) for server in await self._answers.with_ids(self._dialer)]
         session_ids = {server.name: self._sessions.id_at(server.client) for server in servers if server.client}
         servers, shared = separate_shared(servers, session_ids, self._behind)
         session_ids |= {address.name: None for address in shared}
@@ -464,6 +464,10 @@ class SurveyRound:
             shared=shared,
             resolved=self._dialer.resolved(),
         )
+
+    def _with_way(self, server: ServerFacts) -> ServerFacts:
+        is_closed = server.client in self._dialer.tunnels.found
+        return msgspec.structs.replace(server, is_closed_here=True) if is_closed else server
 
     def _note_crowded(self, servers: Sequence[ServerFacts]) -> None:
         for server in servers:

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Callable
 from functools import partial
 
-from zkprov.connect.tunnels import TunnelBroken, Tunnels
+from zkprov.connect.tunnels import TunnelBroken, Tunnels, no_connections
 from zkprov.kubernetes.connect.errors import ApiError, Failure
 from zkprov.kubernetes.ensemble.pods import Pods
 from zkprov.model.cluster.server import HostPort
@@ -23,6 +23,7 @@ class PodTunnels(Tunnels):
     ends_late = True
 
     def __init__(self, pods: Pods, inventory: Callable[[], Inventory]) -> None:
+        super().__init__((), no_connections)
         self._pods = pods
         self._inventory = inventory
         self._names: dict[HostPort, str] = {}

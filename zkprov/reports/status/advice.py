@@ -30,7 +30,7 @@ from zkprov.checks.start.member_states import lacks_quorum
 from zkprov.checks.topology.server_reports import config_on_disk, is_at
 from zkprov.checks.topology.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.topology.topology import Topology
-from zkprov.checks.verdict import Verdict
+from zkprov.checks.verdict import Verdict, listed
 from zkprov.model.inventory.connect_commands import suggest_discover
 from zkprov.model.inventory.hosts import ABSENT, STATE
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once, manual_step, only_if, verbs_in
@@ -253,8 +253,11 @@ def _about_warnings(health: Health) -> list[Suggestion]:
 
 
 def _disks_of_others(survey: Survey) -> list[Suggestion]:
-    disks = [str(facts.disk) for facts in survey.servers if facts.disk.outcome is FactOutcome.ANOTHERS and not facts.up]
-    return list(map(manual_step, disks[:MOST_OF_A_KIND]))
+    hosts = [facts for facts in survey.servers if facts.disk.outcome is FactOutcome.ANOTHERS and not facts.up]
+    if not hosts:
+        return []
+    names = listed([facts.name for facts in hosts])
+    return [Verb.DISCOVER.suggest(purpose=f"shows the folders of {names}, where a server runs on other files")]
 
 
 def _are_all_hosts_empty(survey: Survey) -> bool:

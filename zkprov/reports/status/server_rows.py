@@ -32,7 +32,9 @@ class CauseRow(msgspec.Struct, frozen=True):
 
 
 class ServerRow(msgspec.Struct, frozen=True):
-    """One server. `role`: voter, newcomer, observer, joiner, ROGUE, stranger, spare or down. `age_s`: how old its facts are at the end.
+    """One server. `role`: voter, newcomer, observer, joiner, ROGUE, stranger, spare, unreachable or down.
+
+    `age_s`: how old its facts are at the end.
 
     `observer_master`: the id of the follower that serves this observer (`observerMasterPort`).
     `outdated`: whether its container was made from another definition than the present one; null without a container.
@@ -161,6 +163,8 @@ def _role(facts: ServerFacts, health: Health, member_id: int) -> str:
             return "ROGUE"
         case ServerStanding.STRANGER if is_rogue(facts, health):
             return "ROGUE"
+        case ServerStanding.DOWN if facts.has_process and not facts.up and not facts.has_no_listener:
+            return "unreachable"
         case other:
             return str(other)
 

@@ -44,6 +44,7 @@ from zkprov.remote.process.java_options import started_options
 from zkprov.remote.process.proc import bytes_read
 from zkprov.remote.process.server_owner import may_write
 from zkprov.remote.process.server_processes import java_started_at, read_server_command
+from zkprov.remote.process.working_folder import working_folder
 
 if TYPE_CHECKING:
     from zkprov.hosts.host import Host
@@ -97,7 +98,8 @@ class LocalReader(HostReader):
         local_host = LocalHost(host)
         process = next(iter(local_host.processes(self._running)), None)
         flags = _flags_of(process) if process else None
-        fact = read_host(host, LocalFiles(walk=process is None, pid=process.pid if process else 0), flags)
+        pid = process.pid if process else 0
+        fact = read_host(host, LocalFiles(walk=process is None, pid=pid), flags, working_folder(pid))
         if fact.value is None:
             return replace(fact, fence=_fence_holder(local_host))
 
@@ -204,5 +206,5 @@ def _read_disk_space(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:
     # The inventory counts only if zoo.cfg names no dataDir.
     default_logs = data if disk.settings.get("dataDir") else host.data_log_dir
     logs = disk.settings.get("dataLogDir") or default_logs or data
-    folders = dict.fromkeys(folder_to_measure(str(Path(host.zoo_cfg_dir) / folder)) for folder in (data, logs))
+    folders = dict.fromkeys(folder_to_measure(str(Path(folder))) for folder in (data, logs))
     return tuple(DiskSpace(path, *space) for path in folders if (space := disk_space_at(path)) is not None)

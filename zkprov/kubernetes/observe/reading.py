@@ -24,6 +24,7 @@ from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host, with_write_times
 from zkprov.observe.host.files import NotFetched, NotRead
 from zkprov.remote.process.java_options import with_variables
+from zkprov.remote.process.working_folder import with_full_paths
 
 _ROUNDS = 24
 _TICKS_PER_S = 100
@@ -95,9 +96,10 @@ def interpret_answer(pod: str, sections: Sequence[Section], expected: Expected) 
     if server is None:
         return PodReading(search_domains=search_domains)
 
-    host = _host_with_folders(pod, server.name, files)
+    folder = by_part[AnswerPart.WORKING_FOLDER].name
+    host = _host_with_folders(pod, server.name, folder, files)
     options = with_variables(server.text.split("\0"), by_part[AnswerPart.ENVIRONMENT].text)
-    disk = read_host(host, files, flags_of(options))
+    disk = read_host(host, files, flags_of(options), folder)
     started_s, java_started_s = _latest_starts_s(by_part[AnswerPart.STARTED].text)
     if disk.value is not None:
         value = msgspec.structs.replace(
@@ -144,15 +146,15 @@ def _search_domains(files: PodFiles) -> tuple[str, ...]:
     return tuple(domain for line in re.findall(r"^search\s(.*)", text, re.MULTILINE) for domain in line.split())
 
 
-def _host_with_folders(pod: str, zoo_cfg: str, files: PodFiles) -> InventoryHost:
+def _host_with_folders(pod: str, zoo_cfg: str, working_folder: str, files: PodFiles) -> InventoryHost:
     """A host with the folders that zoo.cfg names. No inventory can name others."""
     try:
         settings = scan_zoo_cfg(files.read(Path(zoo_cfg)).decode("latin-1"), zoo_cfg).settings
     except (OSError, NotRead, BadInput):
         settings = {}  # `read_host` reports it
-    folder = posixpath.dirname(zoo_cfg)
-    data = posixpath.normpath(posixpath.join(folder, settings.get("dataDir", "")))
-    logs = posixpath.normpath(posixpath.join(folder, settings.get("dataLogDir") or data))
+    settings = with_full_paths(settings, working_folder)
+    data = posixpath.normpath(settings.get("dataDir") or posixpath.dirname(zoo_cfg))
+    logs = posixpath.normpath(settings.get("dataLogDir") or data)
     return InventoryHost(pod, pod, config_file=zoo_cfg, data_dir=data, data_log_dir=logs)
 
 

@@ -50,7 +50,7 @@ store() {
 }
 setting() {
   value=$(head -c @MOST@ "$cfg" | sed -n "s/^ *$1 *= *\([^[:space:]]*\).*/\1/p" | sed -n '$p')
-  case $value in ""|/*) ;; *) value=$conf/$value;; esac
+  case $value in ""|/*) ;; *) value=${PWD%/}/${value#./};; esac
 }
 
 for tool in head sed tr; do command -v $tool >/dev/null || { say lacks $tool; say end; exit; }; done
@@ -68,6 +68,7 @@ cd -P "$process/cwd" 2>/dev/null
 case $cfg in /*) ;; *) cfg=$PWD/$cfg;; esac
 conf=$(cd "${cfg%/*}/" && pwd) && cfg=${conf%/}/${cfg##*/}
 say server "$cfg"; head -c @MOST@ "$process/cmdline"
+say cwd "$PWD"
 say started; sed 's/.*) //' "$process"/task/*/stat 2>/dev/null; sed -n 's/^btime //p' /proc/stat
 say environment; head -c @MOST@ /proc/$$/environ
 [ -w "$conf" ] && say writable
@@ -121,6 +122,7 @@ class AnswerPart(StrEnum):
     SPECIAL = "special"
     LACKS = "lacks"
     SERVER = "server"
+    WORKING_FOLDER = "cwd"
     STARTED = "started"
     ENVIRONMENT = "environment"
     WRITABLE = "writable"

@@ -38,6 +38,7 @@ from zkprov.observe.host.files import Files, LocalFiles, NotRead
 from zkprov.observe.host.key_stores import inventory_stores, stores_of
 from zkprov.remote.files.dynamic_files import newest_dynamic_file
 from zkprov.remote.files.safe_files import list_folder
+from zkprov.remote.process.working_folder import has_relative_path, with_full_paths
 
 ZOO_CFG = "zoo.cfg"
 SAMPLE = "zoo_sample.cfg"
@@ -61,15 +62,18 @@ def read_folder(folder: Path, name: str) -> Fact[Disk]:
     return _DiskReading(folder, name).disk([folder])
 
 
-def read_host(host: InventoryHost, files: Files | None = None, flags: Flags | None = None) -> Fact[Disk]:
+def read_host(
+    host: InventoryHost, files: Files | None = None, flags: Flags | None = None, working_folder: str = ""
+) -> Fact[Disk]:
     """The files of a host, in the folders that its inventory names (and its zoo.cfg, for the
     data). Sources are full paths.
 
     `files`: fetched from another host; by default this machine's. `flags`: those of the server that
     runs on these files, if known. If zoo.cfg names other data folders than the inventory, that is a
-    problem, and all of them are read.
+    problem, and all of them are read. `working_folder`: where relative paths begin; empty if it is unknown.
     """
     reading = _DiskReading(Path(host.zoo_cfg_dir), host.zoo_cfg_dir, Path(host.zoo_cfg).name, files=files, flags=flags)
+    reading.working_folder = working_folder
     fact = reading.disk([Path(host.data_dir), Path(host.data_log_dir or host.data_dir)])
     if fact.value is None:
         return fact
@@ -151,6 +155,7 @@ class _DiskReading:
         self.label = label
         self.flat = not name
         self.flags = flags
+        self.working_folder = ""
         self.problems: list[str] = []
         self.data_elsewhere = ""
         self.zoo_cfg = name or self._name_of_zoo_cfg()
@@ -225,7 +230,7 @@ class _DiskReading:
 
         value = Disk(
             my_id=my_id,
-            settings=cfg.public_settings if cfg else {},
+            settings=self._public_settings(cfg) if cfg else {},
             withheld=Withheld(cfg.settings if cfg else {}),
             start_config=start_config,
             next=uncommitted,
@@ -244,6 +249,18 @@ class _DiskReading:
             start_problems=(*starting, *damaged),
         )
         return Fact(self.label, FactOutcome.OK, value)
+
+    def _with_full_paths(self, settings: Mapping[str, str]) -> dict[str, str]:
+        """Without the working folder, that of zoo.cfg is the only guess."""
+        return with_full_paths(settings, self.working_folder or str(self.config))
+
+    def _public_settings(self, cfg: ZooCfg) -> dict[str, str]:
+        """With full paths for the data. A new zoo.cfg must repeat the name of the dynamic file as it is written."""
+        settings = cfg.public_settings
+        folders: dict[str, str] = {
+            key: settings[key] for key in ("dataDir", "dataLogDir") if key in settings and not self.flat
+        }
+        return settings | self._with_full_paths(folders)
 
     def _stores(self, cfg: ZooCfg | None, flags: Mapping[str, str]) -> Stores:
         """`flags` have no real passwords, so only their locations count here."""
@@ -363,9 +380,7 @@ class _DiskReading:
         if self.flat:
             name = PureWindowsPath(written).name  # splits at slashes and backslashes
             return self.config / name, self._place(name)
-        # A relative path counts from the folder in which the server is started. That folder is unknown, so
-        # the folder of zoo.cfg is the best guess. Servers that zkprov sets up have a full path.
-        path = self.config / written
+        path = Path(self._with_full_paths({POINTER: written})[POINTER])
         return path, str(path)
 
     def _configuration(
@@ -397,17 +412,19 @@ class _DiskReading:
 
     def _data_folders(self, cfg: ZooCfg | None, wished: list[Path]) -> list[Path]:
         """The dataDir and dataLogDir that the server uses: those of zoo.cfg, if it names any."""
-        settings = cfg.settings if cfg else {}
+        settings = self._with_full_paths(cfg.settings if cfg else {})
         if not settings.get("dataDir"):
             return wished
-        data = self.config / settings["dataDir"]
-        logs = self.config / settings["dataLogDir"] if settings.get("dataLogDir") else data
-        folders = [data, logs]
+        folders = [Path(settings["dataDir"]), Path(settings.get("dataLogDir") or settings["dataDir"])]
         if cfg and list(map(os.path.normpath, folders)) != list(map(os.path.normpath, wished)):
             used = _joined(folders)
             named = _joined(wished)
             place = f"{cfg.place}:{cfg.line_of('dataDir')}"
             self.data_elsewhere = f"{place}: the data is in {used}, but the inventory says {named}"
+            if has_relative_path(cfg.settings) and not self.working_folder:
+                self.data_elsewhere = (
+                    f"{place}: a path is relative, and the server's working folder is unknown; write full paths"
+                )
             self.problems.append(self.data_elsewhere)
         return folders
 

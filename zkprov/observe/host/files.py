@@ -17,9 +17,10 @@ from zkprov.remote.files.dynamic_files import paths_beside
 from zkprov.remote.files.history import history_at
 from zkprov.remote.files.safe_files import Refused, list_folder, may_read, open_file, status_of
 from zkprov.remote.files.vote_barrier import without_barrier
+from zkprov.remote.process.working_folder import working_folder
 from zkprov.remote.read.answer_budget import AnswerBudget
 from zkprov.remote.read.key_stores import read_stores
-from zkprov.remote.stores.settings import STORES, flags_of_server, working_folder
+from zkprov.remote.stores.settings import STORES, flags_of_server
 
 MAX_BYTES = 1_000_000  # bytes; ZooKeeper's own files are far smaller, and larger ones are not read
 NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.EBADF, errno.ELOOP)

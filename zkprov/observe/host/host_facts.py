@@ -155,6 +155,7 @@ class HostAnswer(msgspec.Struct, frozen=True):
     fence: FetchedPath = FetchedPath()
     config_room: DiskSpace | None = None
     without_inodes: tuple[str, ...] = ()
+    working_folder: str = ""
 
     @property
     def own_server(self) -> RunningServer | None:
@@ -171,7 +172,7 @@ def interpret_answer(host: InventoryHost, answer: HostAnswer) -> HostFacts:
     active = _active(host, answer)
     server = answer.own_server
     flags = flags_of(server.flags) if server else None
-    disk = _with_servers(read_host(host, answer.files, flags), host, answer, active)
+    disk = _with_servers(read_host(host, answer.files, flags, answer.working_folder), host, answer, active)
     return HostFacts(disk, answer.servers, active, inventory_stores(host, answer.files))
 
 

@@ -377,7 +377,7 @@ def _why_files_unfit(disk: Disk, moved: Moved, host: InventoryHost | None) -> st
     """Why zkprov cannot write the new address into the member's files and start it; empty if it can."""
     if why := why_not_start(disk, line_on_disk(disk, moved.to.id) or moved.to):
         return why
-    dynamic_file = disk.settings.get(POINTER, "")
+    dynamic_file = disk.start_config.source if disk.start_config and POINTER in disk.settings else ""
     if host is not None and posixpath.dirname(dynamic_file) in host.dynamic_file_dirs:
         return ""
     file = dynamic_file or "zoo.cfg"

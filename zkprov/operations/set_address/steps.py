@@ -171,14 +171,14 @@ def _start_at_new_address(run: ActiveRun, step: Step, health: Health) -> None:
 def _write_address_and_start(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
     """Write the live configuration to the member's disk, and start it."""
     disk = health.topology.survey.disk(step.host)
-    if disk is None or POINTER not in disk.settings:
+    if disk is None or disk.start_config is None or POINTER not in disk.settings:
         raise GateFailed(failed_gate(Gate.FILES, f"the files of {step.host} could not be read", remedy=STATUS))
     check_start(run, health.topology, PlannedStart(step.host), run.ensemble.hosts.read_next_start(step.host))
 
     lines = "".join(f"{line}\n" for line in live_of(health).lines)
     settings = _settings_with_new_address(disk, run.plan.moved_server(step.server).to)
     run.events.emit(Acting(what=f"{step.host}: write its new address to its files, start"))
-    host.files.rewrite_dynamic_file(disk.settings[POINTER], lines, run.holder)
+    host.files.rewrite_dynamic_file(disk.start_config.source, lines, run.holder)
     if settings:
         host.files.edit_zoo_cfg(settings, run.holder)
     start_at_once(run.ensemble, host, Start(step.host, run.plan.moved_server(step.server).to, live_of(health)))

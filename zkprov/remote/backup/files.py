@@ -21,6 +21,9 @@ from ..files.snapshots import NO_OWNER, UNREADABLE, SnapshotReader
 from ..files.vote_barrier import without_barrier
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Command, Problem, refusal
+from ..process.server_owner import server_users
+from ..process.server_processes import servers_on
+from ..process.working_folder import working_folder
 
 if TYPE_CHECKING:
     from ..requests.parts import BackupSource, DataPlace
@@ -69,7 +72,7 @@ def files_by_name(request: "BackupSource") -> Dict[str, str]:
     zoo_cfg = zoo_cfg_in_use(request)
     saved = {}  # type: Dict[str, str]
     # the files that the server reads come first, so that they keep their names
-    for source in files_in_use(zoo_cfg, in_container=bool(request.get("mounted_folders"))):
+    for source in files_in_use(zoo_cfg, request["data_dir"], in_container=bool(request.get("mounted_folders"))):
         name = "zoo.cfg" if source == zoo_cfg else os.path.basename(source)
         saved[free_name(name, saved)] = source
     for source in other_config_files(request["config_dir"], zoo_cfg):
@@ -80,10 +83,10 @@ def files_by_name(request: "BackupSource") -> Dict[str, str]:
     return saved
 
 
-def files_in_use(zoo_cfg: str, in_container: bool) -> List[str]:
+def files_in_use(zoo_cfg: str, data_dir: str, in_container: bool) -> List[str]:
     """zoo.cfg and the dynamic file that it names, if they exist. Raises `Problem` if one of them cannot be saved."""
     paths = [zoo_cfg] if is_plain_file(zoo_cfg) else []
-    dynamic = dynamic_file(zoo_cfg, in_container) if paths else ""
+    dynamic = dynamic_file(zoo_cfg, data_dir, in_container) if paths else ""
     if dynamic and is_there(dynamic):
         if not may_read(dynamic, status_of(zoo_cfg), entered=os.path.dirname(zoo_cfg) if in_container else "/"):
             text = f"{zoo_cfg} names {dynamic}, which the owner of zoo.cfg cannot read"
@@ -141,14 +144,19 @@ def is_small_file(path: str) -> bool:
         return False
 
 
-def dynamic_file(zoo_cfg: str, in_container: bool) -> str:
+def dynamic_file(zoo_cfg: str, data_dir: str, in_container: bool) -> str:
     """The dynamic file that zoo.cfg names; empty if there is none."""
     with opened(zoo_cfg) as file:
         path = properties(file.read(MOST_CONFIG).decode("latin-1")).get("dynamicConfigFile", "")
     if not path or "\0" in path:
         return ""
+    if path.startswith("/") and not in_container:
+        return path
+    server = None if in_container else next(servers_on(zoo_cfg, server_users(zoo_cfg, "", [data_dir])), None)
+    if server:
+        return os.path.normpath(os.path.join(working_folder(server.pid), path))
     # a server in a container names it by the container's path, and ZooKeeper writes it next to zoo.cfg
-    return os.path.join(os.path.dirname(zoo_cfg), os.path.basename(path) if in_container else path)
+    return os.path.join(os.path.dirname(zoo_cfg), os.path.basename(path))
 
 
 def epoch_files(request: "DataPlace") -> List[Tuple[str, str]]:

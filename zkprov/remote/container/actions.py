@@ -14,6 +14,7 @@ from ..problem import Problem
 from ..process.fence import check_fence, control_locked
 from ..process.proc import ProcessStatus
 from ..process.programs import answer_of
+from ..process.working_folder import working_folder
 from ..server.disabled_marker import check_enabled, enable, is_disabled_by_repair
 from ..server.host_actions import disable
 from ..server.new_server import NewFiles, check_no_data, written_checksums
@@ -180,7 +181,7 @@ class ContainerActs(object):
         running = [(pid, ProcessStatus(pid).started)]
 
         def file_in_use() -> str:
-            named = dynamic_file(zoo_cfg)
+            named = dynamic_file(zoo_cfg, working_folder(pid))
             return path_on_host(named, mounts) or named
 
         # the empty line tells zkprov that it can send the reconfig

@@ -8,10 +8,11 @@ import socket
 import time
 
 from ..files.safe_files import open_file
+from ..process.working_folder import working_folder
 from ..stores.content import Content, NotOpened
 from ..stores.opening import load_key_pair, open_store
 from ..stores.pem import certificates_text
-from ..stores.settings import QUORUM_KEYS, QUORUM_TRUST, StoreSettings, flags_of_server, working_folder
+from ..stores.settings import QUORUM_KEYS, QUORUM_TRUST, StoreSettings, flags_of_server
 from .greeting import MAGIC
 
 TYPE_CHECKING = False

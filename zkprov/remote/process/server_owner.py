@@ -43,8 +43,8 @@ def data_folders(zoo_cfg: str) -> "List[str]":
         settings = settings_in(zoo_cfg)
     except (OSError, ValueError):
         return []
-    named = [settings[key] for key in ("dataDir", "dataLogDir") if settings.get(key)]
-    return [os.path.join(os.path.dirname(zoo_cfg), path) for path in named]
+    # only the server that is looked for could tell where a relative path begins
+    return [settings[key] for key in ("dataDir", "dataLogDir") if settings.get(key, "").startswith("/")]
 
 
 def uid_of(user: str) -> "int | None":

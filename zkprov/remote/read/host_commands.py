@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 COMMAND_S = 25.0
 MOST_OUTPUT_BYTES = 4000
-UNIT_PROPERTIES = ("LoadState", "ActiveState", "SubState", "UnitFileState")
+UNIT_PROPERTIES = ("LoadState", "ActiveState", "SubState", "UnitFileState", "WorkingDirectory")
 
 
 class Child:
@@ -132,4 +132,6 @@ def read_unit(process: "Child | OSError | None") -> "dict[str, Any] | None":
         "active": properties.get("ActiveState", ""),
         "sub": properties.get("SubState", ""),
         "file": properties.get("UnitFileState", ""),
+        # with the mark, the folder may be missing
+        "folder": properties.get("WorkingDirectory", "").lstrip("!"),
     }

@@ -29,9 +29,11 @@ from ..process.server_processes import (
     java_started_at,
     list_server_commands,
     runs_on_moved_file,
+    servers_on,
     unit_of,
 )
 from ..process.tcp_peers import connected, established, sockets_of
+from ..process.working_folder import has_relative_path, with_full_paths, working_folder
 from .answer_budget import AnswerBudget
 from .host_commands import Child, read_unit, split_command, start_program, start_unit_query, wait_for
 
@@ -66,6 +68,7 @@ def main(wanted: "Facts") -> "dict[str, Any]":
     measured = [folder_to_measure(path) for path in (data_dir, data_log_dir)]
     return {
         "paths": files.paths,
+        "working_folder": files.folder,
         "stores": files.read_stores(own_server),
         "servers": servers,
         "hidden": hidden,
@@ -115,15 +118,17 @@ def joined(folder: str, path: str) -> str:
 class FileSurvey:
     """Reads the requested files, and those that zoo.cfg names.
 
-    `paths`: path → its `record`. `settings`: those of zoo.cfg.
+    `paths`: path → its `record`. `settings`: those of zoo.cfg, `with_full_paths`.
+    `folder`: the server's working folder; empty if it is unknown, or if `settings` do not need it.
     """
 
-    __slots__ = ("budget", "paths", "settings", "wanted", "zoo_cfg")
+    __slots__ = ("budget", "folder", "paths", "settings", "wanted", "zoo_cfg")
 
     def __init__(self, wanted: "Facts", zoo_cfg: str) -> None:
         self.wanted = wanted
         self.zoo_cfg = zoo_cfg
         self.budget = AnswerBudget(wanted["max_bytes"], left=BUDGET)
+        self.folder = ""
         self.settings = {}  # type: dict[str, str]
         self.paths = {}  # type: dict[str, dict[str, Any]]
 
@@ -154,11 +159,20 @@ class FileSurvey:
         zoo_cfg_record = self.paths[self.zoo_cfg]
         if "data" in zoo_cfg_record:
             self.settings = properties(binascii.a2b_base64(zoo_cfg_record["data"]).decode("latin-1"))
+        if has_relative_path(self.settings):
+            self.folder = self.working_folder()
+            self.settings = with_full_paths(self.settings, self.folder or self.wanted["config"])
         dynamic_file = self.settings.get("dynamicConfigFile")
         if dynamic_file:
             self.add_named(self.full_path(dynamic_file))
         elif self.settings:
             self.read_superseded()
+
+    def working_folder(self) -> str:
+        wanted = self.wanted
+        server = next(servers_on(self.zoo_cfg, server_users(self.zoo_cfg, wanted["user"], wanted["data"])), None)
+        unit = read_unit(start_unit_query(wanted["unit"])) or {}
+        return working_folder(server.pid if server else 0, unit.get("folder", ""), self.settings, wanted["data"][0])
 
     def read_superseded(self) -> None:
         places = self.wanted["zoo_cfg_places"]
@@ -189,10 +203,11 @@ class FileSurvey:
 
     def stores_by(self, settings: "dict[str, str]", pid: int) -> "dict[str, Any]":
         # Imported late, because most servers do not need them, and compiling them takes time.
-        from ..stores.settings import flags_of_server, working_folder
+        from ..stores.settings import flags_of_server
         from .key_stores import read_stores
 
-        return read_stores(settings, flags_of_server(pid), working_folder(pid, self.wanted["config"]), self.budget)
+        folder = working_folder(pid) or self.working_folder() or self.wanted["config"]
+        return read_stores(settings, flags_of_server(pid), folder, self.budget)
 
     def add(self, path: str) -> None:
         if path not in self.paths:
@@ -205,7 +220,7 @@ class FileSurvey:
             self.paths[path] = refusal or record(path, self.budget, self.wanted["hidden"])
 
     def full_path(self, path: str) -> str:
-        """A relative path begins in the folder of the configuration."""
+        """A bare name is that of a file in the folder of the configuration."""
         return joined(self.wanted["config"], path)
 
 

@@ -13,6 +13,7 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.fence import check_fence
 from ..process.programs import answer_of
 from ..process.service import expect_server
+from ..process.working_folder import working_folder
 from ..waiting import wait_until
 from .disabled_marker import check_enabled, enable_after_repair
 from .unit_start import start_unit
@@ -53,7 +54,8 @@ def stop(arguments: "StopRequest") -> bool:
         if arguments["act"] == "stop_observer" and not may_stop:
             # the empty line tells zkprov that it can send the reconfig
             print(flush=True)
-            may_stop = await_observer(lambda: dynamic_file(zoo_cfg), running, **arguments["observer"])
+            folder = working_folder(running[0][0]) if running else ""
+            may_stop = await_observer(lambda: dynamic_file(zoo_cfg, folder), running, **arguments["observer"])
             check_own_fence()
         return may_stop
 
@@ -92,13 +94,10 @@ def lines_of(path: str) -> "List[str]":
         return file.read(1000000).decode("latin-1").splitlines()
 
 
-def dynamic_file(zoo_cfg: str) -> str:
-    """The file with the members that zoo.cfg names; empty if there is none."""
+def dynamic_file(zoo_cfg: str, folder: str) -> str:
+    """The file with the members that zoo.cfg names; empty if there is none. `folder`: the server's working folder."""
     named = [line.partition("=")[2].strip() for line in lines_of(zoo_cfg) if line.startswith("dynamicConfigFile=")]
-    if not named:
-        return ""
-    # a server that was started with a relative path names a relative one
-    return os.path.join(os.path.dirname(os.path.realpath(zoo_cfg)), named[-1])
+    return os.path.join(folder, named[-1]) if named else ""
 
 
 def version_of(members: str) -> int:

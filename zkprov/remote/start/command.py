@@ -8,13 +8,14 @@ import shlex
 from ..files.records import plain_record
 from ..files.safe_files import read_file
 from ..files.start_paths import links_unit_path, parked_drop_in_path, plain_folder, start_folder
-from ..files.zoo_cfg import properties, zoo_cfg_in_use
+from ..files.zoo_cfg import properties, settings_in, zoo_cfg_in_use
 from ..process.java_options import expanded, options_in_file
 from ..process.proc import open_by
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
 from ..process.systemd import runs_systemd, systemctl
+from ..process.working_folder import with_full_paths, working_folder
 from ..shell.words import UNKNOWN, file_test
 from ..software.jar_places import RELEASE_DROP_IN, RELEASE_DROP_INS, jar_places, jars_in_folder, places_of_unit
 from ..software.releases import folder_of, is_installed, starts_current
@@ -303,7 +304,17 @@ class StartCommand:
         return b"\n\n".join([text, *(line.encode() for line in lines)])
 
     def next_settings(self) -> "Dict[str, str]":
-        return properties(self.next_zoo_cfg().decode("latin-1") + "\n")
+        settings = properties(self.next_zoo_cfg().decode("latin-1") + "\n")
+        return with_full_paths(settings, self.folder_of_paths(settings))
+
+    def present_settings(self) -> "Dict[str, str]":
+        settings = settings_in(self.zoo_cfg)
+        return with_full_paths(settings, self.folder_of_paths(settings))
+
+    def folder_of_paths(self, settings: "Dict[str, str]") -> str:
+        """Where the server's relative paths begin; empty if that is unknown."""
+        of_start = self.start.environment.get("PWD", "")
+        return working_folder(self.pid, of_start, settings, next(iter(self.wanted["data_folders"]), ""))
 
     def next_flags(self) -> "Optional[List[str]]":
         """The options of Java at the next start, with those in its files; None if some of them are unknown."""

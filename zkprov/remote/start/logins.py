@@ -29,16 +29,17 @@ PLACEHOLDER = re.compile(r"\$\{([^}]{0,256})\}")
 
 class LoginFiles:
     """`flags`, `settings`: the options of Java, and the lines of zoo.cfg, with which the server would start.
+    `folder`: its working folder. Without it, relative paths are left out.
 
     `files`: those that the logins need. `unreadable`: a sentence for each of them that the account cannot read
     `needs_kdc`: whether the server logs in with Kerberos
     `learner`: the Kerberos principal with which the server logs in to the other servers; empty if it has none
     """
 
-    def __init__(self, flags: "List[str]", settings: "Dict[str, str]", account: "Account") -> None:
+    def __init__(self, flags: "List[str]", settings: "Dict[str, str]", account: "Account", folder: str = "") -> None:
         self.properties = properties_in(flags)
         self.properties.update((SETTING_PREFIX + key, value) for key, value in settings.items())
-        jaas = jaas_path(flags)
+        jaas = jaas_path(flags) and os.path.join(folder, jaas_path(flags))
         sections = (sections_in(jaas) if jaas.startswith("/") else None) or {}
 
         names = [self.properties.get("zookeeper.sasl.serverconfig", SERVER)]
@@ -55,6 +56,7 @@ class LoginFiles:
         with_keytab = [options for options in logins if options.get("useKeyTab", "").lower() == "true"]
         paths = [jaas, *(path_in(self.expanded(options.get("keyTab", ""))) for options in with_keytab)]
         paths += [self.properties.get(KRB5_CONF, "")] if logins else []
+        paths = [os.path.join(folder, path) for path in paths if path]
         self.files = [path for path in dict.fromkeys(paths) if path.startswith("/")]
         self.unreadable = list(filter(None, (why_unreadable(path, account) for path in self.files)))
 

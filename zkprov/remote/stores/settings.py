@@ -4,7 +4,6 @@ import os
 
 from ..files.safe_files import open_file
 from ..process.java_options import expanded, started_options
-from ..process.proc import working_folder_of
 from ..process.server_processes import read_server_command
 from .content import Damaged, Unchecked
 
@@ -69,14 +68,6 @@ def settings_in_flags(words: "Iterable[str]") -> "dict[str, str]":
         if word.startswith(FLAG) and key.startswith(STORES):
             settings[key] = value
     return settings
-
-
-def working_folder(pid: int, otherwise: str) -> str:
-    """Where the relative paths of a running server begin. `otherwise`: if there is none, or we may not see it."""
-    try:
-        return working_folder_of(pid)
-    except OSError:
-        return otherwise
 
 
 def flags_of_server(pid: int) -> "dict[str, str]":

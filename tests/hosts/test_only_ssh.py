@@ -1,0 +1,66 @@
+"""Members as Pulsar's playbook makes them, with a relative dataDir, on hosts whose firewalls admit only SSH from here."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.hosts.layouts import Layout, write
+from tests.hosts.machine import Machine
+from tests.hosts.operator import QUICK
+from tests.hosts.years import MakeMachines, Years
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
+
+FIREWALL = """
+nft flush ruleset
+nft add table inet operators
+nft add chain inet operators in '{{ type filter hook input priority 0; }}'
+nft add rule inet operators in ip saddr {here} tcp dport != 22 {verdict}
+"""
+VERDICTS = ("drop", "reject with icmpx type admin-prohibited", "reject with tcp reset", "reject")
+
+
+class InWorkingFolder(Layout):
+    def install(self, machine: Machine) -> None:
+        super().install(machine)
+        machine.shell("mkdir /etc/systemd/system/zookeeper.service.d")
+        write(
+            machine, "/etc/systemd/system/zookeeper.service.d/folder.conf", f"[Service]\nWorkingDirectory={self.home}\n"
+        )
+
+
+PULSAR = InWorkingFolder(
+    "a relative dataDir",
+    "3.8.6",
+    "/opt/pulsar/conf",
+    "/opt/pulsar",
+    data_dir="/opt/pulsar/data/zookeeper",
+    settings="dataDir=data/zookeeper\n",
+    has_names=False,
+)
+
+
+def test_members_are_checked_adopted_and_joined_without_a_variable(make_machines: MakeMachines, tmp_path: Path) -> None:
+    old = Years(make_machines, tmp_path, PULSAR, spares=1, prepared=True)
+    first, second = old.machines[:2]
+
+    def close(machine: Machine, verdict: str) -> None:
+        machine.shell(FIREWALL.format(here=old.made.machines.gateway, verdict=verdict))
+
+    close(first, "drop")
+    old.zkprov("check").expect(0, "SAFE", "zk1: unlike other members")
+    for machine, verdict in zip(old.machines, VERDICTS, strict=True):
+        close(machine, verdict)
+    assert "SSH" not in old.zkprov("check").expect(0, "SAFE").said
+
+    second.shell("systemctl stop zookeeper")
+    stopped = old.zkprov("status").expect(4, "zk2 is down")
+    assert "myid" not in stopped.said
+    old.zkprov("restart", "--only", "zk2", *QUICK, timeout_s=200).expect(0)
+
+    old.change("adopt", "--soak", "0s", *QUICK).expect(0, "zkprov can change the members")
+    old.change("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
+
+    assert old.made.of(4, zkprov_tunnel=False)("status").code != 0

@@ -4,7 +4,6 @@ import os
 
 from ..files.data_needs import data_needs
 from ..files.data_properties import OF_ACLS, public, relevant
-from ..files.zoo_cfg import settings_in
 from ..process.java_options import expanded, started_options
 from ..shell.words import UNKNOWN
 from .access import data_folders_in
@@ -30,7 +29,7 @@ def read_data_settings(command: "StartCommand") -> "Dict[str, Any]":
         started = next_flags + (["@" + wanted["config_dir"] + "/jvm_flags"] if "jvm_flags" in command.planned else [])
 
     flags = [flag for option in started for flag in expanded(option)]
-    lines = settings_in(command.zoo_cfg)
+    lines = command.present_settings()
     present = relevant(flags, lines)
     following = relevant(flags if next_flags is None else with_known_values(next_flags, flags), command.next_settings())
     changed = {name for name, _ in present.items() ^ following.items()}

@@ -9,7 +9,6 @@ import re
 import subprocess
 
 from ..files.safe_files import read_file
-from ..files.zoo_cfg import settings_in
 from ..links.ports import listeners_beside
 from ..logins.names import LOGIN_CONFIG, jaas_path, login_properties, properties_in, setting_of
 from ..problem import Problem
@@ -293,7 +292,7 @@ class StartSurvey(StartCommand):
             flags = self.present_flags()
         if self.account is None or "jaas.conf" in self.planned:
             return
-        self.logins = LoginFiles(flags, self.next_settings(), self.account)
+        self.logins = LoginFiles(flags, self.next_settings(), self.account, self.folder_of_paths({}))
         self.facts["learner"] = self.logins.learner
         for path in self.logins.files:
             why = why_unreadable(path, self.account)
@@ -326,7 +325,7 @@ class StartSurvey(StartCommand):
             self.facts["sync_limit_ms"] = int(tick) * int(limit)
 
     def read_history(self) -> None:
-        folders = data_folders_in(settings_in(self.zoo_cfg))
+        folders = data_folders_in(self.present_settings())
         if folders is None:
             self.add_unknown("its data is not checked, because zoo.cfg has no absolute dataDir and dataLogDir")
             return
@@ -365,7 +364,7 @@ class StartSurvey(StartCommand):
         uid, _ = account
         if os.geteuid() not in (0, uid):
             self.add_unknown("only root can determine whether the server's user can read its data")
-        needed = needed_files(self.zoo_cfg, data_folders_in(settings_in(self.zoo_cfg)))
+        needed = needed_files(self.zoo_cfg, data_folders_in(self.present_settings()))
         for path, access in needed:
             why = why_closed(path, access, account)
             if why:

@@ -36,7 +36,10 @@ _EMPTIERS = {
 
 
 class VolatilePlace(msgspec.Struct, frozen=True):
-    """`zoo_cfg`: the server's file itself, not a link to it. `lasting_backups`: as in `InventoryHost`."""
+    """`zoo_cfg`: the server's file itself, not a link to it. `lasting_backups`: as in `InventoryHost`.
+
+    `is_like_members`: for a new server, whether all members lose the same content on the same occasion
+    """
 
     content: Content
     path: str
@@ -44,6 +47,7 @@ class VolatilePlace(msgspec.Struct, frozen=True):
     why: str
     zoo_cfg: str = "zoo.cfg"
     lasting_backups: str = ""
+    is_like_members: bool = False
 
     def __str__(self) -> str:
         return f"{_EMPTIERS[self.when]} {self.path}, with its {self.content} ({self.why})"

@@ -1,4 +1,4 @@
-"""A new server gets no folder that a boot or a cleaner empties, unless it repairs the ensemble."""
+"""A new server gets no folder that a boot or a cleaner empties, unless all members have one too, or it repairs the ensemble."""
 
 from __future__ import annotations
 
@@ -16,9 +16,8 @@ FEWEST_TOLERANT_VOTERS = 3
 
 def with_new_folders(plan: Plan, places: PlacesByHost, command: Command) -> Plan | Blocker:
     """`places`: the volatile folders of the plan's new servers."""
-    if may_be_repair(plan):
-        return plan.with_warnings(*map(str, volatile_evidence(places)))
-    return refuse_volatile_folders(places, command) or plan
+    refusal = None if may_be_repair(plan) else refuse_volatile_folders(places, command)
+    return refusal or plan.with_warnings(*map(str, volatile_evidence(places)))
 
 
 def may_be_repair(plan: Plan) -> bool:
@@ -30,6 +29,8 @@ def may_be_repair(plan: Plan) -> bool:
 
 
 def refuse_volatile_folders(places: PlacesByHost, command: Command) -> Blocker | None:
+    unlike = {name: [place for place in of_host if not place.is_like_members] for name, of_host in places.items()}
+    places = {name: of_host for name, of_host in unlike.items() if of_host}
     if not places:
         return None
     return Blocker(

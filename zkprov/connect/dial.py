@@ -28,8 +28,8 @@ from zkprov.connect.tunnels import NO_TUNNELS, PORT_CLOSED, Listener, TunnelBrok
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model import limits as answer_size
 from zkprov.model.cluster.server import HostPort, is_ip_address
-from zkprov.model.errors import UnreachableError
-from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.model.errors import SshObstacle, UnreachableError
+from zkprov.model.survey.facts import Fact, FactOutcome, NoAccess
 
 T = TypeVar("T")
 
@@ -55,13 +55,16 @@ HEAD_START_S = 0.3
 
 
 class QuestionFailed(Exception):
-    """A question with any outcome except OK. `has_no_route`: see `Fact`."""
+    """A question with any outcome except OK. `has_no_route`, `no_access`: see `Fact`."""
 
-    def __init__(self, outcome: FactOutcome, detail: str, *, has_no_route: bool = False) -> None:
+    def __init__(
+        self, outcome: FactOutcome, detail: str, *, has_no_route: bool = False, no_access: NoAccess | None = None
+    ) -> None:
         super().__init__(detail)
         self.outcome = outcome
         self.detail = detail
         self.has_no_route = has_no_route
+        self.no_access = no_access
 
 
 def sockets_at_once(most: int = MAX_SOCKETS) -> int:
@@ -303,7 +306,9 @@ class Dialer:
         try:
             return await in_thread(partial(self.tunnels.open_connection, at, left_s), self.limits.threads)
         except UnreachableError as problem:
-            failure = QuestionFailed(FactOutcome(problem.outcome), self.tunnels.describe(problem))
+            is_denied = problem.outcome == FactOutcome.DENIED and problem.obstacle is not SshObstacle.OTHER
+            no_access = NoAccess(problem.obstacle, problem.problem, problem.next) if is_denied else None
+            failure = QuestionFailed(FactOutcome(problem.outcome), self.tunnels.describe(problem), no_access=no_access)
 
         if failure.outcome is FactOutcome.REFUSED and (former := self.tunnels.found.get(at)):
             # after a restart, the server may listen at another address
@@ -378,6 +383,7 @@ class Dialer:
                 detail=reason.detail,
                 asked=asked,
                 has_no_route=reason.has_no_route,
+                no_access=reason.no_access,
             )
         except TimeoutError:
             return Fact(source, FactOutcome.TIMEOUT, at=self.since(), detail=f"no answer in {self.since():.1f} s")

@@ -8,8 +8,11 @@ from msgspec.structs import replace
 from tests.simulation.edges import machines
 from tests.simulation.edges.servers import SimulatedServers
 from tests.simulation.support.scene import Scene
+from zkprov.model.cluster.server import ServerAddress
+from zkprov.model.errors import SshObstacle
 from zkprov.model.host.server_state import ProcessState, ServerState
-from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.model.suggestion import manual_step
+from zkprov.model.survey.facts import Fact, FactOutcome, NoAccess
 
 AT_CLIENT_PORT = ("srvr", "mntr", "conf", "cons", "config", "identity", "ledger", "session", "dependents")
 AT_ADMIN_SERVER = ("zabstate", "leader", "hash")
@@ -25,7 +28,13 @@ def status_behind(monkeypatch, answer, questions, names, age_s=900.0):
     def filtered(servers, *arguments):
         taken = survey(servers, *arguments)
         answers = dict.fromkeys(questions, answer)
-        return replace(taken, servers=tuple(replace(f, **answers) if f.name in names else f for f in taken.servers))
+        return replace(
+            taken,
+            servers=tuple(
+                replace(f, **answers, address=ServerAddress(f.client.host, 2888, 3888)) if f.name in names else f
+                for f in taken.servers
+            ),
+        )
 
     scene = Scene("healthy 3", checked=False)
     monkeypatch.setattr(SimulatedServers, "survey", filtered)
@@ -47,3 +56,23 @@ def test_closed_client_ports_are_no_lost_quorum(monkeypatch, questions):
     assert status.ensemble.quorum == "unreachable"
     for wrong in ("without a quorum", "initLimit", "start ZooKeeper", "recover"):
         assert wrong not in str(status)
+
+
+def test_hosts_with_the_same_cause_get_one_step(monkeypatch):
+    status = status_behind(monkeypatch, DROPPED, AT_CLIENT_PORT + AT_ADMIN_SERVER, {"zk1", "zk2", "zk3"})
+    assert str(status.next).count("firewall") == 1
+
+
+def test_an_sshd_that_refuses_the_tunnel_is_not_taken_for_a_refused_certificate(monkeypatch):
+    no_access = NoAccess(SshObstacle.LOGIN, "no forwarding", (manual_step("set AllowTcpForwarding"),))
+    denied = Fact("port", FactOutcome.DENIED, detail="no forwarding", no_access=no_access)
+    status = status_behind(monkeypatch, denied, AT_CLIENT_PORT + AT_ADMIN_SERVER, {"zk1", "zk2", "zk3"})
+    assert str(status.next).count("AllowTcpForwarding") == 1
+    assert "zkprov_cert_file" not in str(status) and "zkprov_tunnel" not in str(status)
+
+
+@pytest.mark.parametrize(("closed", "warned"), [({"zk2"}, 1), ({"zk1", "zk2", "zk3"}, 0)])
+def test_a_member_that_needs_a_tunnel_is_named_unless_all_do(monkeypatch, closed, warned):
+    status = status_behind(monkeypatch, True, ["is_closed_here"], closed)
+    assert status.ensemble.verdict == "safe"
+    assert str(status.next).count("zk2: unlike other members") == warned

@@ -33,6 +33,7 @@ from zkprov.model.text.shell import ShellCommand, shell_command
 STARTING_S = 15.0
 """A sound server may need this long to open its ports and to find its leader."""
 WAIT_FOR_CAUSE = Verb.CHECK.suggest(purpose="waits for the cause")
+LET_ZKPROV_IN = manual_step("check the firewall, clientPortAddress and maxClientCnxns, or set zkprov_tunnel: true")
 LOOK_AGAIN = Verb.STATUS.suggest(purpose="again in a moment")
 
 
@@ -223,8 +224,8 @@ class _Member:
             return Cause(CauseKind.STARTING, "it has just begun to serve", Cure.NOTHING, (LOOK_AGAIN,))
         why = "a firewall or a route keeps zkprov out" if self._facts.is_behind_firewall else "did not answer zkprov"
         text = f"it serves on its host at {process.serves_at}, but {why}"
-        check = f"check the firewall, clientPortAddress and maxClientCnxns of {self._name}, or set zkprov_tunnel: true"
-        return Cause(CauseKind.NETWORK, text, Cure.NOTHING, (manual_step(check),))
+        no_tunnel = self._facts.srvr.no_access
+        return Cause(CauseKind.NETWORK, text, Cure.NOTHING, (no_tunnel and no_tunnel.next) or (LET_ZKPROV_IN,))
 
     def _busy(self, process: ProcessState) -> Cause | None:
         if process.age_s < STARTING_S:

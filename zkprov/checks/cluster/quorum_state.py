@@ -78,6 +78,8 @@ def refusing_members(topology: Topology) -> list[ServerFacts]:
 
 def refusal_of(facts: ServerFacts) -> Fact[Any] | None:
     """The answer with which the server has refused a connection or a session of zkprov; None if it has not."""
+    if facts.srvr.no_access:
+        return None  # the sshd has refused the tunnel
     answers: tuple[Fact[Any], ...] = (facts.srvr, facts.config)
     return next((answer for answer in answers if answer.outcome is FactOutcome.DENIED), None)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Set
 
+from zkprov.checks.silence.unread_hosts import suggest_access
 from zkprov.checks.topology.server_reports import expected_elsewhere
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.server import is_ip_address
@@ -48,6 +49,8 @@ def suggest_asking_all(topology: Topology) -> Suggestion:
     for facts in unreached:
         if facts.how_to_reach:
             return manual_step(facts.how_to_reach)
+    if logins := suggest_access(facts for facts in unreached if facts.disk.outcome is FactOutcome.DENIED):
+        return logins[0]  # with SSH, zkprov needs no other way to the client ports
 
     hosts = dict.fromkeys(facts.client.host for facts in topology.unasked if facts.client)
     unresolved = [host for host in hosts if not is_ip_address(host)]

@@ -163,10 +163,17 @@ def _role(facts: ServerFacts, health: Health, member_id: int) -> str:
             return "ROGUE"
         case ServerStanding.STRANGER if is_rogue(facts, health):
             return "ROGUE"
-        case ServerStanding.DOWN if facts.has_process and not facts.up and not facts.has_no_listener:
+        case ServerStanding.DOWN if _may_run_unseen(facts):
             return "unreachable"
         case other:
             return str(other)
+
+
+def _may_run_unseen(facts: ServerFacts) -> bool:
+    """Whether the server gives no answer, although its process runs, or its host is alive and only refuses the login."""
+    return (
+        not facts.up and not facts.has_no_listener and (facts.has_process or facts.disk.outcome is FactOutcome.DENIED)
+    )
 
 
 def _note(facts: ServerFacts, health: Health, member_id: int) -> str:

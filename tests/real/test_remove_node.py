@@ -167,7 +167,7 @@ def remove_with_a_client(zkprov: Zkprov, host: InventoryHost, events: Path) -> N
         waits = wait_for(lambda: [e for e in events_in(events) if e["kind"] == "draining"], 240, "the wait")
         assert waits[0]["evidence"]["clients"] == 1
         assert LocalHost(host).processes()
-    running.wait().expect(0, ": 1 session from 127.", "must reconnect first", "stopped and disabled; its data")
+    running.wait().expect(0, ": 1 session from 127.", "up to 2 times", "stopped and disabled; its data")
 
 
 def attest_wiped(zkprov: Zkprov, server_id: int | None) -> None:

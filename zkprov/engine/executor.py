@@ -48,9 +48,10 @@ from zkprov.engine.run.suggestions import (
     suggestions_then,
 )
 from zkprov.engine.run.undo_result import Remains, Undone
+from zkprov.engine.step_helpers.client_moves import before_vote_is_taken
 from zkprov.engine.step_helpers.dependents import DependentChecks
 from zkprov.ensemble.write.endpoints import endpoints_of
-from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import (
@@ -66,12 +67,13 @@ from zkprov.model.suggestion import (
 )
 from zkprov.model.ways_on import returns_member, ways_on
 from zkprov.plan.plan import Plan
+from zkprov.plan.removals import removals_in
 from zkprov.plan.restarts import has_restarted_others, owning_step
 from zkprov.plan.rules.refusals import with_starts
 from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import LEAVING, StepKind
+from zkprov.plan.step_kinds import LEAVING, TAKING_VOTE, StepKind
 from zkprov.system.tasks import at_once
 
 UNKNOWN_STATE = "unknown: see zkprov status"
@@ -135,6 +137,8 @@ class Executor(ActiveRun):
         """Checks between the steps that what depends on the ensemble, such as its clients, is still there."""
         self.complete: Callable[[Result], Result] | None = None
         """Set if the attempt has begun without a quorum: adds to the result what only that part of it knows."""
+        self._prepared: set[int] = set()
+        """The servers for which this attempt has run the hook before their removal."""
         self.ensemble.on_play = self._on_play_event
 
     @property
@@ -199,13 +203,29 @@ class Executor(ActiveRun):
         self.handler.check_survey(self.plan, health)
 
     def act(self, step: Step) -> StepReport:
-        has_run = self._run_hook("before", step)
-        self.dependents.after_hook(step, has_run=has_run)
+        removal = removals_in(self.plan).get(step.server) if step.kind in TAKING_VOTE else None
+        if removal is not None:
+            self._prepare_removal(removal, step)
+        if removal is None or step.kind is not StepKind.REMOVE:
+            self.dependents.after_hook(step, has_run=self._run_hook("before", step))
         summary = self.handler.for_step(step).act(self, step)
         self.leader_watch.end()
         self._run_hook("after", step)
         self.dependents.after(step)
         return StepReport(summary, longest_pause_s=emit_write_pauses(self))
+
+    def _prepare_removal(self, removal: Step, step: Step) -> None:
+        """The hook before a removal moves clients. So it runs before the server's first step, which may disconnect them."""
+        try:
+            has_run = step.server not in self._prepared and self._run_hook("before", removal)
+        except NotHealthyError as error:
+            if step.kind is StepKind.REMOVE:
+                raise
+            # an undo would end the run, and a new plan would not know that no member stays
+            raise InterruptedRun(str(error), remedy=suggestions_then(error, RESUME, ABORT)) from None
+        self._prepared.add(step.server)
+        self.dependents.after_hook(removal, has_run=has_run)
+        before_vote_is_taken(self, step, has_hook=has_run)
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""

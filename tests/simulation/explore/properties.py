@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from enum import StrEnum
 from itertools import dropwhile, pairwise
@@ -84,6 +84,7 @@ class Promise(StrEnum):
     SPARE_KEPT = "no failure is tolerated any more"
     CLIENTS_KEPT = "a client has lost its last server"
     SESSIONS_KEPT = "a session expires without a fault"
+    FEW_DISCONNECTS = "a client is disconnected more often than the plan says"
     NO_FALSE_ALARM = "false alarm"
     TRUE_RESULT = "wrong result"
     NO_DEAD_END = "dead end"
@@ -279,6 +280,7 @@ class CheckedStage(SimulatedStage):
             self._clients.begin_run()
         with_member = self._clients.visible() - self._clients.without_member(config_before)
         rebuild = Rebuild(world, is_continued=truth.has_unfinished_recovery(self.journals[operator]))
+        disconnects = self._clients.disconnects()
         outcome = super().run(words, operator, watcher)
         self._plan = outcome.plan if outcome.plan and outcome.events else self._plan
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
@@ -304,6 +306,7 @@ class CheckedStage(SimulatedStage):
             self._kept_writes = KeptWrites()
         self._check_writes()
         self._check_sessions()
+        self._check_disconnects(outcome, disconnects)
         _check_split(outcome, right, watcher.leaders)
         if is_rebuild and len(self.faults) == faults_before and rebuild.has_refused_own_step(outcome, watcher.acts):
             raise Violation(Promise.PLANNED_ADDITIONS)
@@ -312,7 +315,8 @@ class CheckedStage(SimulatedStage):
         if was_alone and not outcome.killed:
             self._check_result(outcome, operator, config_before, watcher.acts)
             self._check_clients(outcome, with_member)
-            if was_well and not watcher.was_interrupted and not _names_stranded_clients(outcome):
+            is_for_clients = _names_stranded_clients(outcome) or self._has_stopped_for_move(outcome, disconnects)
+            if was_well and not watcher.was_interrupted and not is_for_clients:
                 _check_no_false_alarm(outcome)
         return outcome
 
@@ -337,6 +341,24 @@ class CheckedStage(SimulatedStage):
             raise Violation(Promise.NO_FALSE_ALARM, "each client knows a server that stays")
         if outcome.name == "abort" and outcome.result is not None and outcome.exit_code == 0 and self._is_faultless:
             _check_votes_are_back(self._plan, live_config(self.world))
+
+    def _has_stopped_for_move(self, outcome: CommandOutcome, disconnects: Mapping[Client, int]) -> bool:
+        """Whether a run that keeps no member has stopped after its additions, and has disconnected no client."""
+        plan, config = self._plan, live_config(self.world)
+        if plan is None or config is None or not self.world.clients.all or plan.base.ids & plan.final.ids:
+            return False
+        has_all = config.voters == plan.base.voters | plan.final.voters
+        return outcome.exit_code == 7 and has_all and not self._clients.disconnected_beyond(0, disconnects)
+
+    def _check_disconnects(self, outcome: CommandOutcome, before: Mapping[Client, int]) -> None:
+        """The number holds for each attempt of a run that neither restarts nor moves a member, and was never killed."""
+        plan = self._plan
+        is_disturbed = not self._is_faultless or any(earlier.killed for earlier in self.outcomes)
+        if plan is None or plan.restarted or plan.moved or is_disturbed or outcome.name == "abort":
+            return
+        said = re.search(r"disconnects a client up to (\d+) times", " ".join(plan.notes))
+        if said and outcome.events and (clients := self._clients.disconnected_beyond(int(said[1]), before)):
+            raise Violation(Promise.FEW_DISCONNECTS, names_of(clients))
 
     def _check_sessions(self) -> None:
         expired = self._clients.expired_beside_server()

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
-from tests.simulation.world.clients import Client
+from tests.simulation.world.clients import Client, Kind
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
@@ -76,7 +76,8 @@ class ServedClients:
     def can_all_move(self, config: Members) -> bool:
         """Whether each client can be made to appear on a member of that configuration now.
 
-        No change of its role closes the connections of a server that is no member any more.
+        No change of its role closes the connections of a server that is no member any more. A sticky balancer
+        sends its client back.
         A server that does not show its clients may have any, unless it was down at the plan, or has gone down after it
         listed them to the run.
         """
@@ -87,6 +88,7 @@ class ServedClients:
             return False
         return all(
             any(self._is_working_member(at, config) for at in client.knows)
+            and client.kind is not Kind.STICKY
             and (client.server is None or (live is not None and client.server.id in live.ids))
             for client in self._world.clients.all
         )
@@ -101,6 +103,15 @@ class ServedClients:
     def expired_beside_server(self) -> list[Client]:
         """The clients that have lost a session, although zkprov has always left one of their servers running."""
         return [client for client in self._world.clients.all if client.expired and client not in self._without_server]
+
+    def disconnects(self) -> dict[Client, int]:
+        return {client: client.disconnects for client in self._world.clients.all}
+
+    def disconnected_beyond(self, most: int, before: Mapping[Client, int]) -> list[Client]:
+        """Leaves out the clients behind a random balancer, and those that have lost all their servers."""
+        config = live_config(self._world)
+        beyond = (client for client in self._world.clients.all if client.disconnects - before.get(client, 0) > most)
+        return [client for client in beyond if client.kind is not Kind.RANDOM and self._servers_of(client, config)]
 
     def _shown_by(self, client: Client) -> set[Machine]:
         return {machine for machine, clients in self._world.clients.shown.items() if client in clients} - self._joiners

@@ -20,6 +20,7 @@ Commands, each of which gives one summary line:
 Views, each of which gives one line (not on real servers):
     show acts           what the last command has done to servers, to their files and to the configuration
     show clients        where the clients are, and how many of their sessions have expired
+    show disconnects    for each application, the most connections that one of its clients has lost
     show containers     the tag of each container's image, and whether its Compose file has changed since
     show differences    how the members, their roles, addresses, releases and settings differ from the inventory
     show fences         the hosts that have a fence
@@ -40,7 +41,7 @@ Edits of the StatefulSet:
     template heap=2g                           also `tag=3.9.5` and `members=4`
 Applications with client sessions (`world/clients.py`; not on real servers). Each outcome then says where they are:
     client app knows zk2, zk1                  it connects to the first of them; for a running one, this is a restart
-    client app knows zk1 kind=curator          it follows the configuration; `kind=random` is behind a load balancer
+    client app knows zk1 kind=curator          it follows the configuration; `random` and `sticky` are behind a load balancer
     client app knows zk1 count=50 timeout=6s   50 sessions with that timeout
     client app ends                            it closes its sessions
     hook before-remove                         the operator has this hook, which only takes time
@@ -222,6 +223,7 @@ class Show(StrEnum):
     CLIENTS = "clients"
     CONTAINERS = "containers"
     DIFFERENCES = "differences"
+    DISCONNECTS = "disconnects"
     FENCES = "fences"
     LEDGER = "ledger"
     NEXT = "next"

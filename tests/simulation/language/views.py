@@ -29,6 +29,14 @@ def _clients(stage: SimulatedStage) -> list[str]:
     return [f"{name} {_state_of_application(clients)}" for name, clients in applications.items()]
 
 
+def _disconnects(stage: SimulatedStage) -> list[str]:
+    """For each application, the most connections that one of its clients has lost."""
+    most: dict[str, int] = {}
+    for client in stage.world.clients.all:
+        most[client.name] = max(most.get(client.name, 0), client.disconnects)
+    return [f"{name} {count}" for name, count in most.items()]
+
+
 def _state_of_application(clients: list[Client]) -> str:
     """For example `zk1`, `nowhere (1 expired)` or `zk1*3 zk2*5`."""
     places = Counter(client.server.name if client.server else "nowhere" for client in clients)
@@ -85,6 +93,7 @@ VIEWS: dict[str, Callable[[SimulatedStage], list[str]]] = {
     "clients": _clients,
     "containers": _containers,
     "differences": _differences,
+    "disconnects": _disconnects,
     "fences": _fences,
     "ledger": _ledger,
     "servers": _servers,

@@ -117,9 +117,15 @@ def test_a_removal_that_asks_no_client_breaks_a_promise(lines, stranded, monkeyp
 
 
 def test_a_stop_for_a_client_that_could_move_breaks_a_promise(monkeypatch):
-    monkeypatch.setattr("zkprov.engine.step_helpers.client_moves.returns_needed", lambda *_: 0)
+    monkeypatch.setattr("zkprov.checks.dependents.try_budget.most_disconnects", lambda _: 0)
     with pytest.raises(Violation, match=Promise.NO_FALSE_ALARM):
         Scene("healthy 4", "client app knows zk1, zk2", "remove zk1")
+
+
+def test_more_tries_than_the_plan_says_break_a_promise(monkeypatch):
+    monkeypatch.setattr("zkprov.checks.dependents.try_budget.most_disconnects", lambda _: 3)
+    with pytest.raises(Violation, match=Promise.FEW_DISCONNECTS):
+        Scene("healthy 4", "client app knows zk1", "remove zk1")
 
 
 def test_an_abort_that_keeps_a_vote_breaks_a_promise(monkeypatch):

@@ -28,7 +28,6 @@ SILENCE = 2 / 3
 """After this part of its session timeout, a client gives up a server that does not answer."""
 STEPS_PER_S = 8
 """Clients act only so often, so that a thousand of them cause no more events than a few."""
-FIRST_SESSION = 0x100_0000_0000_0001
 
 
 class Kind(StrEnum):
@@ -38,13 +37,15 @@ class Kind(StrEnum):
     """Also replaces its list by the configuration's lines that have a client port, if there are any."""
     RANDOM = "random"
     """Picks any entry of its list, as a load balancer does. So it may return to the server that it has just lost."""
+    STICKY = "sticky"
+    """Takes the first entry of its list that accepts it, as a load balancer with affinity does."""
 
 
 @dataclass(eq=False)
 class Client:
     """One process. `name`: of its application, which may have many. `position`: the entry of `knows` that it tried last.
 
-    `session`: 0 while it has none. `expired`: how many of its sessions have expired.
+    `session`: 0 while it has none. `expired`: how many of its sessions have expired. `disconnects`: its lost connections.
     `server`, `term`: its connection, which ends when the server's term does
     `connected_at`: the entry of `knows` that it was last connected to
     `tries_at`: its next attempt to connect; infinite while it is connected, or while no attempt could succeed
@@ -59,6 +60,7 @@ class Client:
     position: int = -1
     session: int = 0
     expired: int = 0
+    disconnects: int = 0
     server: Server | None = None
     term: int = 0
     connected_at: HostPort | None = None
@@ -78,7 +80,7 @@ class Clients:
         self._world = world
         # a generator of their own, so that clients change nothing in what the servers do
         self._random = Random(seed)
-        self._next_session = FIRST_SESSION
+        self._next_session = 1
         self._hosts: dict[str, str] = {}
         self.all: list[Client] = []
         self.shown: defaultdict[Machine, set[Client]] = defaultdict(set)
@@ -92,7 +94,7 @@ class Clients:
         self.close(name)
         host = self._hosts.setdefault(name, f"203.0.113.{len(self._hosts) + 1}")
         for number in range(count):
-            shuffled = self._random.sample(knows, len(knows))
+            shuffled = list(knows) if kind is Kind.STICKY else self._random.sample(knows, len(knows))
             client = Client(name, kind, HostPort(host, 40000 + number), shuffled, timeout_s)
             self.all.append(client)
             self._try(client, shuffled.index(knows[0]))
@@ -153,6 +155,7 @@ class Clients:
     def _disconnect(self, client: Client) -> None:
         client.server = None
         client.silent_since = None
+        client.disconnects += 1
         self._plan_attempt(client)
 
     def _reconnect(self, client: Client) -> None:
@@ -160,8 +163,11 @@ class Clients:
             self._plan_attempt(client)
         if not self._is_due(client.tries_at):
             return
-        is_random = client.kind is Kind.RANDOM
-        position = self._random.randrange(len(client.knows)) if is_random else client.position + 1
+        position = client.position + 1
+        if client.kind is Kind.RANDOM:
+            position = self._random.randrange(len(client.knows))
+        elif client.kind is Kind.STICKY:
+            position = next((number for number, at in enumerate(client.knows) if self._accepting(at)), 0)
         self._try(client, position % len(client.knows))
 
     def _try(self, client: Client, position: int) -> None:
@@ -179,7 +185,7 @@ class Clients:
         client.connected_at = at
         client.unheard_since = None
         if not client.session:
-            client.session = self._next_session
+            client.session = (server.id % 256) << 56 | self._next_session
             self._next_session += 1
 
     def _plan_attempt(self, client: Client, after_s: float = 0.0) -> None:

@@ -1,8 +1,7 @@
 """Finds the clients that know no server which stays, by where their sessions appear.
 
 zkprov cannot read the connect string of a client. So a server closes its connections, and each client shows what it
-knows: it appears on another server, or it comes back. A client that picks at random may come back by chance, so only
-several returns in a row count.
+knows: it appears on another server, or it comes back. `try_budget.py` says how often.
 """
 
 from __future__ import annotations
@@ -22,9 +21,8 @@ STRANDED_CLIENTS = "stranded-clients"
 """The word with which an operator gives such clients up."""
 RECONNECT_S = 5.0
 """Clients need up to 2 s to reconnect (measured for Java's and kazoo). After this long, a new session may replace one."""
-FALSE_ALARMS = 0.002
-"""How likely it may be that a client which picks any member at random comes back in every try."""
-MOST_RETURNS = 10
+CREATORS = 256
+"""A session id has only the last byte of a server's id."""
 EARLIER_ATTEMPT = -math.inf
 """The time of a sighting that an earlier attempt of the run has recorded."""
 NO_SERVER = ""
@@ -33,10 +31,9 @@ NO_SERVER = ""
 Sessions = Mapping[int, Connected]
 
 
-def returns_needed(leaving: int, staying: int) -> int:
-    """How many tries in a row must move no client before the others count as stranded."""
-    chance = leaving / (leaving + max(staying, 1))
-    return min(MOST_RETURNS, math.ceil(math.log(FALSE_ALARMS, chance)))
+def creator_of(session: int) -> int:
+    """The id of the server that has created the session. Since then, that id may have got another host or port."""
+    return session >> 56
 
 
 class Term(NamedTuple):
@@ -107,8 +104,13 @@ class Whereabouts(msgspec.Struct, frozen=True):
         }
         return cls(sightings)
 
-    def after(self, reading: ClientSurvey, now: float, fully_seen: Mapping[str, float]) -> Whereabouts:
-        """`fully_seen`: server → `read_at` of the last reading that has shown it with all its clients."""
+    def after(
+        self, reading: ClientSurvey, now: float, fully_seen: Mapping[str, float], creators: Mapping[int, str]
+    ) -> Whereabouts:
+        """`fully_seen`: server → `read_at` of the last reading that has shown it with all its clients.
+
+        `creators`: id → name, for the servers on which a new session has been if they have created it
+        """
         sightings = {}
         for session in self.sightings.keys() - reading.sessions.keys():
             sighting = self.sightings[session]
@@ -118,7 +120,8 @@ class Whereabouts(msgspec.Struct, frozen=True):
             if not (could_return and is_over):
                 sightings[session] = sighting
         for session, connection in reading.sessions.items():
-            earlier = self.sightings.get(session, Sighting(connection, frozenset(), now, now))
+            first_server = creators.get(creator_of(session), connection.server)
+            earlier = self.sightings.get(session, Sighting(connection, frozenset({first_server}), now, now))
             sightings[session] = Sighting(connection, earlier.servers | {connection.server}, earlier.first_s, now)
         return Whereabouts(sightings, reading, now)
 

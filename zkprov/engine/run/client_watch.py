@@ -15,7 +15,8 @@ from zkprov.checks.dependents.lost_clients import (
     undecided_s,
     without_closed_sessions,
 )
-from zkprov.checks.dependents.stranded_clients import Term, Whereabouts, terms_after, with_all_their_clients
+from zkprov.checks.dependents.stranded_clients import CREATORS, Term, Whereabouts, terms_after, with_all_their_clients
+from zkprov.checks.dependents.try_budget import TryBudget
 from zkprov.checks.silence.unheard import silent_servers
 from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import listed
@@ -31,6 +32,7 @@ from zkprov.model.survey.client_look import ClientSurvey, LeaverClients
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
+from zkprov.plan.removals import removals_in
 from zkprov.plan.summary.watching import unchecked_clients, unlisted_clients
 from zkprov.system.clock import Clock
 
@@ -72,6 +74,7 @@ class ClientWatch:
     `whereabouts`: where all readings have shown each session
     `fully_seen`: server → when a reading last showed it with all its clients, as the surveys before and after it prove
     `listed`: the servers that a reading has shown with some or all of their clients, also in an earlier attempt
+    `asked_to_move`: see `LeaverClients`
     `warnings`, `unchecked`: for the result of the run
     `evidence`: more about the losses that have stopped the run
     """
@@ -83,6 +86,8 @@ class ClientWatch:
         self.whereabouts = Whereabouts()
         self.fully_seen: dict[str, float] = {}
         self.listed: set[str] = set()
+        self.asked_to_move = False
+        self.budget = TryBudget(len(removals_in(run.whole_plan)), len(run.whole_plan.final.ids))
         self.warnings: list[str] = []
         self.evidence: list[str] = []
         self._last_seen: set[str] = set()
@@ -99,6 +104,7 @@ class ClientWatch:
     def recall(self, found: LeaverClients) -> None:
         """Continues with what earlier attempts have found."""
         self.listed = set(found.servers)
+        self.asked_to_move = found.asked_to_move
         self.whereabouts = Whereabouts.of_earlier_attempt(found.sessions)
 
     @property
@@ -106,12 +112,11 @@ class ClientWatch:
         """What a later attempt must know. If that is too much to record, it counts the servers as not listed."""
         plan = self._run.whole_plan
         leaving = set(map(plan.name_of, plan.only_removed))
-        if not leaving:
-            return LeaverClients()
-        sessions = self.whereabouts.for_next_attempt(leaving, set(map(plan.name_of, plan.final.ids)) - leaving)
+        staying = set(map(plan.name_of, plan.final.ids)) - leaving
+        sessions = self.whereabouts.for_next_attempt(leaving, staying) if leaving else {}
         if len(sessions) > MOST_RECORDED:
-            return LeaverClients()
-        return LeaverClients(tuple(sorted(leaving & self.listed)), sessions)
+            return LeaverClients(asked_to_move=self.asked_to_move)
+        return LeaverClients(tuple(sorted(leaving & self.listed)), sessions, self.asked_to_move)
 
     def begin(self, systems: Sequence[Dependent], gaps: Sequence[str]) -> None:
         """Takes the present state as the one to preserve. What is missing now does not stop the run, which may repair it.
@@ -235,9 +240,21 @@ class ClientWatch:
         if self._given_up:
             sessions = {session: on for session, on in reading.sessions.items() if session not in self._given_up}
             reading = msgspec.structs.replace(reading, sessions=sessions)
-        self.whereabouts = self.whereabouts.after(reading, self._run.clock.monotonic(), self._conclusive(survey))
+        now = self._run.clock.monotonic()
+        self.whereabouts = self.whereabouts.after(reading, now, self._conclusive(survey), self._creators())
         self.listed.update(self.fully_seen, (connection.server for connection in reading.sessions.values()))
         return reading
+
+    def _creators(self) -> dict[int, str]:
+        """Trusts the id of a session only if the run has not found it on a leaver at first, and changes no address.
+
+        An older session may be from a former host or port of that server, or its client may have got another list since.
+        """
+        plan = self._run.whole_plan
+        are_listed = all(step.host in self.listed for step in removals_in(plan).values())
+        if not are_listed or plan.moved or plan.restarted or max(plan.base.ids | plan.final.ids, default=0) >= CREATORS:
+            return {}
+        return {server_id: plan.name_of(server_id) for server_id in plan.final.ids}
 
     def _conclusive(self, survey: Survey) -> dict[str, float]:
         """`fully_seen` without the leavers whose missing sessions may be on another leaver, which is silent."""

@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from itertools import product
 from typing import TYPE_CHECKING
 
 from zkprov.checks.dependents.client_names import name_clients
 from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.dependents.lost_clients import Interval
-from zkprov.checks.dependents.stranded_clients import RECONNECT_S, STRANDED_CLIENTS, Sessions, Try, returns_needed
+from zkprov.checks.dependents.stranded_clients import CREATORS, RECONNECT_S, STRANDED_CLIENTS, Sessions, Try, creator_of
+from zkprov.checks.dependents.try_budget import TryBudget
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import Draining
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.model.cluster.closed_ports import ClosedPort, endpoint_of
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.suggestion import Verb, manual_step
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestions, Verb, manual_step
 from zkprov.model.survey.client_look import ClientSurvey
+from zkprov.plan.removals import clients_move_before, removals_in
+from zkprov.plan.rules.brokers import HOOK
+from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
+from zkprov.plan.summary.watching import NEXT_START_UNSEEN, may_be_followed
 from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
@@ -26,12 +34,11 @@ POLL_S = 0.3
 DRAIN_POLL_S = 1.0
 ROUNDS = 2
 """The second round is for clients that have connected during the first. With more, short sessions could delay a run for ever."""
-RETURNS_AFTER_RESTART = 2
-"""Only a client that is slower than a restart can return by chance."""
+ABORT = Verb.ABORT.suggest(purpose="ends the change")
 WAYS_ON = (
     Verb.RESUME.suggest(purpose="tries again"),
     Verb.RESUME.suggest(accept=STRANDED_CLIENTS, purpose="cuts them off"),
-    Verb.ABORT.suggest(purpose="ends the change"),
+    ABORT,
 )
 
 Close = Callable[[Sequence[str]], None]
@@ -43,8 +50,8 @@ A leaver that is down only loses its vote.
 
 def move_clients(
     run: ActiveRun, servers: Collection[str], close: Close | None, ports: Sequence[ClosedPort] = ()
-) -> int:
-    """Returns how many sessions were in doubt; with 0, it has only read them. `close`: None if that is impossible.
+) -> bool:
+    """Returns whether any session was in doubt; otherwise it has only read them. `close`: None if that is impossible.
 
     `ports`: if the servers stay, and only close these; `close` is then a restart
     Raises `InterruptedRun` if clients stay, unless the operator gives them up.
@@ -52,19 +59,28 @@ def move_clients(
     move = _Move(run, servers, close, ports)
     if ports and close is not None:
         move.start_unseen(close)
-    count = 0
-    for _ in range(ROUNDS):
+    for earlier_rounds in range(ROUNDS):
         in_doubt = move.read_sessions()
         if not in_doubt:
-            break
-        count += len(in_doubt)
-        stranded = move.await_reconnects(in_doubt)
-        if close is not None:
-            stranded = move.try_while_clients_leave(stranded, close)
-        stranded = move.drain(stranded)
-        if stranded:
+            return earlier_rounds > 0
+        stranded = move.try_within_budget(move.await_reconnects(in_doubt))
+        if stranded := move.drain(stranded, partial(move.await_reconnects, is_read=False)):
             move.stop_or_give_up(stranded)
-    return count
+    return True
+
+
+def before_vote_is_taken(run: ActiveRun, step: Step, *, has_hook: bool) -> None:
+    """For a server that is to be removed. Raises `InterruptedRun` once if no member stays, and no hook has moved the clients."""
+    plan = run.whole_plan
+    clients = run.clients
+    move = _Move(run, [removal.host for removal in removals_in(plan).values()], close=None, ports=())
+    first = clients_move_before(plan)
+    if first is not None and first.number == step.number and not has_hook and not clients.asked_to_move:
+        move.stop_for_old_sessions()
+    if step.kind is not StepKind.REMOVE:
+        move.count_closing(step.host)
+    if may_be_followed(plan, clients.whereabouts.reading):
+        clients.note_unchecked(NEXT_START_UNSEEN)
 
 
 def unlisted_leavers(run: ActiveRun, servers: Collection[str]) -> list[str]:
@@ -80,13 +96,13 @@ class _Move:
         plan = run.whole_plan
         self._run = run
         self._clients = run.clients
-        self._demote = None if ports else close
+        self._close = close
         self._closes_ports = bool(ports)
         self._kinds = {port.is_secure for port in ports} or {False, True}
         self._is_accepted = STRANDED_CLIENTS in plan.options.accepted
         self._leaving = frozenset(servers)
         self._staying = frozenset(map(plan.name_of, plan.final.ids)) - self._leaving
-        self._tries = 0
+        self._budget = TryBudget(1, len(self._staying)) if ports else run.clients.budget
         self._before_tries: ClientSurvey | None = None
         self._drain_end = Deadline(plan.options.drain_s, run.clock)
 
@@ -117,8 +133,8 @@ class _Move:
 
     def _demote_if_down(self) -> None:
         """A leaver that is down must not keep its vote while the run waits for clients, or has stopped for them."""
-        if self._demote is not None and self._down:
-            self._demote(self._down)
+        if self._close is not None and not self._closes_ports and self._down:
+            self._close(self._down)
 
     def _read_all(self) -> list[str]:
         """Waits for the clients of a server that has only just begun to serve, unless zkprov knows them from before.
@@ -146,18 +162,61 @@ class _Move:
             self._run.gates.survey_and_judge()  # the server may have died since the last survey
         raise _cannot_list(*min(reasons.items()))
 
-    def try_while_clients_leave(self, sessions: Sessions, close: Close) -> Sessions:
-        """Returns the sessions that came back so often that it was no chance."""
-        needed = RETURNS_AFTER_RESTART if self._closes_ports else returns_needed(len(self._leaving), len(self._staying))
-        fewest = len(sessions)
-        returns = 0
-        while sessions and returns < needed and sessions.keys() <= self._clients.whereabouts.reading.sessions.keys():
-            self._before_tries = self._before_tries or self._clients.whereabouts.reading
-            close(sorted(_servers_of(sessions)))
-            self._tries += 1
-            sessions = self.await_reconnects(sessions, is_read=False)
-            returns = 0 if len(sessions) < fewest else returns + 1
-            fewest = min(fewest, len(sessions))
+    def stop_for_old_sessions(self) -> None:
+        """A try cannot clear them: Curator would follow the members in memory, and fail at its next start."""
+        if self._is_accepted:
+            return
+        self._read_all()
+        if sessions := self.drain(self._old_sessions(), lambda _: self._old_sessions()):
+            self._clients.asked_to_move = True
+            self._clients.evidence += name_clients(self._clients.whereabouts.reading, sessions)
+            self._run.server_state = "the old and the new servers serve; no client was disconnected for the removal"
+            hook = Verb.RESUME.suggest(playbooks=..., purpose=f"instead; lets the hook {HOOK} there move them")
+            resume = Verb.RESUME.suggest(purpose="when they are moved")
+            remedy = (*self._how_to_move(sessions), resume, hook, ABORT)
+            raise InterruptedRun("no member stays, so the clients must be moved now", remedy=remedy)
+
+    def _old_sessions(self) -> Sessions:
+        """The sessions that no new server has created, except those of brokers that have said which members they know."""
+        plan = self._run.whole_plan
+        in_doubt = self._await_all()
+        reading = self._clients.whereabouts.reading
+        systems = reading.systems if Rule.BROKERS not in plan.options.overrides else ()
+        new_ids = {server_id % CREATORS for server_id in plan.final.ids}
+        asked = {session for dependent, state in systems if dependent.access for session in state.holders}
+        return {
+            session: on
+            for session, on in reading.sessions.items()
+            if session not in asked and (session in in_doubt or creator_of(session) not in new_ids)
+        }
+
+    def count_closing(self, server: str) -> None:
+        """Before a step that takes a vote. If that is the leader's, all servers close their connections."""
+        in_doubt = self._await_all()
+        leads = server == self._clients.whereabouts.reading.leader
+        self._budget.closings.update(session for session, on in in_doubt.items() if leads or on.server == server)
+
+    def _await_all(self) -> Sessions:
+        """The sessions in doubt, once those that are reconnecting have had the time for it."""
+        for _ in self._run.polls(timeout_s=RECONNECT_S, every_s=POLL_S):
+            self._clients.read_sessions()
+            whereabouts = self._clients.whereabouts
+            in_doubt = whereabouts.in_doubt(self._leaving, self._staying)
+            if whereabouts.away(in_doubt) <= whereabouts.replaced():
+                break
+        return in_doubt
+
+    def try_within_budget(self, sessions: Sessions) -> Sessions:
+        """Returns the sessions that have not moved. One server closes at a time, so that each disconnect is counted."""
+        while self._close is not None and not self._is_accepted:
+            reading = self._clients.whereabouts.reading
+            server = self._budget.next_server(sessions)
+            if server is None or sessions.keys() - reading.sessions.keys():
+                break
+            self._before_tries = self._before_tries or reading
+            self._close([server])
+            before, sessions = sessions, self.await_reconnects(sessions, is_read=False)
+            self._budget.note_try(server, before, sessions, self._clients.whereabouts.reading.sessions.keys())
         return sessions
 
     def await_reconnects(self, sessions: Sessions, *, is_read: bool = True) -> Sessions:
@@ -199,31 +258,42 @@ class _Move:
         self._run.gates.survey_and_judge()
         self._read()
 
-    def drain(self, sessions: Sessions) -> Sessions:
+    def drain(self, sessions: Sessions, remaining: Callable[[Sessions], Sessions]) -> Sessions:
         """Gives the clients what is left of `--drain`, in which their operator may move them."""
         run = self._run
         while sessions and (left_s := self._drain_end.left_s) > 0:
             run.events.emit(Draining(clients=len(sessions), left_s=round(left_s, 1), of_s=run.plan.options.drain_s))
             run.raise_if_interrupted()
             run.pause(min(left_s, DRAIN_POLL_S))
-            sessions = self.await_reconnects(sessions, is_read=False)
+            sessions = remaining(sessions)
         return sessions
 
     def stop_or_give_up(self, sessions: Sessions) -> None:
-        run = self._run
         servers = listed(sorted(self._leaving))
-        names = name_clients(self._clients.whereabouts.reading, sessions)
+        names = partial(name_clients, self._clients.whereabouts.reading)
         if self._is_accepted:
-            self._clients.give_up(sessions.keys(), f"clients of {servers} are cut off, as accepted: {'; '.join(names)}")
+            warning = f"clients of {servers} that know no other server are cut off, as accepted"
+            self._clients.give_up(sessions.keys(), f"{warning}: {'; '.join(names(sessions))}")
             return
 
-        self._clients.evidence += [*names, self._why_stranded(sessions)]
+        stranded = self._budget.spent(sessions) or sessions
+        self._clients.evidence += [*names(stranded), self._why_stranded(stranded)]
+        if others := {session: on for session, on in sessions.items() if session not in stranded}:
+            self._clients.evidence.append(f"not tried to the end: {'; '.join(names(others))}")
+        remedy = (*self._how_to_move(sessions), *WAYS_ON)
+        raise InterruptedRun(f"clients of {servers} did not move to a server that stays", remedy=remedy)
+
+    def _how_to_move(self, sessions: Sessions) -> Suggestions:
+        run = self._run
         use_tls = any(connection.is_secure for connection in sessions.values())
-        members = run.whole_plan.final.servers
         other_ports = self._other_ports() if self._closes_ports else ""
-        connect = other_ports or connect_string_of(members, run.ensemble.inventory.hosts, tls=use_tls)
-        advice = manual_step(f"restart them with this connect string, and their chroot: {connect}")
-        raise InterruptedRun(f"clients of {servers} did not move to a server that stays", remedy=(advice, *WAYS_ON))
+        connect = other_ports or connect_string_of(
+            run.whole_plan.final.servers, run.ensemble.inventory.hosts, tls=use_tls
+        )
+        return (
+            manual_step(f"restart them with this connect string, and their chroot: {connect}"),
+            manual_step("or, if they use a load balancer or a DNS name, let that lead only to these servers"),
+        )
 
     def _other_ports(self) -> str:
         """Where the other members serve now, and the new ports of the plan. Those alone may all be closed yet."""
@@ -241,9 +311,9 @@ class _Move:
             return f"they may know only {listed(sorted(down))}, which does not serve"
         if sessions.keys().isdisjoint(self._clients.whereabouts.reading.sessions):
             return "they are connected to no server"
-        if not self._tries:
+        if not (closings := max(self._budget.closings[session] for session in sessions)):
             return "zkprov cannot close their connections, to see whether they know another server"
-        return f"their connections were closed {self._tries} times, and they found no other server"
+        return f"they came back {closings} times: they know no other server, or a load balancer has led them back"
 
 
 def _cannot_list(servers: str, why: str) -> InterruptedRun:

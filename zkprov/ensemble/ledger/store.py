@@ -489,7 +489,7 @@ def decode_run(data: bytes) -> RunDocument:
         document,
         run=printable(document.run)[:LONGEST_RUN_ID],
         who=printable(document.who)[:LONGEST_TEXT],
-        clients=LeaverClients(document.clients.servers, sessions),
+        clients=msgspec.structs.replace(document.clients, sessions=sessions),
     )
 
 

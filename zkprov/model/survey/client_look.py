@@ -29,10 +29,12 @@ class LeaverClients(msgspec.Struct, frozen=True):
     `servers`: those of them whose clients it has listed
     `sessions`: id → last connection, for the sessions that have not moved yet; and, without a server, for the others of
         their hosts
+    `asked_to_move`: whether it has stopped because no member stays. `resume` then says that the clients are moved.
     """
 
     servers: tuple[str, ...] = ()
     sessions: dict[int, Connected] = {}
+    asked_to_move: bool = False
 
 
 class ClientSurvey(msgspec.Struct, frozen=True):

@@ -63,7 +63,7 @@ def move_clients_of(run: ActiveRun, step: Step, demote: Demote) -> bool:
         return False
     hosts = [leaver.host for leaver in _tried_in(run, step)]
     had_clients = move_clients(run, hosts, partial(_close_connections, run, step, demote))
-    return bool(had_clients) or run.judged_survey is not survey
+    return had_clients or run.judged_survey is not survey
 
 
 def _may_have_clients(run: ActiveRun, names: Sequence[str]) -> bool:

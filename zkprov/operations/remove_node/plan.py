@@ -18,6 +18,7 @@ from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named, why_may_be_up
 from zkprov.checks.cluster.newcomers import ledger_in, newcomers_rule
 from zkprov.checks.cluster.time_limits import number_of
+from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.own_disk import how_to_find_server, why_not_its_disk
 from zkprov.checks.health import Health
@@ -113,7 +114,7 @@ def _stages(draft: Draft, servers: Sequence[NamedServer]) -> Iterator[_Stage]:
 def _observe_first(draft: Draft, running: Sequence[NamedServer]) -> bool:
     """A single server needs no step for that, unless it is a leader that must stop, and start again for its clients."""
     topology = draft.health.topology
-    if not any(map(_may_have_clients, topology.members)):
+    if STRANDED_CLIENTS in draft.options.accepted or not any(map(_may_have_clients, topology.members)):
         return False
     leaders = [named.id for named in running if named.part == "leader" and named.id is not None]
     return len(running) > 1 or any(why_may_stall(topology, draft.members, leader) for leader in leaders)

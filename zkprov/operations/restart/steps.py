@@ -83,9 +83,9 @@ class _Outage(NamedTuple):
 def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     """Restart a server if the others are a quorum (R4). Then wait for healthy checks in a row, and write once."""
     if step.closes and not (step.definition or step.files_written):
-        count = _try_clients(run, step)
+        has_restarted = _try_clients(run, step)
         if step.only_tries_clients:
-            return "restarted to try its clients" if count else "has no clients"
+            return "restarted to try its clients" if has_restarted else "has no clients to try"
     if not step.definition and dead_proposal(topology_of(run.judged_survey), step.host):
         _Restart(run, _without_changes(step), RENDERED).drop_proposal()
         step = msgspec.structs.replace(step, stopped_process="")  # that start does not count as the restart
@@ -96,8 +96,8 @@ def _without_changes(step: Step) -> Step:
     return msgspec.structs.replace(step, files=(), settings=(), release="", reboots=False)
 
 
-def _try_clients(run: ActiveRun, step: Step) -> int:
-    """Restarts the server as it is, to see whether the clients of `step.closes` know another one. Returns their number."""
+def _try_clients(run: ActiveRun, step: Step) -> bool:
+    """Restarts the server as it is, to see whether the clients of `step.closes` know another one. Returns whether it did."""
     plain = _without_changes(step)
     if step.begun:
         _Restart(run, plain, RENDERED).carry_out()  # finishes an interrupted one
@@ -108,10 +108,12 @@ def _try_clients(run: ActiveRun, step: Step) -> int:
 
     # a session that was seen on another server may have used a port that is closed since
     run.clients.whereabouts = run.clients.whereabouts.without_former_servers()
-    count = move_clients(run, [step.host], close, step.closes)
+    run.server_state = ""
+    move_clients(run, [step.host], close, step.closes)
+    has_restarted = bool(run.server_state)
     run.clients.whereabouts = run.clients.whereabouts.without_former_servers()
     run.server_state = ""
-    return count
+    return has_restarted
 
 
 class _Restart:

@@ -5,12 +5,9 @@ from msgspec.structs import replace
 
 from tests.support.surveys import ZXID, disk_of, healthy
 from zkprov.checks.dependents.stranded_clients import (
-    FALSE_ALARMS,
-    MOST_RETURNS,
     RECONNECT_S,
     Try,
     Whereabouts,
-    returns_needed,
     terms_after,
     with_all_their_clients,
 )
@@ -36,7 +33,7 @@ def reading(sessions: str) -> ClientSurvey:
 def after(*readings: str) -> Whereabouts:
     whereabouts = Whereabouts()
     for second, sessions in enumerate(readings):
-        whereabouts = whereabouts.after(reading(sessions), second, {})
+        whereabouts = whereabouts.after(reading(sessions), second, {}, {})
     return whereabouts
 
 
@@ -93,14 +90,14 @@ def test_the_clients_that_have_not_moved(before, later, have_expired, not_moved)
 
 def test_a_session_is_awaited_for_its_timeout_from_when_it_is_first_missed():
     sessions = reading("1@old1").sessions
-    missed = after("1@old1").after(reading(""), 900, {})
-    assert missed.after(reading(""), 900 + EXPIRY_S - 1, {}).away(sessions) == {1}
-    assert missed.after(reading(""), 900 + EXPIRY_S, {}).away(sessions) == set()
+    missed = after("1@old1").after(reading(""), 900, {}, {})
+    assert missed.after(reading(""), 900 + EXPIRY_S - 1, {}, {}).away(sessions) == {1}
+    assert missed.after(reading(""), 900 + EXPIRY_S, {}, {}).away(sessions) == set()
 
 
 @pytest.mark.parametrize(("fully_seen", "in_doubt"), [({}, {1}), ({"old1": 0}, {1}), ({"old1": 1}, set())])
 def test_a_missing_session_is_forgotten_only_if_it_could_have_returned_to_its_server(fully_seen, in_doubt):
-    much_later = after("1@old1", "").after(reading(""), 900, fully_seen)
+    much_later = after("1@old1", "").after(reading(""), 900, fully_seen, {})
     assert much_later.in_doubt(LEAVING, STAYING).keys() == in_doubt
 
 
@@ -143,19 +140,8 @@ def test_each_later_session_of_its_host_replaces_one(readings, replaced):
 )
 def test_the_next_attempt_judges_the_clients_of_a_dead_server(earlier, now, not_moved):
     recorded = after(*earlier).for_next_attempt(LEAVING, STAYING)
-    whereabouts = Whereabouts.of_earlier_attempt(recorded).after(reading(now), 0, {})
+    whereabouts = Whereabouts.of_earlier_attempt(recorded).after(reading(now), 0, {}, {})
     assert whereabouts.without(whereabouts.replaced()).in_doubt(LEAVING, STAYING).keys() == not_moved
-
-
-@pytest.mark.parametrize(("leaving", "staying"), [(1, 1), (1, 2), (1, 3), (1, 8), (2, 3), (3, 3), (5, 5)])
-def test_a_client_that_picks_at_random_seldom_counts_as_stranded(leaving, staying):
-    chance = leaving / (leaving + staying)
-    returns = returns_needed(leaving, staying)
-    assert chance**returns <= FALSE_ALARMS < chance ** (returns - 1)
-
-
-def test_stranded_clients_are_not_disconnected_without_end():
-    assert returns_needed(8, 1) == MOST_RETURNS
 
 
 THREE = healthy(3)

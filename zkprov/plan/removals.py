@@ -1,0 +1,21 @@
+"""The steps of a plan that take a running member away from its clients."""
+
+from __future__ import annotations
+
+from zkprov.plan.plan import Plan
+from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import TAKING_VOTE, StepKind
+
+
+def removals_in(plan: Plan) -> dict[int, Step]:
+    """Id → the step that removes it, for the members that served when the plan was made."""
+    running = {leaver.server.id for leaver in plan.leavers if leaver.up}
+    return {step.server: step for step in plan.steps if step.kind is StepKind.REMOVE and step.server in running}
+
+
+def clients_move_before(plan: Plan) -> Step | None:
+    """If no member stays, the first step that may disconnect clients for a removal."""
+    if plan.base.ids - {step.server for step in plan.steps if step.kind is StepKind.REMOVE}:
+        return None
+    removals = removals_in(plan)
+    return next((step for step in plan.steps if step.kind in TAKING_VOTE and step.server in removals), None)

@@ -93,7 +93,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation, traits=traits_of(plan)),
         partial(_check_measured, ensemble, observation),
-        partial(_check_new_folders, ensemble),
+        partial(_check_new_folders, ensemble, topology),
         partial(_check_protection, ensemble, observation),
     )
 
@@ -146,9 +146,10 @@ def _refuse_forgetful(plan: Plan, topology: Topology, command: Command) -> Block
     return refuse_forgetful_members(topology, command, leavers)
 
 
-def _check_new_folders(ensemble: Ensemble, plan: Plan) -> Plan | Blocker:
+def _check_new_folders(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Blocker:
+    names = dict.fromkeys(step.host for step in plan.steps if step.kind in INSTALLING)
     try:
-        places = read_new_folders(ensemble, dict.fromkeys(step.host for step in plan.steps if step.kind in INSTALLING))
+        places = read_new_folders(ensemble, names, topology.members)
     except NotHealthyError as error:
         if not may_be_repair(plan):
             raise

@@ -58,6 +58,28 @@ def test_a_new_server_is_refused(command: str) -> None:
     assert "zkprov_data_dir" in outcome.text
 
 
+@pytest.mark.parametrize("command", ["add zk4", "zkprov replace-node zk1 zk4"])
+@pytest.mark.parametrize(
+    ("members", "content", "when", "exit_code"),
+    [
+        ("zk1 zk2 zk3", Content.DATA, Emptied.AT_BOOT, 0),
+        ("zk1 zk2", Content.DATA, Emptied.AT_BOOT, 4),
+        ("zk1 zk2 zk3", Content.DATA, Emptied.BY_AGE, 4),
+        ("zk1 zk2 zk3", Content.INSTALLATION, Emptied.AT_BOOT, 4),
+    ],
+)
+def test_a_new_server_may_be_like_all_members(
+    command: str, members: str, content: Content, when: Emptied, exit_code: int
+) -> None:
+    scene = Scene("healthy 3", "spare zk4", checked=False)
+    for name in members.split():
+        make_volatile(scene, name, content, when)
+    make_volatile(scene, "zk4")
+    outcome = scene.play(command)
+    assert outcome.exit_code == exit_code
+    assert "a boot empties /tmp/zookeeper" in (outcome.text if exit_code else str(outcome.plan))
+
+
 def test_a_new_ensemble_is_refused() -> None:
     scene = Scene("empty 3", checked=False)
     make_volatile(scene, "zk3")

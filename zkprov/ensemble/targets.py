@@ -6,9 +6,11 @@ from collections.abc import Sequence
 from functools import partial
 
 from zkprov.checks.topology.identities import with_identities
+from zkprov.checks.topology.topology import Topology
 from zkprov.connect.tunnels import Tunnels
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines.protocol import DiskReader, Machines
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, Survey
@@ -26,6 +28,8 @@ class SurveyTargets:
         self._hosts = hosts
         self._machines = machines
         self._tunnels = tunnels
+        self._followed: tuple[HostPort, ...] = ()
+        """With `--connect`, the addresses of the members that a watch has seen."""
 
     @property
     def ensemble_name(self) -> str:
@@ -38,7 +42,18 @@ class SurveyTargets:
         read_disk = self._machines.disk_reader()
         hosts = [host for host in self._hosts.inventory.hosts if names is None or host.name in names]
         targets = [self._of_host(self._hosts.located(host), read_disk) for host in hosts]
-        return targets + [Target(str(at), at, known_as=("connect",)) for at in self._hosts.endpoints]
+        endpoints = dict.fromkeys((*self._hosts.endpoints, *self._followed))
+        return targets + [Target(str(at), at, known_as=("connect",)) for at in endpoints]
+
+    def follow(self, topology: Topology) -> None:
+        """With `--connect`, later surveys ask these members too, so that a watch outlasts a move to other hosts.
+
+        If none of them was a member before, they are another ensemble at the former addresses, which is not followed.
+        """
+        seen = [facts.client for facts in topology.members if facts.serving or facts.client in self._followed]
+        is_same_ensemble = not self._followed or not set(seen).isdisjoint(self._followed)
+        if self._hosts.endpoints and is_same_ensemble:
+            self._followed = tuple(filter(None, seen))
 
     def of_retired(self, retired: Sequence[Retired]) -> list[Target]:
         """The former addresses of retired servers, except those that a host of the inventory has now."""

@@ -175,7 +175,7 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
 
     def next_update() -> tuple[WatchUpdate, PrintFrame]:
         began_s = watcher.clock.monotonic()
-        health = watcher.once()
+        health = watcher.follow()
         document = _document(health, watcher)
         monitoring.publish(health, document, selection)
         monitoring.notify_of_change(document, began_s, origin)

@@ -89,6 +89,12 @@ class Watcher:
             survey = self._ensemble.survey(clients=self._clients)
         return self.judge(survey)
 
+    def follow(self) -> Health:
+        """Like `once`, for a watch that lasts while the members change."""
+        health = self.once()
+        self._ensemble.surveys.targets.follow(health.topology)
+        return health
+
     def with_trees(self, health: Health, scope: Scope, report: Callable[[int], None]) -> tuple[Health, Compared]:
         """The same survey, judged again with a comparison of the members' trees.
 

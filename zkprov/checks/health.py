@@ -12,8 +12,8 @@ import msgspec
 from zkprov.checks.causes.cause import Cause
 from zkprov.checks.cluster.newcomers import Newcomer, ledger_of, newcomers_in
 from zkprov.checks.cluster.overwritten import with_repair_advice
-from zkprov.checks.cluster.properties import with_property_warnings
 from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
+from zkprov.checks.cluster.unlike_members import with_unlike_members
 from zkprov.checks.dependents.complete import dependents_complete
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic, same_config
@@ -188,7 +188,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     excused = excused | restarts.without_sessions(topology)
     config = same_config(topology, purpose, excused_hosts, may_change=may_change, restarts=restarts)
     if purpose is Purpose.LOOK:
-        config = with_property_warnings(config, topology)
+        config = with_unlike_members(config, topology)
     # in the order in which they are shown
     results = [
         one_leader(topology, purpose, doubted_s=doubted_s, earlier=earlier),

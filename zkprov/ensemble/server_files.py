@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.unlike_members import listeners_of
+from zkprov.checks.cluster.profiles import listeners_of
 from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_config
 from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.inventory.sasl_users import jaas_of

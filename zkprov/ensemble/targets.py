@@ -15,7 +15,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, Survey
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.model.survey.listening import opened_by_inventory
+from zkprov.model.survey.traits import asked_by, public_text_of
 from zkprov.observe.target import Target
 
 REACH_PODS = (
@@ -84,7 +84,7 @@ class SurveyTargets:
             tunnel_host=(host.access.host if host.access else host.address) if is_tunneled else "",
             is_recreated=host.is_pod and not host.is_absent,
             has_container=host.has_image,
-            opened_by_inventory=opened_by_inventory(host),
+            asked=frozenset((name, public_text_of(name, text)) for name, text in asked_by(host).items()),
             how_to_reach=REACH_PODS if host.is_pod else "",
             is_isolated=host.is_pod,
             admin_access=AdminAccess.of(host.effective),

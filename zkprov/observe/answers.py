@@ -133,7 +133,7 @@ def server_of(target: Target, facts: dict[str, Any], expected: int | None) -> Se
         address=target.address,
         is_recreated=target.is_recreated,
         has_container=target.has_container,
-        opened_by_inventory=target.opened_by_inventory,
+        asked=target.asked,
         how_to_reach=target.how_to_reach,
         **facts,
     )

@@ -47,7 +47,7 @@ class Target(msgspec.Struct, frozen=True):
     """See `ServerFacts`."""
     has_container: bool = False
     """See `ServerFacts`."""
-    opened_by_inventory: frozenset[str] = frozenset()
+    asked: frozenset[tuple[str, str]] = frozenset()
     """See `ServerFacts`."""
     how_to_reach: str = ""
     """See `ServerFacts`."""

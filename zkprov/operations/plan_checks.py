@@ -16,7 +16,7 @@ import msgspec
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.client_ports import mixed_lines_warning
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.unlike_members import listeners_of
+from zkprov.checks.cluster.profiles import listeners_of
 from zkprov.checks.gates.digests import NOT_COMPARED
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.risks import Readiness

@@ -8,7 +8,9 @@ from collections.abc import Mapping
 import pytest
 
 from tests.simulation.support.scene import Scene
-from tests.simulation.world.unit import unit_path
+from tests.simulation.world import world
+from tests.simulation.world.unit import flags_of_start, unit_path
+from zkprov.hosts.systemd_unit import OURS
 from zkprov.model.config.zoo_cfg import DEFAULTS, OF_VOTERS
 from zkprov.model.survey.listening import ADMIN, CLIENT, METRICS, PORTS, SECURE
 
@@ -249,3 +251,70 @@ def test_the_advice_for_an_open_port_in_a_server_line_works() -> None:
     scene.play("edit zk3 client_host=192.0.2.3 client_port=2182")
     said(scene, "sync")
     assert_in_sync(scene)
+
+
+# The running joiner
+
+
+def with_vendor_unit(heap: str) -> Scene:
+    """zk4 has the members' unit, but with this heap."""
+    scene = Scene("adopted 3", "spare zk4")
+    for name in (*MEMBERS, "zk4"):
+        scene.set_variables(name, heap="")
+    unit = scene["zk1"].files[unit_path(scene["zk1"].host)].replace(OURS, "From a package")
+    scene["zk4"].files[unit_path(scene["zk4"].host)] = unit.replace("-Xmx1g", f"-Xmx{heap}")
+    return scene
+
+
+@pytest.mark.parametrize("command", ["add zk4", "sync", "replace zk1 zk4"])
+def test_the_unit_of_a_vendor_gets_the_heap_of_the_members(command: str) -> None:
+    scene = with_vendor_unit("512M")
+    assert "its unit gets the members' -Xmx1024m" in said(scene, command)
+    assert scene["zk4"].server.flags[-1] == "-Xmx1024m"
+    assert_in_sync(scene)
+
+
+def test_a_unit_like_theirs_gets_nothing() -> None:
+    assert "its unit gets" not in said(with_vendor_unit("1g"), "add zk4")
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("command", ["add zk4", "add zk4 --role observer", "sync", "replace zk1 zk4"])
+def test_a_joiner_that_runs_otherwise_than_its_files_said_gets_no_vote(
+    command: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scene = Scene("adopted 3", "spare zk4")
+
+    def override_heap() -> None:
+        monkeypatch.setattr(world, "flags_of_start", lambda host, files: (*flags_of_start(host, files), "-Xmx64m"))
+
+    outcome = scene.play(command, at={"after install zk4": override_heap})
+    assert "properties; undone; members {1,2,3}" in scene.summary
+    assert "zk4: the heap is 64m, but 1024m on the members" in outcome.text and "zkprov_heap: 64m" in outcome.text
+
+    scene.play("edit zk4 heap=64m")
+    said(scene, command)
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("step", [2, 3])
+def test_a_resumed_run_compares_it_again(step: int) -> None:
+    scene = Scene("healthy 3", "spare zk4", "add zk4", f"before step {step}: interrupt")
+    scene["zk4"].server.flags += ("-Dzookeeper.skipACL=yes",)
+    scene.play("resume")
+    assert scene.summary == f"failed at step {step}: properties; undone; members {{1,2,3}}"
+
+
+@pytest.mark.parametrize("command", ["add zk4", "sync"])
+def test_the_plan_says_that_nothing_purges_on_it(command: str) -> None:
+    note = "the members have no autopurge, so zk4 keeps all snapshots"
+    assert note in said(adopted_with({"autopurge.purgeInterval": None}), command)
+    assert note not in said(adopted_with({"autopurge.purgeInterval": "1"}), command)
+
+
+def test_check_names_a_small_heap_unless_the_inventory_asks_for_it() -> None:
+    scene = Scene("healthy 3")
+    scene["zk3"].server.flags += ("-Xmx64m",)
+    assert "the heap is 64m on zk3, but" in said(scene, "zkprov check")
+    scene.play("edit zk3 heap=64m")
+    assert "the heap" not in said(scene, "zkprov check")

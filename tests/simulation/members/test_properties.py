@@ -51,9 +51,16 @@ def test_another_value_in_the_inventory_is_refused() -> None:
     assert "zookeeper.extendedTypesEnabled is false, but true on the members" in " ".join(refused.render().split())
 
 
-def test_a_joiner_that_starts_without_a_property_does_not_become_a_member() -> None:
+def test_the_unit_of_the_operator_gets_a_property_that_zoo_cfg_cannot_set() -> None:
+    scene = members_with(MAX_BUFFER)
+    scene.play("own unit zk4")
+    assert scene.play("add zk4").exit_code == 0 and MAX_BUFFER in scene["zk4"].server.flags
+
+
+def test_a_joiner_that_starts_without_a_property_does_not_become_a_member(monkeypatch: pytest.MonkeyPatch) -> None:
     scene = members_with(MAX_BUFFER, checked=False)
     scene.play("own unit zk4")
+    monkeypatch.setattr("tests.simulation.world.unit.UNIT_FLAGS", "what its script does not pass on")
     failed = scene.play("add zk4")
     assert failed.exit_code == ExitCode.NOT_HEALTHY
     assert "jute.maxbuffer is not set, but 4194304 on the members" in " ".join(failed.render().split())

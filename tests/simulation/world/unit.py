@@ -9,6 +9,7 @@ from functools import lru_cache
 from zkprov.hosts.systemd_unit import render_unit
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.remote.files.start_paths import UNIT_FLAGS
 
 JAVA = "/usr/bin/java"
 JAVA_MAJOR = 17
@@ -37,6 +38,7 @@ def _rendered(**used: str) -> str:
 
 
 def flags_of_start(host: InventoryHost, files: Mapping[str, str]) -> tuple[str, ...]:
-    """The heap in the unit, and the flags in `jvm_flags`."""
+    """The heap in the unit, and the flags in `jvm_flags` and in the drop-in for them."""
     heap = re.findall(r"-Xmx\w+", files.get(unit_path(host), ""))[-1:]
-    return (*heap, *files.get(f"{host.config_dir}/jvm_flags", "").split())
+    added = [files.get(f"{host.config_dir}/{name}", "") for name in ("jvm_flags", UNIT_FLAGS)]
+    return (*heap, *" ".join(added).split())

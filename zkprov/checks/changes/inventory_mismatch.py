@@ -13,9 +13,8 @@ from zkprov.checks.topology.server_reports import member_at
 from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Server
-from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.config.zoo_cfg import why_not_settable
-from zkprov.model.disclosure import names_password, public_value
+from zkprov.model.disclosure import names_password
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import ServerFacts
 
@@ -86,24 +85,6 @@ def common_settings(members: Sequence[Mapping[str, str]]) -> dict[str, str]:
     """The settings that all members have alike."""
     first = members[0] if members else {}
     return {key: first[key] for key in sorted(first) if all(other.get(key) == first[key] for other in members)}
-
-
-def settings_unlike_members(topology: Topology, name: str, settings: Mapping[str, str]) -> str:
-    """The settings in zoo.cfg that all members have in common and the joiner `name` would not.
-
-    Empty if there are none. Passwords are left out, and only harmless values are shown.
-    """
-    disks = [facts.disk.value for facts in topology.members if facts.disk.value is not None]
-    common = common_settings([disk.real_settings for disk in disks if disk.settings])
-    differences = []
-    for key, value in common.items():
-        if may_be_copied(key) and comparable_value(settings.get(key)) != comparable_value(value):
-            own = public_value(key, settings[key]) if key in settings else "not set"
-            differences.append(f"{key} {own} (members: {public_value(key, value)})")
-    if not differences:
-        return ""
-    advice = "to keep those, set zkprov_settings"
-    return f"{name} will have other settings than the members: {', '.join(differences)}; {advice}"
 
 
 def may_be_copied(key: str) -> bool:

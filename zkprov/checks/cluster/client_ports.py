@@ -8,8 +8,8 @@ Mixed lines are corrected by giving each line its port, because running clients 
 
 from __future__ import annotations
 
+from zkprov.checks.cluster.profiles import listeners_of
 from zkprov.checks.cluster.time_limits import number_of
-from zkprov.checks.cluster.unlike_members import listeners_of
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.server import ClientAddress
 from zkprov.model.inventory.hosts import InventoryHost

@@ -1,68 +1,108 @@
-"""Finds servers that differ from the other members in their time limits, or in the addresses on which they listen."""
+"""Warns of members that do not run like the others. Each of them serves clients, and each voter may become the leader."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from statistics import mode
+from collections.abc import Iterator, Mapping
 
-from zkprov.checks.topology.server_reports import reported_release
-from zkprov.checks.topology.topology import Topology, release_of
-from zkprov.checks.verdict import Evidence, listed
-from zkprov.model.cluster.server import loopback
-from zkprov.model.release.release import Release
+import msgspec
+
+from zkprov.checks.cluster.client_ports import mixed_lines_warning
+from zkprov.checks.cluster.likeness import (
+    DECIDE_ON_DATA,
+    EQUAL,
+    Weight,
+    agreeing,
+    cannot_be_asked,
+    is_asked,
+    is_property,
+    shown,
+    weigh,
+)
+from zkprov.checks.cluster.profiles import Profile, running_members, running_profile
+from zkprov.checks.topology.topology import Topology
+from zkprov.checks.verdict import Evidence, GateResult, Hazard, HazardKind, Verdict, listed
+from zkprov.model.disclosure import is_harmless
 from zkprov.model.suggestion import Verb
-from zkprov.model.survey.listening import ALL, CLIENT, PORTS, SECURE, Listener, listener_of, usually_bound
-
-TIME_LIMITS = {"tickTime": "3000", "initLimit": "", "syncLimit": ""}
-"""The settings that must be the same on all servers → ZooKeeper's default, if it has one."""
+from zkprov.model.survey.listening import CLIENT, PORTS, SECURE
+from zkprov.model.survey.traits import HEAP, RELEASE, SETTINGS, Reach
 
 
-def listeners_of(topology: Topology) -> dict[str, Listener]:
-    """Name → where it listens, for each member whose zoo.cfg was read."""
-    return {
-        facts.name: listener_of(disk, reported_release(facts) or Release.read(release_of(topology)))
-        for facts in topology.members
-        if (disk := facts.disk.value) and disk.start_config
-    }
+def with_unlike_members(result: GateResult, topology: Topology) -> GateResult:
+    """The result of `same config`, with a warning for each difference that matters."""
+    members = {facts.name: running_profile(facts) for facts in running_members(topology)}
+    voters = [facts.name for facts in topology.members if topology.member_id(facts) in topology.live_voters]
+    # the gate itself tells which disks it has read
+    unseen = [name for name in voters if name in members and members[name].unseen and topology.survey.disk(name)]
+    if unseen and result.verdict is Verdict.PASS:
+        summary = f"{result.summary}; not all Java flags of {listed(unseen)} are compared: {members[unseen[0]].unseen}"
+        result = msgspec.structs.replace(result, summary=summary)
+
+    warnings = [Evidence("", warning)] if (warning := mixed_lines_warning(topology)) else []
+    # the gate `release` compares that
+    for name in sorted({name for member in members.values() for name in member.traits} - {RELEASE}):
+        is_for_all = name in (*EQUAL, *PORTS)
+        compared = {server: member for server, member in members.items() if is_for_all or server in voters}
+        warnings += _warnings(name, compared, topology)
+    return result.with_warnings(warnings)
 
 
-def unlike_members(topology: Topology) -> Iterator[Evidence]:
-    """Each warning ends with its remedy."""
-    yield from _other_time_limits(topology)
-    yield from _open_ports(topology)
+def _warnings(name: str, servers: Mapping[str, Profile], topology: Topology) -> Iterator[Evidence]:
+    groups = agreeing(name, servers)
+    if len(groups) < 2:
+        return
+    usual = max(groups, key=lambda group: (len(group), _strictness(name, servers[group[0]])))
+    model = servers[usual[0]]
+    others = [server for group in groups for server in group if weigh(name, servers[server], model) is Weight.MATTERS]
+    if not cannot_be_asked(name) and name not in EQUAL:
+        asked = {facts.name: dict(facts.asked) for facts in topology.members}
+        others = [server for server in others if not is_asked(name, servers[server], model, asked[server])]
+    if not others:
+        return
 
-
-def _other_time_limits(topology: Topology) -> Iterator[Evidence]:
-    """By what the running servers report, otherwise by their files."""
-    sources = {facts.name: facts.conf.value or facts.disk.value for facts in topology.members if facts.serving}
-    settings = {name: source.settings for name, source in sources.items() if source and source.settings}
-    for key, default in TIME_LIMITS.items():
-        values = {name: int(text) for name, own in settings.items() if (text := own.get(key, default)).isdecimal()}
-        if len(set(values.values())) < 2:
-            continue
-        usual = mode(values.values())
-        others = {name: value for name, value in values.items() if value != usual}
-        found = ", ".join(f"{value} on {name}" for name, value in others.items())
-        remedy = f"set {key}: {usual} in zkprov_settings, and run `{Verb.RESTART.command(config=True)}`"
-        if any(facts.has_container for facts in topology.members if facts.name in others):
-            remedy = f"give it that value where its zoo.cfg is defined, and run `{Verb.RESTART.command()}`"
-        yield Evidence("", f"{key} is {found}, but {usual} on the other members; {remedy}")
-
-
-def _open_ports(topology: Topology) -> Iterator[Evidence]:
-    listeners = listeners_of(topology)
-    for key, port in PORTS.items():
-        wanted = {facts.name for facts in topology.members if key in facts.opened_by_inventory}
-        names = [name for name, one in listeners.items() if one.addresses.get(key) == ALL and name not in wanted]
-        bound = usually_bound(key, list(listeners.values()))
-        # a change of the TLS mode closes the plain port only on new servers
-        is_of_tls_mode = key == CLIENT and any(
-            SECURE in one.addresses and loopback(one.addresses[key]) for one in bound
+    if name in PORTS:
+        yield from _open_port(
+            name, [server for server in others if servers[server].traits[name] == Reach.ALL], model, topology
         )
-        if not names or not bound or is_of_tls_mode:
-            continue
-        variables = port.variable
-        if key == CLIENT and any(server.client for server in topology.live_servers):
-            variables += " and another zkprov_client_port"  # a reconfig cannot narrow the address of a port
-        what = f"{port.name} listens on all addresses of {listed(names)}, unlike the other members"
-        yield Evidence("", f"{what}; set {variables} there, and run `{Verb.SYNC.command()}`")
+    elif not is_property(name):
+        found = ", ".join(f"{shown(name, servers[server])} on {server}" for server in others)
+        remedy = _remedy(name, shown(name, model), others, topology)
+        yield Evidence("", f"{name} is {found}, but {shown(name, model)} on the other members; {remedy}")
+    elif not _is_of_each_host(name, servers, len(groups)):
+        values = "; ".join(f"{shown(name, servers[group[0]])} on {listed(group)}" for group in groups)
+        what = f"the voters differ in {name}, and each may become the leader: {values}"
+        yield Hazard("", what, HazardKind.UNEQUAL_VOTERS) if name in DECIDE_ON_DATA else Evidence("", what)
+
+
+def _strictness(name: str, server: Profile) -> int:
+    """Of two groups of one size, the one with the larger heap or the narrower address is the model."""
+    if name in PORTS:
+        return -Reach(server.traits[name]).width
+    return int(server.traits[name]) if name == HEAP else 0
+
+
+def _is_of_each_host(name: str, servers: Mapping[str, Profile], values: int) -> bool:
+    """Whether ZooKeeper does not know the property, and each server has a value of its own, such as its name."""
+    return not is_harmless(name) and values == len(servers) and all(name in one.traits for one in servers.values())
+
+
+def _remedy(name: str, usual: str, servers: list[str], topology: Topology) -> str:
+    restart = Verb.RESTART.command()
+    if any(facts.has_container for facts in topology.members if facts.name in servers):
+        return f"give it that value where its container is defined, and run `{restart}`"
+    if name in SETTINGS:
+        return f"set {name}: {usual} in zkprov_settings, and run `{Verb.RESTART.command(config=True)}`"
+    variable = f"zkprov_heap: {usual}" if name == HEAP else "it in zkprov_jvm_flags"
+    return f"set {variable}; `{Verb.PLAN.command('sync')}` then shows what to do"
+
+
+def _open_port(key: str, servers: list[str], model: Profile, topology: Topology) -> Iterator[Evidence]:
+    """A port that only some members open is no fault: the inventory may be applied to one member after another."""
+    # a change of the TLS mode closes the plain port only on new servers
+    is_of_tls_mode = key == CLIENT and model.traits[key] == Reach.LOOPBACK and model.traits[SECURE] != Reach.CLOSED
+    if not servers or is_of_tls_mode or model.traits[key] == Reach.CLOSED:
+        return
+    variables = PORTS[key].variable
+    if key == CLIENT and any(server.client for server in topology.live_servers):
+        variables += " and another zkprov_client_port"  # a reconfig cannot narrow the address of a port
+    what = f"{PORTS[key].name} listens on all addresses of {listed(servers)}, unlike the other members"
+    yield Evidence("", f"{what}; set {variables} there, and run `{Verb.SYNC.command()}`")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from zkprov.checks.cluster.newcomers import invalid_entries, ledger_in, members_ledgers
-from zkprov.checks.cluster.properties import of_running_voters
+from zkprov.checks.cluster.profiles import of_running_voters
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult, NotOffered, OutOfReach, Purpose, Unknown, gate_result
@@ -131,8 +131,8 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
 
 def _ignored_acls(topology: Topology) -> Iterator[Unknown]:
     """The voters that ignore ACLs, or may. The leader checks the rights for each write, and any voter may become the leader."""
-    for name, properties in of_running_voters(topology, jvms={}).items():
-        if properties.values.get("zookeeper.skipACL", "").strip() == "yes":
+    for name, voter in of_running_voters(topology, jvms={}).items():
+        if voter.traits.get("zookeeper.skipACL", "").strip() == "yes":
             yield NotOffered(name, "ignores ACLs (skipACL), so any client can write /zkprov while it leads")
-        elif properties.unseen:
-            yield OutOfReach(name, f"may ignore ACLs (skipACL): {properties.unseen}")
+        elif voter.unseen:
+            yield OutOfReach(name, f"may ignore ACLs (skipACL): {voter.unseen}")

@@ -14,9 +14,9 @@ import msgspec
 
 from zkprov.model.config.jaas import LOGIN_CONFIG
 from zkprov.model.config.zoo_cfg import BOOLEANS, INTEGERS
-from zkprov.model.disclosure import public_value
+from zkprov.model.disclosure import public_flag, public_value
 from zkprov.model.security.login_names import setting_of
-from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
+from zkprov.remote.secrets.harmless_names import GUARDING_FLAGS, HEAP_FLAGS, PROPERTY_FLAGS
 
 PREFIX = "-Dzookeeper."
 IGNORE_UNKNOWN = "-XX:+IgnoreUnrecognizedVMOptions"
@@ -38,6 +38,7 @@ class Flags(msgspec.Struct, frozen=True):
     `unseen`: why there may be more settings; empty if there are none
     `logins`: whether a file with SASL users (JAAS) is named
     `properties`: all of ZooKeeper's system properties by their full names, such as `jute.maxbuffer`, secrets hidden
+    `java`: the flags for the heap and the `GUARDING_FLAGS`, secrets hidden
     """
 
     settings: dict[str, str] = {}
@@ -45,6 +46,7 @@ class Flags(msgspec.Struct, frozen=True):
     unseen: str = ""
     logins: bool = False
     properties: dict[str, str] = {}
+    java: tuple[str, ...] = ()
 
     @property
     def words(self) -> list[str]:
@@ -59,6 +61,15 @@ class Flags(msgspec.Struct, frozen=True):
 def is_for_any_start(flag: str) -> bool:
     """Whether a server that the operator's own unit or command starts should have this flag of the inventory too."""
     return flag != IGNORE_UNKNOWN and not flag.startswith("-Dzkprov.log.")
+
+
+def is_property_flag(flag: str) -> bool:
+    """Whether it sets one of ZooKeeper's own system properties."""
+    return flag.startswith(PROPERTY_FLAGS)
+
+
+def is_guarding(flag: str) -> bool:
+    return flag.startswith(GUARDING_FLAGS)
 
 
 def flags_of(words: Sequence[str]) -> Flags:
@@ -82,4 +93,5 @@ def flags_of(words: Sequence[str]) -> Flags:
         unseen=f"more are in {', '.join(files[:3])}" if files else "",
         logins=any(word.startswith(_LOGINS) for word in words),
         properties=properties,
+        java=tuple(public_flag(word) for word in words if word.startswith((*HEAP_FLAGS, *GUARDING_FLAGS))),
     )

@@ -21,6 +21,8 @@ class Jvm(msgspec.Struct, frozen=True):
     `logins`: the flags about logins, with their secrets hidden. `flags` has none of them
     `properties`: name → value of ZooKeeper's own system properties, without passwords. `flags` has none of them either
     `has_default_heap`: whether it runs with the heap that zkprov's unit would give it
+    `listeners`: address and port of each socket on which it listens; empty if unknown, and in a container
+    `first_random_port`: from this number on, its host gives ports to programs that ask for any
     """
 
     flags: tuple[str, ...] | None = None
@@ -30,6 +32,8 @@ class Jvm(msgspec.Struct, frozen=True):
     logins: tuple[str, ...] = ()
     properties: dict[str, str] = {}
     has_default_heap: bool = False
+    listeners: tuple[tuple[str, int], ...] = ()
+    first_random_port: int = 0
 
     def runs_with(self, flag: str) -> bool:
         """Whether the server is known to have this flag."""

@@ -12,6 +12,7 @@ from zkprov.remote.logins.names import (
     is_plain_value,
     jaas_path,
     login_properties,
+    properties_in,
     setting_of,
 )
 
@@ -22,5 +23,6 @@ __all__ = [
     "is_plain_value",
     "jaas_path",
     "login_properties",
+    "properties_in",
     "setting_of",
 ]

@@ -66,12 +66,6 @@ def listening_addresses(
     return {key: ALL if address in WILDCARDS else printed(address) for key, address in found.items()}
 
 
-def opened_by_inventory(host: InventoryHost) -> frozenset[str]:
-    """The keys of `PORTS` for which the inventory names all addresses."""
-    by_variables = {CLIENT: host.client_host, SECURE: host.client_host, ADMIN: host.admin_address}
-    return frozenset(key for key in PORTS if host.settings.get(key, by_variables.get(key)) in WILDCARDS)
-
-
 def listener_of(disk: Disk, release: Release | None = None) -> Listener:
     """By the server's files and flags."""
     line = disk.start_config.members.get(disk.my_id) if disk.start_config and disk.my_id is not None else None

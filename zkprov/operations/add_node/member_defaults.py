@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from statistics import mode
 from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.changes.inventory_mismatch import common_settings
+from zkprov.checks.cluster.likeness import EQUAL as EQUAL  # noqa: PLC0414
 from zkprov.checks.security.joiner_logins import MemberLogins, is_decided_by_variable, lacking_logins
-from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN, flags_of
+from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN, flags_of, is_guarding
 from zkprov.model.config.system_properties import comparable_value, usual_settings
 from zkprov.model.config.zoo_cfg import DEFAULTS, why_not_settable
 from zkprov.model.disclosure import HIDDEN, names_password, public_flag, public_value
@@ -31,11 +32,9 @@ from zkprov.model.security.login_names import (
 from zkprov.model.security.sasl import CONTEXTS, PROVIDER
 from zkprov.model.text.sizes import java_size
 
-EQUAL = ("tickTime", "initLimit", "syncLimit", "localSessionsEnabled")
-"""The settings that must be the same on all servers, besides the system properties and those that the rules decide."""
 _NEVER_TAKEN = re.compile(
     r"(server|group|weight|quorum|observer|authProvider|enforce)\..*"
-    r"|(ssl|secureClient|client|sessionRequire|requireClient).*|peerType"
+    r"|(ssl(?!QuorumReload)|secureClient|client(?!PortListen)|sessionRequire|requireClient).*|peerType"
 )
 """The settings that belong to a single server or to the configuration, or that are made from other variables.
 
@@ -189,11 +188,12 @@ def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm)
 
 
 def _offered_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> list[str]:
-    """The options of Java itself that all members have. The inventory's own flags replace them, unless they are about logins."""
+    """The options of Java itself that all members have. Flags of the inventory that are not about logins replace those for tuning."""
     known = [jvm.flags for jvm in member_jvms if jvm.flags is not None]
-    if not known or not all(map(is_login_flag, host.jvm_flags)):
-        return []
-    return [flag for flag in dict.fromkeys(known[0]) if all(flag in flags for flags in known)]
+    shared = [flag for flag in dict.fromkeys(known[0] if known else ()) if all(flag in flags for flags in known)]
+    if all(map(is_login_flag, host.jvm_flags)):
+        return shared
+    return [flag for flag in shared if is_guarding(flag) and flag not in host.jvm_flags]
 
 
 def heap_to_take(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) -> str:
@@ -203,9 +203,14 @@ def heap_to_take(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) 
         return ""
     heap = mode(heaps)
     size = java_size(heap) or 0
-    fits = not own_jvm.was_read or size // 1024 <= own_jvm.memory_kb * 3 // 4
+    fits = not own_jvm.was_read or heap_fits(size, own_jvm.memory_kb)
     initial_sizes = [java_size(flag.removeprefix("-Xms")) or 0 for flag in host.jvm_flags if flag.startswith("-Xms")]
     return heap if fits and max(initial_sizes, default=0) <= size else ""
+
+
+def heap_fits(heap: int, memory_kb: int) -> bool:
+    """`heap`: in bytes."""
+    return heap // 1024 <= memory_kb * 3 // 4
 
 
 def _heap_of(member: Jvm, host: InventoryHost) -> str:
@@ -217,12 +222,3 @@ def _heap_of(member: Jvm, host: InventoryHost) -> str:
         return ""
     by_java = heap_by(flags, member.memory_kb)
     return f"{by_java >> 20}m" if by_java else ""
-
-
-def describe_unequal_settings(name: str, zoo_cfg: Mapping[str, str], common: Mapping[str, str]) -> Iterator[str]:
-    """A sentence for each setting that must be the same on all servers, but is not. `common`: those of the members."""
-    for key in EQUAL:
-        if key in common and comparable_value(zoo_cfg.get(key)) != comparable_value(common[key]):
-            own = public_value(key, zoo_cfg.get(key, "not set"))
-            values = f"{name} will have {own} (members: {public_value(key, common[key])})"
-            yield f"{key} must be the same on all servers, but {values}: correct zkprov_settings"

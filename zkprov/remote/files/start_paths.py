@@ -5,10 +5,17 @@ START_FOLDERS = "/var/lib/zkprov-start"
 LINK_FOLDERS = "/run/zkprov-start"
 PLAIN_FOLDERS = "/var/lib/zookeeper-start"
 PLAIN_DROP_IN = "zookeeper-release.conf"
+UNIT_FLAGS = "unit_flags"
+"""Among the files of a new server: the flags for `flags_drop_in_path`, one on each line."""
 
 
 def drop_in_path(unit: str) -> str:
     return f"{UNIT_FOLDER}/{unit}.service.d/zkprov-release.conf"
+
+
+def flags_drop_in_path(unit: str) -> str:
+    """The drop-in that gives a new server's unit the members' Java flags. It is the operator's, and stays after `zkprov leave`."""
+    return f"{UNIT_FOLDER}/{unit}.service.d/zookeeper-java.conf"
 
 
 def links_unit_path(unit: str) -> str:

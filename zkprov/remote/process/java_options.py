@@ -8,7 +8,7 @@ import re
 
 from ..files.safe_files import may_read, open_file
 from ..secrets.disclosure import public_flag
-from ..secrets.harmless_names import PROPERTY_FLAGS
+from ..secrets.harmless_names import GUARDING_FLAGS, HEAP_FLAGS, PROPERTY_FLAGS
 from .proc import environment_of, owner_of, proc_path, variables_in, working_folder_of
 from .server_processes import ServerCommand, java_started_at
 
@@ -76,7 +76,9 @@ def _words(text: str) -> "list[str]":
 
 
 def public_flags(options: "list[str]") -> "list[str]":
-    """The flags for ZooKeeper, and the sources that were not read. Only harmless values leave the host."""
-    properties = (*PROPERTY_FLAGS, "-Djava.security.auth.login.config=")
-    relevant = [word for word in options if word.startswith("@") or (word.startswith(properties) and "=" in word)]
+    """The flags that a survey compares, and the sources that were not read. Only harmless values leave the host."""
+    properties = (*PROPERTY_FLAGS, *GUARDING_FLAGS, "-Djava.security.auth.login.config=")
+    relevant = [
+        word for word in options if word.startswith(("@", *HEAP_FLAGS)) or (word.startswith(properties) and "=" in word)
+    ]
     return [public_flag(os.fsencode(word).decode("utf-8", "replace")) for word in relevant]

@@ -8,7 +8,7 @@ from ..files.disk_space import disk_space_at, folder_to_measure
 from ..files.records import OURS, text_in
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import heap_of, memory_kb
-from ..process.java_options import expanded
+from ..process.java_options import expanded, started_options
 from ..process.server_owner import server_users
 from ..process.server_processes import java_started_at, servers_on
 from ..process.systemd import unit_state
@@ -64,7 +64,7 @@ def capacity(request: "ServerLookup") -> Dict[str, Any]:
     unit = text_in(unit_file) if unit_file else ""
     room = disk_space_at(folder_to_measure(request["folders"][0]))
     return {
-        "running": heap_flags(words) if server else None,
+        "running": heap_flags(started_options(server, reads_files=False)) if server else None,
         "edited": server is not None and edited_since(words, java_started_at(server.pid, server.started)),
         "reads_file": "@" + flags_file in words,
         "in_file": heap_flags(["@" + flags_file]) if os.path.isfile(flags_file) else None,

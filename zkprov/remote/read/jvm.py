@@ -1,4 +1,4 @@
-"""Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host."""
+"""Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host, and its ports."""
 
 import hashlib
 import os
@@ -6,9 +6,11 @@ import re
 from typing import TYPE_CHECKING, Any, Dict, List, Optional
 
 from ..files.zoo_cfg import zoo_cfg_in_use
+from ..links.ports import listeners_beside
 from ..logins.names import is_login_flag, properties_in
 from ..process.java import heap_of, memory_kb
 from ..process.java_options import expanded, started_options
+from ..process.proc import open_by
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..secrets.disclosure import names_password, public_flag
@@ -21,16 +23,23 @@ if TYPE_CHECKING:
 # No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
 SUITABLE = re.compile(
     r"-X(?:mx|ms|mn|ss)\d+[kmgtKMGT]?|-XX:[+-]?\w+(?:=[\w.,%+-]+)?|-D(?:java\.net\.prefer\w+|sun\.net\.[\w.]+)=[\w.,%+-]*"
+    r"|-Djdk\.tls\.[\w.]+=[\w.,]*"
 )
 UNSUITABLE = re.compile(r"(?i)^-XX:[+-]?(?:\w*(?:File|Path|Archive|Cache|Recording|Options)\b|On|Exit)")
 
 
-def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[List[str]]:
-    """None if no server is seen on this zoo.cfg. A file that was changed since the start counts as it is now."""
-    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, user, folders)), None)
-    if server is None:
-        return None
-    return [flag for option in started_options(server) for flag in expanded(option)]
+def describe_sockets(pid: int) -> Dict[str, Any]:
+    """The fields of `Jvm` about its ports; none if they cannot be seen."""
+    opened = open_by(pid)
+    if not opened:
+        return {}
+    try:
+        with open("/proc/sys/net/ipv4/ip_local_port_range") as file:
+            first_random_port = int(file.read().split()[0])
+        listeners = [(one["address"], one["port"]) for one in listeners_beside(pid, opened) if one["own"]]
+    except OSError:
+        return {}
+    return {"listeners": listeners, "first_random_port": first_random_port}
 
 
 def _default_heap() -> str:
@@ -72,5 +81,11 @@ def answer(request: "ServerLookup") -> Dict[str, Any]:
 
         java = java_in(container)
         return {**describe_flags(java.flags), "memory_kb": java.memory_kb, "has_operator_unit": True}
-    flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
-    return {**describe_flags(flags), "memory_kb": memory_kb(), "has_operator_unit": keeps_operator_unit(request)}
+    host = {"memory_kb": memory_kb(), "has_operator_unit": keeps_operator_unit(request)}
+    zoo_cfg = zoo_cfg_in_use(request)
+    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, request["user"], request["folders"])), None)
+    if server is None:
+        return {**describe_flags(None), **host}
+    # a file that was changed since the start counts as it is now
+    flags = [flag for option in started_options(server) for flag in expanded(option)]
+    return {**describe_flags(flags), **describe_sockets(server.pid), **host}

@@ -90,6 +90,9 @@ PROPERTY_FLAGS = (
     "-Dzookeeper.", "-Djute.", "-Dznode.container.", "-Dreadonlymode.", "-Dleader.", "-Dlearner.", "-Dfollower.",
 )  # fmt: skip
 """How the flags for ZooKeeper's own system properties begin."""
+HEAP_FLAGS = ("-Xmx", "-Xms", "-XX:MaxHeapSize=", "-XX:InitialHeapSize=", "-XX:MaxRAM")
+GUARDING_FLAGS = ("-Djdk.tls.", "-Djava.security.properties=", "-Dsun.net.inetaddr.")
+"""The same for the flags of Java that restrict its TLS, or let it notice a new address of another server."""
 
 SETTING_FAMILIES = re.compile(
     r"""

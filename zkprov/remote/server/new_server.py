@@ -15,6 +15,7 @@ import shlex
 from ..files.file_changes import create_file, make_folders, move, remove_file, sync_folder
 from ..files.records import OURS, write
 from ..files.safe_files import is_there, read_file, read_whole
+from ..files.start_paths import UNIT_FLAGS, flags_drop_in_path
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..problem import Problem
 from ..process.fence import check_fence, control_locked
@@ -27,6 +28,7 @@ from ..software.operator_unit import can_write_beside
 from .data_folders import holds_data
 from .disabled_marker import enable_after_repair
 from .server_files import forget_layout, mark_disk
+from .unit_flags import add_unit_flags, remove_unit_flags
 from .unit_start import start_unit
 
 TYPE_CHECKING = False
@@ -238,7 +240,9 @@ def write_new_files(arguments: "NewServerFiles", check: bool) -> "dict[str, Any]
     expect_server(arguments["user"], data_folders)
     check_fence(control, arguments["run"], arguments["attempt"])
 
-    wanted = {places[name]: base64.b64decode(content) for name, content in arguments["files"].items()}
+    contents = {name: base64.b64decode(content) for name, content in arguments["files"].items()}
+    unit_flags = contents.pop(UNIT_FLAGS, b"").decode().split()
+    wanted = {places[name]: content for name, content in contents.items()}
     files = NewFiles(arguments, places["zoo.cfg"], wanted)
     if not files.changed and not arguments["run"]:
         return {"changed": False}
@@ -255,6 +259,10 @@ def write_new_files(arguments: "NewServerFiles", check: bool) -> "dict[str, Any]
         make_server_folders(arguments, owner)
         if forget_layout(control, arguments["unit"]):
             systemctl("daemon-reload")
+        if unit_flags:
+            add_unit_flags(arguments["unit"], unit_flags)
+        elif is_there(flags_drop_in_path(arguments["unit"])) and is_our_unit(arguments["unit"]):
+            remove_unit_flags(arguments["unit"])  # they would replace those of the inventory
         checksums = written_checksums(control)
         kept = files.keep_originals(checksums)
         files.write(checksums, owner)

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from tests.support.surveys import FakeSurvey, ensemble, healthy, host
-from zkprov.checks.changes.inventory_mismatch import inventory_mismatches, settings_unlike_members
+from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import Disk
@@ -65,41 +65,6 @@ def test_a_member_that_another_unit_runs() -> None:
         topology, hosts(start_command="x")
     )
     assert not inventory_mismatches(with_disks(healthy(3), unit="").health().topology, hosts())
-
-
-def test_a_joiner_with_other_settings_than_the_members() -> None:
-    usual = {
-        "tickTime": "1000",
-        "syncLimit": "10",
-        "4lw.commands.whitelist": "srvr,mntr",
-        "dataDir": "/d",
-        "reconfigEnabled": "true",
-    }
-    topology = with_disks(healthy(3), settings=usual).health().topology
-    assert not settings_unlike_members(
-        topology, "zk4", {**usual, "dataDir": "/other", "4lw.commands.whitelist": "srvr , mntr", "more": "x"}
-    )
-    told = settings_unlike_members(
-        topology, "zk4", {"tickTime": "2000", "reconfigEnabled": "TRUE", "4lw.commands.whitelist": "srvr"}
-    )
-    assert told.startswith(
-        "zk4 will have other settings than the members: 4lw.commands.whitelist srvr (members: srvr,mntr), "
-    )
-    assert "syncLimit not set (members: 10), tickTime 2000 (members: 1000); " in told and "dataDir" not in told
-    # a secret is compared by nobody: of the members it was read hidden, and the joiner's is not to be shown
-    digest = {"DigestAuthenticationProvider.superDigest": "(hidden)"}
-    secret = with_disks(healthy(3), settings={**usual, **digest}).health().topology
-    assert settings_unlike_members(secret, "zk4", {**usual, **dict.fromkeys(digest, "super:c4nary")}) == ""
-    # what the members do not have alike is no rule for it; and of disks that nobody read nothing is known
-    mixed = with_disks(healthy(3), settings=usual).having(2, disk=Disk(2, {**usual, "tickTime": "3000"}))
-    assert "tickTime" not in settings_unlike_members(mixed.health().topology, "zk4", {})
-    unread = (
-        healthy(3)
-        .having(1, disk=FactOutcome.DENIED)
-        .having(2, disk=FactOutcome.DENIED)
-        .having(3, disk=FactOutcome.DENIED)
-    )
-    assert settings_unlike_members(unread.health().topology, "zk4", {}) == ""
 
 
 def test_members_that_run_on_other_files_are_unknown_and_not_called_static() -> None:

@@ -7,8 +7,10 @@ from collections.abc import Sequence
 import pytest
 
 from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy
-from zkprov.checks.cluster.properties import Properties, joiner_properties, of_running_voters, shared_by
+from zkprov.checks.cluster.likeness import shared_by
+from zkprov.checks.cluster.profiles import Profile, of_running_voters
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.likeness import NewServer, runs_like_members
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.config.jvm_flags import flags_of
@@ -67,7 +69,7 @@ def test_each_kind_of_property_is_compared_and_no_secret_is_shown(word: str) -> 
         f"-D{TTL}=false", "-Djute.maxbuffer=0xfffff", "forceSync=yes", "snapCount=100000", "digest.enabled=TRUE",
         "fips-mode=true",
         # without effect, and no property
-        "-Dzookeeper.tickTime=1", "jute.maxbuffer=9", "maxClientCnxns=5", "metricsProvider.httpPort=7001", "-Dapp=x",
+        "-Dzookeeper.tickTime=1", "jute.maxbuffer=9", "metricsProvider.httpPort=7001", "-Dapp=x",
     ],
 )  # fmt: skip
 def test_check_gives_no_false_alarm(word: str) -> None:
@@ -97,16 +99,16 @@ def test_flags_that_were_not_read_are_named_and_not_taken_for_missing() -> None:
 
 
 def judged(made: FakeSurvey, *flags: str, unseen: str = "", changing: Sequence[str] = ()) -> GateResult:
-    own = Properties(common_properties(flags_of(flags).properties, SETTINGS), unseen=unseen)
+    own = Profile(common_properties(flags_of(flags).properties, SETTINGS), unseen=unseen)
     voters = of_running_voters(made.health().topology, {})
-    return joiner_properties("zk4", own, voters, set(changing), has_own_start=bool(unseen))
+    return runs_like_members(NewServer("zk4", own, later=set(changing)), voters)
 
 
 def test_a_joiner_needs_what_the_voters_share() -> None:
     made = voters_with(*[[TTL_FLAG, "-Djute.maxbuffer=1048575"]] * 3)
     assert not judged(made, TTL_FLAG).is_applicable
     assert judged(made).stops and judged(made).lines == (f"zk4: {TTL} is not set, but true on the members",)
-    assert "zkprov_settings or zkprov_jvm_flags" in remedy_text(judged(made, f"-D{TTL}=false").next)
+    assert "extendedTypesEnabled in zkprov_settings" in remedy_text(judged(made, f"-D{TTL}=false").next)
     assert not judged(made, changing=[TTL]).stops
 
 
@@ -127,9 +129,8 @@ def test_what_cannot_be_read_is_unknown() -> None:
     assert judged(partly_read, TTL_FLAG).verdict is Verdict.UNKNOWN and "zk3" in judged(partly_read, TTL_FLAG).summary
 
 
-def test_a_joiner_is_warned_of_what_the_voters_do_not_share() -> None:
-    gate = judged(voters_with([TTL_FLAG], [TTL_FLAG], []))
-    assert not gate.stops and TTL in gate.warnings[0].what
+def test_a_joiner_needs_nothing_that_the_voters_do_not_share() -> None:
+    assert judged(voters_with([TTL_FLAG], [TTL_FLAG], [])).verdict is Verdict.PASS
 
 
 def test_the_real_value_of_a_hidden_flag_decides() -> None:

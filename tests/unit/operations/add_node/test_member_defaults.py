@@ -12,7 +12,6 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.member_defaults import (
     CompletedHost,
-    describe_unequal_settings,
     with_defaults,
     with_properties,
 )
@@ -82,13 +81,6 @@ def test_the_inventory_and_the_host_limit_which_java_options_are_taken(
 ) -> None:
     found, _ = with_defaults(entry, {}, [], (Jvm(FLAGS),), own)
     assert (found.heap, found.jvm_flags) == (heap, flags)
-
-
-def test_a_difference_in_a_setting_that_must_be_equal_is_reported() -> None:
-    assert list(describe_unequal_settings("zk4", FILES, MEMBER)) == [
-        "tickTime must be the same on all servers, but zk4 will have 2000 (members: 1000): correct zkprov_settings",
-    ]
-    assert not list(describe_unequal_settings("zk4", {"tickTime": "1000"}, MEMBER))
 
 
 SHARED = {"jute.maxbuffer": "4194304", "zookeeper.extendedTypesEnabled": "true"}

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import os
+import socket
 from pathlib import Path
 
 import pytest
 
 from zkprov.remote.process.java import heap_of, memory_kb
 from zkprov.remote.process.java_options import expanded
-from zkprov.remote.read.jvm import describe_flags, flags_of_server, suitable
+from zkprov.remote.read.jvm import answer, describe_flags, describe_sockets, suitable
 from zkprov.remote.software.operator_unit import can_start_new_server, keeps_operator_unit
 from zkprov.remote.software.requirements import missing
 
@@ -42,7 +44,15 @@ def test_reads_flags_from_a_file(tmp_path: Path) -> None:
 
 
 def test_there_are_no_flags_without_a_server(tmp_path: Path) -> None:
-    assert flags_of_server(str(tmp_path / "zoo.cfg"), "", []) is None
+    request = {"zoo_cfg": str(tmp_path / "zoo.cfg"), "config_dir": str(tmp_path), "user": "", "folders": [], "unit": ""}
+    assert answer(request | {"control": str(tmp_path)})["flags"] is None
+
+
+def test_reads_the_sockets_of_the_process() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        described = describe_sockets(os.getpid())
+        assert server.getsockname() in described["listeners"]
+        assert server.getsockname()[1] >= described["first_random_port"] > 0
 
 
 @pytest.mark.parametrize(("drop_in", "stays"), [("limits.conf", True), ("zkprov-release.conf", False)])

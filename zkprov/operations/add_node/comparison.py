@@ -1,0 +1,173 @@
+"""Reads what the gate `properties` compares: for the plan from the files of a new server, and in the run from its process."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.profiles import Profile, of_running_voters, running_profile
+from zkprov.checks.gates.likeness import NewServer, runs_like_members
+from zkprov.checks.topology.topology import Topology, release_of
+from zkprov.checks.verdict import Evidence, GateResult
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.server_files import with_kept_settings, with_super_user
+from zkprov.ensemble.surveys.host_files import read_jvms
+from zkprov.inventory.super_user import credential_of
+from zkprov.model.cluster.server import Server
+from zkprov.model.config.system_properties import PREFIX
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.host.start_facts import UNTRIED
+from zkprov.model.inventory.adopted_settings import may_be_adopted
+from zkprov.model.release.release import Release
+from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, RELEASE, SETTINGS, asked_by, heap_trait, traits_of_files
+from zkprov.operations.add_node.member_defaults import starts_by_own_command
+from zkprov.operations.add_node.unit_flags import flags_for_unit
+from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, settings_in
+from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import switches_release
+from zkprov.plan.step_kinds import StepKind
+from zkprov.remote.files.start_paths import flags_drop_in_path
+from zkprov.remote.process.java import heap_of
+
+
+def check_properties(
+    ensemble: Ensemble, topology: Topology, name: str, plan: Plan | None, files: Mapping[str, str]
+) -> GateResult:
+    """The gate for a server that will get these `files`."""
+    return Comparison(ensemble, topology, name, plan).foresee(files)
+
+
+def unit_flags(
+    ensemble: Ensemble, topology: Topology, name: str, plan: Plan, files: Mapping[str, str]
+) -> tuple[str, ...]:
+    """The flags that zkprov adds to the operator's unit. The members are asked only if the host has such a unit."""
+    if not ensemble.inventory_host(name).has_unit:
+        return ()
+    if not read_jvms(ensemble, topology.survey, [name]).get(name, Jvm()).has_operator_unit:
+        return ()
+    return Comparison(ensemble, topology, name, plan).unit_flags(files)
+
+
+class Comparison:
+    """A new server and the voters. `plan`: the whole plan; None for the first server of a restore."""
+
+    def __init__(self, ensemble: Ensemble, topology: Topology, name: str, plan: Plan | None) -> None:
+        self._ensemble = ensemble
+        self._topology = topology
+        self._plan = plan
+        self._host = ensemble.inventory_host(name)
+        self._jvms = read_jvms(ensemble, topology.survey, [name, *of_running_voters(topology, {}, without=name)])
+        self._jvm = self._jvms.pop(name, Jvm())
+        self._voters = of_running_voters(topology, self._jvms, without=name)
+        self._returns = plan is None or any(step.kind is StepKind.RETURN and step.host == name for step in plan.steps)
+
+    def judge_running(self, line: Server) -> GateResult:
+        """`line`: the server's own."""
+        facts = self._topology.survey.by_name(self._host.name)
+        own = running_profile(facts, self._jvm, line) if facts else Profile({}, unseen="it was not asked")
+        written = facts.disk.value.real_settings if facts and facts.disk.value else {}
+        return runs_like_members(self._new_server(own, written), self._voters)
+
+    def foresee(self, files: Mapping[str, str]) -> GateResult:
+        """Its warnings also name the flags that its unit gets. The rule `refuse_unknown_address` judges its addresses."""
+        zoo_cfg = settings_in(files[ZOO_CFG])
+        added: tuple[str, ...] = ()
+        if not self._start:
+            own = self._with_own_files(zoo_cfg, files[FLAGS].splitlines())
+        else:
+            flags = self._flags_of_unit()
+            added = self._added_to(flags, zoo_cfg)
+            own = self._with_other_start(zoo_cfg, None if flags is None else (*flags, *added))
+
+        new = self._new_server(own, zoo_cfg)
+        if self._may_get_password_later():
+            new = new._replace(later={*new.later, PREFIX + SUPER_DIGEST})
+        gate = runs_like_members(new, self._voters)
+        if not added:
+            return gate
+        note = f"its unit gets the members' {' '.join(added)} in {flags_drop_in_path(self._host.unit)}"
+        return gate.with_warnings((Evidence(new.name, note), *gate.warnings))
+
+    def _flags_of_unit(self) -> tuple[str, ...] | None:
+        """What the operator's unit would give Java; None if that is unknown, or if the server is a member."""
+        if self._returns or self._host.has_image or not (self._host.has_unit and self._jvm.has_operator_unit):
+            return None
+        start = self._ensemble.hosts.read_next_start(self._host.name, UNTRIED).value
+        if start is None or start.jvm is None:
+            return None
+        heap = (f"-Xmx{heap_of(self._jvm.memory_kb)}",) if start.jvm.has_default_heap else ()
+        return (*heap, *(start.jvm.flags or ()), *(f"-D{key}={value}" for key, value in start.jvm.properties.items()))
+
+    def unit_flags(self, files: Mapping[str, str]) -> tuple[str, ...]:
+        return self._added_to(self._flags_of_unit(), settings_in(files[ZOO_CFG]))
+
+    def _added_to(self, flags: tuple[str, ...] | None, zoo_cfg: Mapping[str, str]) -> tuple[str, ...]:
+        if flags is None:
+            return ()
+        new = self._new_server(self._with_other_start(zoo_cfg, flags), zoo_cfg)
+        return flags_for_unit(new, self._voters, tuple(self._jvms.values()), self._jvm.memory_kb)
+
+    def _with_own_files(self, zoo_cfg: Mapping[str, str], flags: list[str]) -> Profile:
+        host = self._host
+        if host.has_unit and (host.heap or self._jvm.was_read):
+            flags = [f"-Xmx{host.heap or heap_of(self._jvm.memory_kb)}", *flags]
+        more = heap_trait(flags, self._jvm.memory_kb)
+        if FURTHER_PORTS not in asked_by(host):
+            more[FURTHER_PORTS] = ""
+        return Profile(SETTINGS | traits_of_files(zoo_cfg, flags) | more, self._release)
+
+    def _with_other_start(self, zoo_cfg: Mapping[str, str], flags: tuple[str, ...] | None) -> Profile:
+        """A flag with a password is never among the `flags`, so the server may have more."""
+        heap = {} if flags is None else heap_trait(flags, self._jvm.memory_kb)
+        traits = SETTINGS | traits_of_files(zoo_cfg, flags or ()) | heap
+        return Profile(traits, self._release, f"{self._start} decides that")
+
+    @property
+    def _release(self) -> Release | None:
+        return Release.read(release_of(self._topology))
+
+    @property
+    def _start(self) -> str:
+        if self._host.has_image:
+            return "its container"
+        return "its own unit or command" if starts_by_own_command(self._host, self._jvm) else ""
+
+    def _new_server(self, own: Profile, zoo_cfg: Mapping[str, str]) -> NewServer:
+        """`zoo_cfg`: its settings. With the operator's templates, all of them are wanted."""
+        survey = self._topology.survey
+        host = with_kept_settings(with_super_user(self._ensemble.inventory, self._host), survey)
+        if self._topology.live is not None:
+            host = host.able_to_read(self._topology.live)
+        asked = traits_of_files(zoo_cfg, ()) if self._ensemble.templates else {}
+        if self._may_have_default_heap():
+            asked |= heap_trait([f"-Xmx{heap_of(self._jvm.memory_kb)}"])
+        asked |= asked_by(host, self._jvm.memory_kb)
+
+        ledger = ledger_of(survey)
+        is_urgent = self._returns or bool(survey.expected_jvms) or (ledger is not None and ledger.founding)
+        return NewServer(host.name, own, asked, _changed_on_members(self._plan), self._start, is_urgent)
+
+    def _may_have_default_heap(self) -> bool:
+        """zkprov's default depends on the host. A sync gives it to each server that is not adopted."""
+        by_sync = self._plan is not None and not self._plan.options.inherits_settings and not may_be_adopted(self._host)
+        return by_sync or any(jvm.has_default_heap for jvm in self._jvms.values())
+
+    def _may_get_password_later(self) -> bool:
+        """Whether the plan is made without credentials. Its run then needs the super user's password, and gives it to the server."""
+        host = self._host
+        return not (host.logs_in_as_super_user or host.super_dn or credential_of(self._ensemble.inventory))
+
+
+def _changed_on_members(plan: Plan | None) -> set[str]:
+    """The traits that a sync writes or removes on the members."""
+    if plan is None:
+        return set()
+    joiners = {joiner.host for joiner in plan.joiners}
+    names = {RELEASE} if switches_release(plan) else set()
+    for difference in plan.differences:
+        if not joiners.issuperset(difference.hosts):
+            # a difference is that of a setting, or of a whole line
+            key = difference.what.partition(" ")[2] or (difference.old or difference.new).partition("=")[0]
+            names |= {key, key.removeprefix("-D"), PREFIX + key, *([HEAP] if key.startswith("-Xmx") else [])}
+    return names

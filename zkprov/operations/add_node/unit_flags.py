@@ -1,0 +1,54 @@
+"""Chooses the Java flags that make the operator's unit start a new server like the members."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+
+from zkprov.checks.cluster.likeness import Weight, is_asked, is_property
+from zkprov.checks.cluster.profiles import Profile
+from zkprov.checks.gates.likeness import NewServer, Unlike, differences
+from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN
+from zkprov.model.disclosure import public_value
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.security.login_names import is_login_flag, is_plain_value
+from zkprov.model.survey.traits import HEAP, flag_traits
+from zkprov.operations.add_node.member_defaults import heap_fits
+
+_COLLECTOR = re.compile(r"-XX:Use\w+GC")
+
+
+def flags_for_unit(
+    new: NewServer, voters: Mapping[str, Profile], jvms: Sequence[Jvm], memory_kb: int
+) -> tuple[str, ...]:
+    """`new`: as its unit would start it now. `jvms`: those of the voters. No flag has a secret, because all users can see it."""
+    unwanted = [one for one in differences(new, voters) if not is_asked(one.name, new.profile, one.model, new.asked)]
+    names = {one.name for one in unwanted}
+    of_member = next((jvm.flags for jvm in jvms if jvm.flags), ())
+    flags = [flag for flag in of_member if flag_traits([flag]).keys() & names and not flag.startswith("-Xmn")]
+    if any(_COLLECTOR.fullmatch(name) and name in new.profile.traits for name in names):
+        # Java does not start with two collectors
+        flags = [flag for flag in flags if not flag.startswith("-XX:")]
+    if any(flag.startswith("-XX:") for flag in flags):
+        flags.insert(0, IGNORE_UNKNOWN)
+
+    for one in unwanted:
+        if one.name == HEAP and one.weight is Weight.MATTERS:
+            flags += _larger_heap(new, one, memory_kb)
+        elif is_property(one.name) and one.name in one.model.traits:
+            flags += _public_property(one.name, one.model.traits[one.name])
+    return tuple(flags)
+
+
+def _larger_heap(new: NewServer, unlike: Unlike, memory_kb: int) -> list[str]:
+    """The heap of the inventory, or else of the members. A smaller one could be below the unit's `-Xms`."""
+    heap = int(new.asked.get(HEAP, unlike.model.traits[HEAP]))
+    is_larger = heap > int(new.profile.traits[HEAP])
+    return [f"-Xmx{heap >> 20}m"] if is_larger and heap_fits(heap, memory_kb) else []
+
+
+def _public_property(name: str, value: str) -> list[str]:
+    """The gate `logins` asks the operator for the flags about logins, because they need files."""
+    flag = f"-D{name}={value}"
+    is_public = is_plain_value(value) and public_value(name, value) == value
+    return [flag] if is_public and not is_login_flag(flag) else []

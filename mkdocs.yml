@@ -43,6 +43,7 @@ nav:
       - change/ports.md
       - change/upgrade.md
       - change/sync.md
+      - change/move.md
       - change/plans-and-ci.md
       - change/runbooks.md
       - change/hooks.md

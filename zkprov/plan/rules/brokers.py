@@ -53,7 +53,7 @@ HOOK = "before-remove"
 """The operator's hook that gives clients their new connect string."""
 ASKED_AGAIN = f"{RULE}: Kafka is asked again after the hook {HOOK}"
 USE_HOOK = manual_step(
-    f"or let the hook {HOOK} do that during the run; see `zkprov help change/sync move-to-new-hosts`"
+    f"or let the hook {HOOK} do that during the run; see `zkprov help change/move`"
 )
 
 

@@ -25,7 +25,7 @@ def with_closed_ports(plan: Plan, clients: ClientSurvey, command: Command) -> Pl
 
     used = {session.is_secure for session in clients.sessions.values()}
     closing = [step for step in plan.steps if any(port.is_secure in used for port in step.closes)]
-    if tried := [step.host for step in closing if step.files]:
+    if not is_accepted and (tried := [step.host for step in closing if step.files]):
         return plan.with_notes(f"{listed(tried)}: a client port closes, so another restart first tries its clients")
     return plan
 

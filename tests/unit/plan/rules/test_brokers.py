@@ -71,7 +71,7 @@ def test_a_removal_that_strands_brokers_is_refused() -> None:
     assert todo == [
         "set zookeeper.connect=10.0.0.3:2181,10.0.0.4:2181,10.0.0.5:2181/kafka on these brokers",
         "restart first, one at a time: k2:9092, k1:9092",
-        "or let the hook before-remove do that during the run; see `zkprov help change/sync move-to-new-hosts`",
+        "or let the hook before-remove do that during the run; see `zkprov help change/move`",
     ]
     commands = [command for command, _ in pairs_of(refused.next) if command]
     assert commands == ["zkprov remove-node zk1 zk2", "zkprov remove-node zk1 zk2 --override R13 --reason …"]

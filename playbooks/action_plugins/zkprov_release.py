@@ -27,6 +27,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         is_local = bool(archive) and "://" not in archive
         free = int(arguments.pop("free_mb", 0) or 0) * 1_000_000
         arguments["size"] = _size(archive) if is_local else 0
+        releases = self._templar.template((task_vars or {}).get("zkprov_releases"))
+        arguments["is_listed"] = arguments.get("release") in (releases or {})
 
         first: dict[str, Any] = {}
         surely_fits = is_local and free >= 3 * arguments["size"] + SPARE
@@ -36,7 +38,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 return {**result, **first}
 
         files = _files_to_send(archive if is_local else "", str(arguments.get("keyring") or ""))
-        if refusal := _check_files(files, str(arguments.get("sha512") or "")):
+        if refusal := _check_files(files, str(arguments.get("sha512") or ""), is_listed=arguments["is_listed"]):
             return {**result, **refusal}
         if self._task.check_mode:
             return {**result, **first}
@@ -71,11 +73,12 @@ def _files_to_send(archive: str, keyring: str) -> dict[str, str]:
     return files
 
 
-def _check_files(files: dict[str, str], sha512: str) -> dict[str, Any]:
+def _check_files(files: dict[str, str], sha512: str, *, is_listed: bool) -> dict[str, Any]:
     """The failure if a file is missing or the archive is damaged; otherwise empty."""
     for kind, path in files.items():
         if not Path(path).is_file():
-            variable = "zkprov_archive (or zkprov_releases)" if kind == "archive" else "zkprov_archive_keyring"
+            of_archive = "zkprov_releases" if is_listed else "zkprov_archive"
+            variable = of_archive if kind == "archive" else "zkprov_archive_keyring"
             return _refused(f"{path} is not on this machine", f"copy it there, or correct {variable}")
     if "archive" not in files:
         return {}

@@ -8,18 +8,13 @@ The archive is checked, unpacked under a temporary name, and then renamed. So a 
 import base64
 import contextlib
 import hashlib
-import http.client
 import os
 import posixpath
 import re
 import shutil
-import ssl
 import subprocess
 import tarfile
 import time
-import urllib.error
-import urllib.parse
-import urllib.request
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -35,6 +30,7 @@ from ansible.module_utils.zkprov.files.safe_files import Place, entries, is_ther
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.process.service import at_rest
+from ansible.module_utils.zkprov.software.download import PAUSES_S, TRY_LATER, DownloadFailed, Source, opened
 from ansible.module_utils.zkprov.software.releases import folder_of, has_release, needs_repair, releases
 from ansible.module_utils.zkprov.software.releases import point_current_to as point_to
 from ansible.module_utils.zkprov_failure import failing_on_problem
@@ -45,18 +41,17 @@ if TYPE_CHECKING:
 MOST = 2_000_000_000
 """Bytes of an archive when unpacked; an official one has 30 MB."""
 SPARE = 50_000_000
-PAUSES_S = (1, 4, 10)
-"""The pauses between the attempts at a download, unless the server asks for longer ones."""
 LONGEST_PAUSE_S = 60
-PASSING_STATUSES = (408, 429, 500, 502, 503, 504)
-TRY_LATER = "try again later"
-CORRECT_URL = "correct zkprov_archive"
 LARGEST_KEYRING = 50_000_000
 ARMORED_KEY = re.compile(rb"-----BEGIN PGP PUBLIC KEY BLOCK-----(.*?)-----END", re.DOTALL)
 
 
 def place_of(params: "Release") -> str:
     return folder_of(params["install_dir"], params["release"])
+
+
+def source_of(params: "Release", suffix: str = "") -> Source:
+    return Source(params["archive"] + suffix, params["release"], params["is_listed"])
 
 
 def check_disk_space(folder: str, needed: int) -> None:
@@ -68,94 +63,41 @@ def check_disk_space(folder: str, needed: int) -> None:
         raise Problem("unhealthy", text, "free disk space there, or set another zkprov_install_dir")
 
 
-def request_for(url: str) -> urllib.request.Request:
-    """A user and password in the URL become a header that no redirect gets. urllib would take them for the host's name."""
-    parts = urllib.parse.urlsplit(url)
-    user, _, host = parts.netloc.rpartition("@")
-    request = urllib.request.Request(parts._replace(netloc=host).geturl() if user else url)  # noqa: S310
-    if user:
-        credentials = urllib.parse.unquote_to_bytes(user if ":" in user else user + ":")
-        request.add_unredirected_header("Authorization", "Basic " + base64.b64encode(credentials).decode())
-    return request
-
-
-class DownloadFailed(Exception):
-    """`may_pass`: whether another attempt can succeed. `pause_s`: how long the server has asked to wait."""
-
-    def __init__(self, reason: str, remedy: str, may_pass: bool, pause_s: int = 0) -> None:
-        super().__init__(reason[:200])
-        self.remedy = remedy
-        self.may_pass = may_pass
-        self.pause_s = pause_s
-
-
-def failure_of_status(error: urllib.error.HTTPError) -> DownloadFailed:
-    reason = f"HTTP {error.code}: {error.reason}"
-    if error.code in PASSING_STATUSES:
-        pause = error.headers.get("Retry-After", "")
-        return DownloadFailed(reason, TRY_LATER, may_pass=True, pause_s=int(pause) if pause.isdecimal() else 0)
-    is_denied = error.code in (401, 403, 407)
-    remedy = "check the credentials, and that the server admits this host" if is_denied else CORRECT_URL
-    return DownloadFailed(reason, remedy, may_pass=False)
-
-
-def failure_of_network(error: Exception) -> DownloadFailed:
-    # urllib wraps the errors that occur before it has sent the request
-    if not isinstance(error, urllib.error.URLError):
-        return DownloadFailed(f"the connection was lost: {error}", TRY_LATER, may_pass=True)
-    cause = error.reason
-    if isinstance(cause, ssl.SSLCertVerificationError):
-        reason = f"its certificate is not trusted: {cause.verify_message}"
-        return DownloadFailed(reason, "check the host's certificate authorities and its clock", may_pass=False)
-    if isinstance(cause, (str, FileNotFoundError, IsADirectoryError)):
-        return DownloadFailed(str(cause), CORRECT_URL, may_pass=False)
-    return DownloadFailed(str(cause), "check the URL, the host's network, and https_proxy under sudo", may_pass=True)
-
-
-def received_parts(url: str) -> "Iterator[bytes]":
-    """Raises `DownloadFailed`. Python checks the certificates, and uses the environment's proxies."""
+def received_parts(source: Source) -> "Iterator[bytes]":
+    """Raises `DownloadFailed`."""
     size = 0
-    try:
-        with urllib.request.urlopen(request_for(url), timeout=60) as response:  # noqa: S310
-            announced = response.headers.get("Content-Length", "")
-            for part in iter(lambda: response.read(1 << 20), b""):
-                size += len(part)
-                if size > MOST:
-                    text = f"the download of {url} is too large: more than {MOST // 1_000_000} MB"
-                    raise Problem("unhealthy", text, CORRECT_URL)
-                yield part
-    except urllib.error.HTTPError as error:
-        raise failure_of_status(error) from None
-    except (ValueError, http.client.InvalidURL):
-        # their messages quote parts of the URL
-        raise Problem("unhealthy", f"not a valid URL: {url}", "write special characters in it as %XX") from None
-    except (OSError, http.client.HTTPException) as error:
-        raise failure_of_network(error) from None
+    with opened(source, 60) as response:
+        announced = response.headers.get("Content-Length", "")
+        for part in iter(lambda: response.read(1 << 20), b""):
+            size += len(part)
+            if size > MOST:
+                text = f"the download of {source.url} is too large: more than {MOST // 1_000_000} MB"
+                raise Problem("unhealthy", text, f"correct {source.variable}")
+            yield part
     if announced.isdecimal() and size < int(announced):
         raise DownloadFailed(f"the answer ended after {size} of {announced} bytes", TRY_LATER, may_pass=True)
 
 
-def download(url: str, path: str) -> None:
+def download(source: Source, path: str) -> None:
     """One attempt. Raises `DownloadFailed` for a fault of the network, and `OSError` for one of the disk."""
     with create_file(path) as out:
-        for part in received_parts(url):
+        for part in received_parts(source):
             check_disk_space(os.path.dirname(path), len(part))
             out.write(part)
 
 
-def fetched(url: str, folder: str, name: str) -> str:
+def fetched(source: Source, folder: str, name: str) -> str:
     """Downloads to `folder/name`, and returns that path. It tries again after a fault that may pass."""
     path = os.path.join(folder, name)
     pauses_s = list(PAUSES_S)
     while True:
         remove_tree(path)
         try:
-            download(url, path)
+            download(source, path)
             return path
         except DownloadFailed as failure:
             if not failure.may_pass or not pauses_s or failure.pause_s > LONGEST_PAUSE_S:
-                remedy = f"{failure.remedy}; or name an archive on the machine that runs Ansible"
-                raise Problem("unhealthy", f"cannot fetch {url}: {failure}", remedy) from None
+                raise failure.as_problem(source) from None
             time.sleep(max(pauses_s.pop(0), failure.pause_s))
 
 
@@ -257,7 +199,8 @@ def unpack(path: str, params: "Release") -> None:
                 archive.extractall(unfinished.path, members=members)  # noqa: S202
                 lib = f"{unfinished.path}/{top}/lib"
                 if not os.path.isdir(lib) or not any(file.endswith(".jar") for file in os.listdir(lib)):
-                    raise Problem("unhealthy", f"the archive has no {top}/lib with jars", "set another zkprov_archive")
+                    remedy = f"correct {source_of(params).variable}"
+                    raise Problem("unhealthy", f"the archive has no {top}/lib with jars", remedy)
                 open_folders(f"{unfinished.path}/{top}")
                 os.sync()
                 with Place(place_of(params), follow=False) as (folder, name):
@@ -301,14 +244,13 @@ def install(module: Any) -> "dict[str, Any]":
         return {"changed": repaired or switched, "release": params["release"]}
     if not params["archive"]:
         text = f"ZooKeeper {params['release']} is not in {params['install_dir']}"
-        raise Problem(
-            "unhealthy",
-            text,
-            "set zkprov_archive (or its archive in zkprov_releases) to an URL or to a path on the machine that runs Ansible",
-        )
+        raise Problem("unhealthy", text, f"set {source_of(params).variable} to a URL, or to a path on this machine")
     if not params["sha512"] and not params["keyring"]:
         text = f"there is no checksum for {params['archive']}"
-        raise Problem("unhealthy", text, "set zkprov_archive_sha512, from the .sha512 file next to the archive")
+        variable = (
+            f"the sha512 of {params['release']} in zkprov_releases" if params["is_listed"] else "zkprov_archive_sha512"
+        )
+        raise Problem("unhealthy", text, f"set {variable}, from the .sha512 file next to the archive")
     # an archive of jars unpacks to little more than its own size
     check_disk_space(params["install_dir"], 3 * params["size"])
     if module.check_mode or (params["sent"] is None):
@@ -316,10 +258,10 @@ def install(module: Any) -> "dict[str, Any]":
     remove_unfinished(params["install_dir"])
     with PrivateFolder(params["install_dir"], ".unpacking-") as folder:
         sent = params["sent"]
-        path = sent.get("archive") or fetched(params["archive"], folder.path, "archive")
+        path = sent.get("archive") or fetched(source_of(params), folder.path, "archive")
         check_sum(path, params["sha512"])
         if params["keyring"]:
-            signature = sent.get("signature") or fetched(params["archive"] + ".asc", folder.path, "signature")
+            signature = sent.get("signature") or fetched(source_of(params, ".asc"), folder.path, "signature")
             check_signature(path, signature, binary_keyring(sent["keyring"], folder.path))
         unpack(path, params)
     if params["current"]:
@@ -335,6 +277,7 @@ def main() -> None:
             **{name: {"type": "str", "default": ""} for name in ("archive", "sha512", "keyring", "control", "run")},
             "attempt": {"type": "int", "default": 0},
             "current": {"type": "bool", "default": True},
+            "is_listed": {"type": "bool", "default": False},
             "size": {"type": "int", "default": 0},
             "sent": {"type": "dict"},
         },

@@ -97,7 +97,7 @@ def test_the_operator_adds_only_the_archive_and_the_new_host(
     # systemd ends the processes of a login session with it
     assert "/system.slice/run-" in members[0].shell(f"cat /proc/{after[0][1]}/cgroup")
 
-    zkprov("add-node", "zk4", *QUICK, *PATIENT).expect(2, f"no archive of {RELEASE} is known")
+    zkprov("add-node", "zk4", *QUICK, *PATIENT).expect(4, f"sha512 of {RELEASE} in zkprov_releases")
     path, checksum = archive(RELEASE)
     group["vars"]["zkprov_releases"][RELEASE] = {"archive": str(path), "sha512": checksum}
     group["vars"]["zkprov_release"] = "3.8.0"

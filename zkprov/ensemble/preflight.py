@@ -40,16 +40,22 @@ def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these value
 
     `excused`: members that may have no files at present, or whose hosts need not answer.
     """
-    host = ensemble.inventory_host(name)
-    gates = security_gates(ensemble, topology, name, server, excused)
+    live = answering_members(topology, live, excused)
+    gates = [
+        *security_gates(ensemble, topology, name, server, excused),
+        *password_gates(ensemble, topology, name, live),
+    ]
+    if reachability := check_reachability(ensemble, topology.survey, live, {name: server}):
+        gates.append(preflight(reachability))
+    return tuple(gates)
+
+
+def answering_members(topology: Topology, live: Members, excused: Set[int]) -> Members:
+    """`live` without those of the `excused` members whose hosts have not answered."""
     for facts in topology.members:
         if topology.member_id(facts) in excused & live.ids and facts.disk.is_unanswered:
             live = live.without(topology.member_id(facts))
-    if host.quorum_sasl:
-        gates.append(_compare_passwords(ensemble, topology.survey, name, live))
-    if reachability := check_reachability(ensemble, topology.survey, name, live, server):
-        gates.append(preflight(reachability))
-    return tuple(gates)
+    return live
 
 
 def security_gates(
@@ -61,13 +67,15 @@ def security_gates(
     return [joiner_sasl(topology, host, server, excused), certificates]
 
 
-def _compare_passwords(ensemble: Ensemble, survey: Survey, name: str, live: Members) -> GateResult:
+def password_gates(ensemble: Ensemble, topology: Topology, name: str, live: Members) -> list[GateResult]:
     """Compare SASL passwords. They are sealed when they are read, so no password is compared as plain text."""
+    if not ensemble.inventory_host(name).quorum_sasl:
+        return []
     seal = Seal(secrets.token_bytes(32))
     members = [host for host, _ in members_on_hosts(ensemble, live, except_host=name)]
     joiner_jaas = jaas_of(ensemble.inventory, ensemble.inventory_host(name))
-    installed = ask_hosts(survey, members, lambda hosts: read_installed(ensemble, hosts, seal))
-    return sasl_passwords(name, seal.text(NAME, joiner_jaas), installed)
+    installed = ask_hosts(topology.survey, members, lambda hosts: read_installed(ensemble, hosts, seal))
+    return [sasl_passwords(name, seal.text(NAME, joiner_jaas), installed)]
 
 
 def hosts_of(plan: Plan) -> tuple[str, ...]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import partial
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.data_size import DataSize, data_size
@@ -11,7 +10,6 @@ from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_capacities
 from zkprov.ensemble.surveys.observation import Observation
-from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.configure.request import render_files
 from zkprov.plan.plan import Plan
@@ -19,9 +17,6 @@ from zkprov.plan.rules.capacity import Resources, is_small, started_hosts, with_
 from zkprov.plan.rules.next_start import next_start
 from zkprov.plan.rules.space_for_data import Space
 from zkprov.plan.traits import Traits
-
-GROWN = 1.1
-"""A saved plan is judged again if the data has grown by this factor."""
 
 
 def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Plan | Blocker:
@@ -34,31 +29,6 @@ def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan, tra
     hosts = started_hosts(plan) if size is not None and not is_small(size) else {}
     resources = _read_resources(ensemble, health, hosts, configure=plan.options.configure)
     return with_capacity(plan, size, health.topology, resources, traits.command(plan))
-
-
-def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan, traits: Traits) -> Blocker | None:
-    """Why a saved plan is refused after all, because the data has grown since it was made."""
-    if plan.data is None:
-        return None
-    health = observation.status()
-    size = data_size(health.topology.survey)
-    live = health.topology.live
-    if size is None or size.heap_bytes < GROWN * plan.data.heap_bytes:
-        return None
-
-    # the run says why a plan for another configuration or inventory is not applied
-    same_members = live is not None and live.same_config(plan.base)
-    if not same_members or not ensemble.inventory.has_digest(plan.inventory_digest):
-        return None
-
-    empty_hosts = [name for name, empty in started_hosts(plan).items() if empty]
-    if plan.options.inherits_settings:
-        for name in empty_hosts:
-            inherit_settings_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
-    judged = check_capacity(ensemble, observation, plan, traits)
-    if not isinstance(judged, Blocker):
-        return None
-    return judged._replace(evidence=(f"the plan was made for {plan.data}", *judged.evidence))
 
 
 def size_for_drift(ensemble: Ensemble, health: Health, drift: Drift) -> tuple[DataSize | None, list[str]]:
@@ -85,12 +55,12 @@ def _read_resources(ensemble: Ensemble, health: Health, hosts: Mapping[str, bool
     starts = []
     for name, empty in hosts.items():
         host = ensemble.inventory_host(name)
-        written = _files_of(ensemble, health, name) if empty or configure else {}
+        written = files_of(ensemble, health, name) if empty or configure else {}
         starts.append(next_start(host, capacities.get(name), health.topology.survey.disk(name), written, empty=empty))
 
     heaps = [capacities[name].present_heap for name in serving if name in capacities]
     return Resources(starts, proven_heaps=[heap for heap in heaps if heap])
 
 
-def _files_of(ensemble: Ensemble, health: Health, name: str) -> dict[str, str]:
+def files_of(ensemble: Ensemble, health: Health, name: str) -> dict[str, str]:
     return render_files(ensemble, health, ensemble.inventory_host(name)).files

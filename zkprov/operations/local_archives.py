@@ -1,4 +1,4 @@
-"""Refuses a source archive, or one that does not match its checksum, before a plan that installs them is shown."""
+"""Refuses a missing archive, a source archive, or one that does not match its checksum, before a plan that installs them is shown."""
 
 from __future__ import annotations
 
@@ -46,14 +46,29 @@ def _refuse_wrong_archive(ensemble: Ensemble, survey: Survey, installations: Ite
             continue
         release = installation.release or host.release or ""
         source = host.source_of(release)
-        refusal = check(release, source.archive, source.sha512) if source and source.archive else None
+        if source is None or not source.archive:
+            continue
+        refusal = check(release, source.archive, source.sha512)
+        if installation.step_kind is StepKind.START:
+            refusal = refusal or _check_file(ensemble, host, source.archive)
         if refusal and _needs_archive(ensemble, survey, host, release, installation.step_kind):
             return refusal
     return None
 
 
+def _check_file(ensemble: Ensemble, host: InventoryHost, archive: str) -> Blocker | None:
+    """A hook of the operator may still fetch the file."""
+    if "://" in archive or ensemble.playbooks is not None or ensemble.machines.has_file_here(archive):
+        return None
+    variable = (
+        f"the archive of {host.release} in zkprov_releases" if host.release in host.releases else "zkprov_archive"
+    )
+    remedy = manual_step(f"copy it there, or correct {variable}")
+    return Blocker(Rule.NONE, f"{archive} is not on this machine", next=(remedy,), code=ExitCode.NOT_HEALTHY)
+
+
 def _check_archive(ensemble: Ensemble, release: str, archive: str, sha512: str) -> Blocker | None:
-    """The content of a URL or of a missing file is left to the run, which may be on another machine."""
+    """The content of a URL is left to the run."""
     is_url = "://" in archive
     name = f"apache-zookeeper-{release}"
     # a binary archive may have been saved under the name of the source, but not in the folders of Apache's mirrors
@@ -90,6 +105,8 @@ def _installations(plan: Plan) -> Iterator[_Installation]:
 
 def _needs_archive(ensemble: Ensemble, survey: Survey, host: InventoryHost, release: str, kind: StepKind) -> bool:
     """Whether the host lacks the release. A new server that has a unit may start its own files."""
+    if ensemble.hosts.was_tried_in_vain(host.name):
+        return kind is StepKind.START  # few new hosts have it
     installed = installed_on(ensemble, survey, host)
     if installed is None:
         return False  # the run compares the checksum too

@@ -19,7 +19,7 @@ def test_first_remedy_keeps_the_host_out(removal):
     scene = Scene(*removal)
     assert scene.last.result.next[-1].line().startswith(KEEP_OUT)
     for command in OF_INVENTORY:
-        assert scene.play(command).refusal.next[0][1].startswith(KEEP_OUT)
+        assert scene.play(command).refusal.next[0][1].removeprefix("(1) ").startswith(KEEP_OUT)
     assert KEEP_OUT not in str(scene.play("add zk1").refusal.next)
     assert scene.play("absent zk1", "zkprov plan sync").exit_code == 0
 

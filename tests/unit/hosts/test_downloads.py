@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import shutil
+import socket
 import subprocess
+import urllib.request
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 
@@ -13,6 +15,7 @@ import pytest
 from tests.support.http_answers import Answer, answering
 from tests.unit.hosts.test_release_module import install, module, parameters, tarball
 from zkprov.lab import download
+from zkprov.remote.software import download as on_host
 
 pytestmark = pytest.mark.programs
 
@@ -30,14 +33,16 @@ PASSING = {
 @pytest.fixture(autouse=True)
 def pauses(module: ModuleType, monkeypatch: pytest.MonkeyPatch) -> list[float]:
     pauses: list[float] = []
-    for downloader in (module, download):
+    for downloader in (module, download, on_host):
         monkeypatch.setattr(downloader, "time", SimpleNamespace(sleep=pauses.append), raising=False)
     return pauses
 
 
 def fetch(module: ModuleType, folder: Path, *answers: Answer) -> bytes:
     with answering(*answers) as port:
-        return Path(module.fetched(f"http://127.0.0.1:{port}/a", str(folder), "a")).read_bytes()
+        return Path(
+            module.fetched(module.Source(f"http://127.0.0.1:{port}/a", "3.8.6", False), str(folder), "a")
+        ).read_bytes()
 
 
 @pytest.mark.parametrize("cause", PASSING)
@@ -60,6 +65,39 @@ def test_a_lasting_fault_ends_at_once(module: ModuleType, tmp_path: Path, answer
     with pytest.raises(module.Problem, match=f"HTTP {answer.status}") as refused:
         fetch(module, tmp_path, answer, WHOLE)
     assert refused.value.remedy.startswith(remedy)
+
+
+@pytest.mark.parametrize("status", [403, 404])
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_the_remedy_names_the_variable_that_gave_the_url(is_listed: bool, status: int) -> None:
+    with answering(Answer(status=status)) as port:
+        problem = on_host.problem_with_url(on_host.Source(f"http://me:c4nary@127.0.0.1:{port}/a", "3.8.6", is_listed))
+    assert problem is not None and "c4nary" not in problem.text + problem.remedy
+    assert ("zkprov_releases" in problem.remedy, "zkprov_archive" in problem.remedy) == (is_listed, not is_listed)
+    at_apache = "https://archive.apache.org/dist/zookeeper/zookeeper-3.8.6/apache-zookeeper-3.8.6-bin.tar.gz"
+    assert (at_apache in problem.remedy) is (status == 404)
+
+
+@pytest.mark.parametrize("answer", [WHOLE, *PASSING.values()])
+def test_a_trial_raises_no_false_alarm(answer: Answer) -> None:
+    """This server refuses HEAD. A content that breaks off does not count, because the trial reads none."""
+    with answering(answer) as port:
+        assert on_host.problem_with_url(on_host.Source(f"http://127.0.0.1:{port}/a", "3.8.6", False)) is None
+
+
+def test_a_trial_uses_the_proxy_of_the_host(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(urllib.request, "_opener", None)
+    monkeypatch.setenv("no_proxy", "none.invalid")
+    monkeypatch.setenv("http_proxy", "")
+    with socket.socket() as closed, answering(WHOLE) as proxy:
+        closed.bind(("127.0.0.1", 0))
+        source = on_host.Source(f"http://127.0.0.1:{closed.getsockname()[1]}/a", "3.8.6", False)
+        problem = on_host.problem_with_url(source)
+        assert problem is not None and "https_proxy" in problem.remedy
+
+        urllib.request.install_opener(None)
+        monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{proxy}")
+        assert on_host.problem_with_url(source) is None
 
 
 def test_the_server_gets_its_pause(module: ModuleType, tmp_path: Path, pauses: list[float]) -> None:

@@ -51,6 +51,7 @@ def parameters(tmp_path: Path, archive: Path | None, **other: Any) -> dict[str, 
         "unit": "zkprov-no-such-unit",
         "archive": str(archive or ""),
         "sha512": hashlib.sha512(archive.read_bytes()).hexdigest() if archive else "",
+        "is_listed": False,
         "keyring": "",
         "current": True,
         "size": archive.stat().st_size if archive else 0,
@@ -264,10 +265,15 @@ def test_a_url_with_a_password_is_fetched_and_never_quoted(module: ModuleType, t
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         at = f"127.0.0.1:{server.server_port}"
         try:
-            assert Path(module.fetched(f"http://bob:c4nary%2F@{at}/a", str(tmp_path), "a")).read_text() == "jars"
+            assert (
+                Path(
+                    module.fetched(module.Source(f"http://bob:c4nary%2F@{at}/a", "3.9.5", False), str(tmp_path), "a")
+                ).read_text()
+                == "jars"
+            )
             for url in (f"http://bob:c4nary@{at}/a", f"http://{at}/c4nary/a?key=c4nary", f"http://{at}:c4nary/"):
                 with pytest.raises(module.Problem) as refused:
-                    module.fetched(url, str(tmp_path), "a")
+                    module.fetched(module.Source(url, "3.9.5", False), str(tmp_path), "a")
                 assert "c4nary" not in str(refused.value.as_failure())
         finally:
             server.shutdown()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 
 from zkprov.checks.topology.server_reports import config_on_disk, member_at
 from zkprov.checks.topology.topology import ServerStanding, Topology
@@ -29,18 +29,23 @@ def describe_no_access(name: str, no_access: NoAccess) -> str:
             return f"cannot become root on {name}"
         case SshObstacle.PYTHON:
             return f"cannot start Python on {name}"
+        case SshObstacle.OTHER:
+            return f"cannot examine {name}"
     return f"cannot log in to {name}"
 
 
 def suggest_access(servers: Iterable[ServerFacts]) -> Suggestions:
-    """What cures each failure of the login, sudo or Python on their hosts. Hosts with the same remedy share it."""
+    """What cures each failure of the login, sudo or Python on their hosts."""
+    try_ssh = (manual_step("find out with `ssh -v` why the login fails"),)
+    return for_hosts({facts.name: facts.disk.no_access.next or try_ssh for facts in servers if facts.disk.no_access})
+
+
+def for_hosts(steps: Mapping[str, Suggestions]) -> Suggestions:
+    """The steps of each host, with its name. Hosts with the same steps share them."""
     names: dict[Suggestions, list[str]] = {}
-    for facts in servers:
-        if facts.disk.no_access:
-            names.setdefault(facts.disk.no_access.next or suggest_reaching(["it"]), []).append(facts.name)
-    return tuple(
-        step.with_purpose(f"{', '.join(hosts)}: {step.purpose}") for steps, hosts in names.items() for step in steps
-    )
+    for name, own in steps.items():
+        names.setdefault(own, []).append(name)
+    return tuple(step.with_purpose(f"{', '.join(names[own])}: {step.purpose}") for own in names for step in own)
 
 
 def unread_hosts(survey: Survey, names: Collection[str]) -> list[str]:

@@ -330,6 +330,9 @@ class Connections:
     def _with_host(self, problem: UnreachableError, host: InventoryHost) -> UnreachableError:
         """The problem with the host's name in the inventory, and with the place where it occurred."""
         where = "" if problem.place in ("", host.name) else f"{problem.place}: "
+        if problem.outcome == FactOutcome.DENIED and host.access is not None:
+            # all hosts usually refuse for one reason, which a screen says once only if the texts are equal
+            where = where.replace(f"@{host.access.host}: ", " is refused: ")
         return changed(problem, text=f"{where}{problem.problem}", place=host.name)
 
     def _session(self, target: SshTarget, deadline: Deadline) -> tuple[SshConnection, paramiko.Channel]:

@@ -24,3 +24,5 @@ class Remains:
 
 NOTHING_CHANGED = Undone("this step changed nothing")
 """The result for a step that had not acted yet."""
+ONLY_INSTALLED = Undone("no server was set up; any user, folders and software that this step has installed remain")
+"""The result for a step that may have begun the installation on a host."""

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Set
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
 
 from zkprov.ensemble.machines.protocol import over_ssh
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import HostPort, Server, ServerAddress
+from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, ServerAddress
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.security.sasl import is_true
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Reach, Survey
 
@@ -17,34 +21,94 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
 
 
-def check_reachability(
-    ensemble: Ensemble, survey: Survey, name: str, live: Members, server: Server
+def check_reachability(  # noqa: PLR0913 - two optional keywords
+    ensemble: Ensemble,
+    survey: Survey,
+    live: Members,
+    joiners: Mapping[str, Server],
+    *,
+    without_access: Collection[str] = (),
+    with_client_ports: bool = False,
 ) -> tuple[Reach, ...]:
-    """What the joiner `name` and the members report about each other's addresses; empty for a joiner on this machine.
+    """What the joiners and the members report about each other's addresses; empty for joiners on this machine.
 
     Members that cannot be asked are included, with the reason. Addresses that only containers know are left to the test of
     the links, which runs inside them.
+
+    `joiners`: host → its server line. `without_access`: those of them on which no program runs
     """
-    joiner = ensemble.inventory_host(name)
-    if not over_ssh(joiner):
+    new = {name: server for name, server in joiners.items() if over_ssh(ensemble.inventory_host(name))}
+    if not new:
         return ()
-
-    over_ssh_members = [
-        (host, member) for host, member in members_on_hosts(ensemble, live, except_host=name) if over_ssh(host)
-    ]
-    others = [member for member in live.servers if member.id != server.id]
-    all_names = dict.fromkeys(address.host for address in _addresses([*live.servers, server]))
+    members = {host.name: server for host, server in members_on_hosts(ensemble, live) if over_ssh(host)}
+    asked_ids = {server.id for server in (*members.values(), *new.values())}
+    all_names = dict.fromkeys(address.host for address in _addresses([*live.servers, *new.values()]))
     names = [name for name in all_names if name not in _known_only_in_containers(survey, all_names)]
-    ports_to_try = [(joiner, _peer_ports(others, names))]
-    ports_to_try += [(host, _peer_ports([server], names)) for host, _ in over_ssh_members]
-    answers = ensemble.machines.reachability(ports_to_try, names)
-    if any(reach.problem for reach in answers):
-        again = ensemble.machines.reachability(ports_to_try, names)
-        answers = tuple(second if first.problem else first for first, second in zip(answers, again, strict=True))
 
-    unasked_ids = {member.id for member in others} - {member.id for _, member in over_ssh_members}
+    def end_of(name: str, server: Server) -> Reach:
+        client = _client_port(ensemble.inventory_host(name), server, names) if with_client_ports else None
+        return Reach(
+            name,
+            peer_ports=_peer_ports(server, names),
+            client_port=client,
+            is_new=name in new,
+            listens_everywhere=_listens_everywhere(ensemble.inventory_host(name), survey, members.keys() - new),
+        )
+
     why = "not asked: it is not an inventory host with an SSH connection"
-    return (*answers, *(Reach(str(server_id), problem=why, was_asked=False) for server_id in sorted(unasked_ids)))
+    ends = [end_of(name, server) for name, server in {**new, **members, **new}.items()]
+    ends = [replace(end, problem="not asked", was_asked=False) if end.host in without_access else end for end in ends]
+    ends += [
+        Reach(str(server.id), peer_ports=_peer_ports(server, names), problem=why, was_asked=False)
+        for server in live.servers
+        if server.id not in asked_ids
+    ]
+    return _ask_each(ensemble, ends, names)
+
+
+def _listens_everywhere(host: InventoryHost, survey: Survey, members: Set[str]) -> bool:
+    """A new server takes the setting from the members, unless the inventory has it."""
+    if host.name not in members and LISTEN_ON_ALL in host.effective:
+        return is_true(host.effective, LISTEN_ON_ALL)
+    disks = list(filter(None, map(survey.disk, [host.name] if host.name in members else members)))
+    return bool(disks) and all(is_true(disk.effective, LISTEN_ON_ALL) for disk in disks)
+
+
+def _ask_each(ensemble: Ensemble, ends: Sequence[Reach], names: Sequence[str]) -> tuple[Reach, ...]:
+    """`ends`, with what each has seen. Members try no ports of other members."""
+    ports_to_try: dict[str, list[tuple[str, int]]] = {}
+    for end in (end for end in ends if end.was_asked):
+        targets = [other for other in ends if other is not end and (end.is_new or other.is_new)]
+        ports_to_try[end.host] = [at for other in targets for at in (*other.peer_ports, other.client_port) if at]
+
+    def by_name(seen: Reach, known: Mapping[str, str]) -> Reach:
+        wanted = ports_to_try[seen.host] if seen.ports else []
+        return replace(seen, ports={(host, port): seen.ports[known.get(host, host), port] for host, port in wanted})
+
+    def ask(hosts: Iterable[str], known: Mapping[str, str]) -> dict[str, Reach]:
+        """`known`: name → the address to try in its place."""
+        ports = {name: [(known.get(host, host), port) for host, port in ports_to_try[name]] for name in hosts}
+        answers = ensemble.machines.reachability(
+            [(ensemble.inventory_host(name), ports[name]) for name in ports], names
+        )
+        return {seen.host: by_name(seen, known) for seen in answers}
+
+    answers = ask(ports_to_try, {})
+    if again := [name for name, seen in answers.items() if seen.problem or seen.unresolved]:
+        # an unknown name must not hide a closed port
+        unresolved = sorted({name for seen in answers.values() for name in seen.unresolved})
+        here = ensemble.machines.addresses(unresolved)
+        answers |= ask(again, {name: min(found) for name, found in here.items() if found})
+    return tuple(
+        replace(
+            answers.get(end.host, end),
+            peer_ports=end.peer_ports,
+            client_port=end.client_port,
+            is_new=end.is_new,
+            listens_everywhere=end.listens_everywhere,
+        )
+        for end in ends
+    )
 
 
 def _known_only_in_containers(survey: Survey, names: Collection[str]) -> set[str]:
@@ -109,9 +173,15 @@ def _addresses(servers: Iterable[Server]) -> list[ServerAddress]:
     return [address for server in servers for address in server.addresses]
 
 
-def _peer_ports(servers: Iterable[Server], names: Collection[str]) -> list[tuple[str, int]]:
+def _peer_ports(server: Server, names: Collection[str]) -> tuple[tuple[str, int], ...]:
     """The quorum port and the election port of each address with one of these names."""
-    ports = []
-    for address in (address for address in _addresses(servers) if address.host in names):
-        ports += [(address.host, address.quorum_port), (address.host, address.election_port)]
-    return ports
+    addresses = [address for address in server.addresses if address.host in names]
+    return tuple((at.host, port) for at in addresses for port in (at.quorum_port, at.election_port))
+
+
+def _client_port(host: InventoryHost, server: Server, names: Collection[str]) -> tuple[str, int] | None:
+    """None unless it serves plain text at the address of its server line."""
+    client = host.client_part
+    address = server.address.host
+    is_there = client is not None and address in names and (not client.host or client.host in (address, *WILDCARDS))
+    return (address, host.client_port) if is_there else None

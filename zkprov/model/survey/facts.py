@@ -583,6 +583,10 @@ class Reach(msgspec.Struct, frozen=True):
     `ahead_s`: how far its clock is ahead of this machine's, in seconds
     `problem`: why there is no answer
     `was_asked`: False if zkprov has no way to ask it
+    `firewall`: `ufw` or `firewalld`, if one is active there
+    `peer_ports`, `client_port`: where other hosts connect to its server
+    `is_new`: whether its server is to be started there
+    `listens_everywhere`: whether its server has `quorumListenOnAllIPs`, or will get it
     """
 
     host: str
@@ -592,6 +596,12 @@ class Reach(msgspec.Struct, frozen=True):
     ahead_s: float = 0.0
     problem: str = ""
     was_asked: bool = True
+    firewall: str = ""
+    is_root: bool = True
+    peer_ports: tuple[tuple[str, int], ...] = ()
+    client_port: tuple[str, int] | None = None
+    is_new: bool = False
+    listens_everywhere: bool = False
 
 
 class SharedAddress(msgspec.Struct, frozen=True):

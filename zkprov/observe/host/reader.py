@@ -76,7 +76,8 @@ class HostReader:
         return UnreachableError(problem, outcome=FactOutcome.JUNK, place=self.host.name, remedy=remedy)
 
     def _unread(self, question: str, error: UnreachableError) -> Fact[Any]:
-        no_access = None if error.obstacle is SshObstacle.OTHER else NoAccess(error.obstacle, error.problem, error.next)
+        has_cure = error.obstacle is not SshObstacle.OTHER or error.next
+        no_access = NoAccess(error.obstacle, error.problem, error.next) if has_cure else None
         source = f"{question}@{self.host.name}"
         return Fact(source, FactOutcome(error.outcome), detail=error.with_remedy, no_access=no_access)
 
@@ -245,6 +246,8 @@ class HostReader:
             unresolved={name: lookup.error or "no address" for name, lookup in lookups if not lookup.addresses},
             ports={(address, port): answer.ports.get(f"{address} {port}", "unknown") for address, port in ports},
             ahead_s=ahead_s,
+            firewall=answer.firewall,
+            is_root=answer.is_root,
         )
 
 
@@ -257,3 +260,5 @@ class _ReachAnswer(msgspec.Struct):
     names: dict[str, _Lookup]
     ports: dict[str, str]
     now: float
+    firewall: str = ""
+    is_root: bool = True

@@ -25,7 +25,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Verb, manual_step, only_if
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.advice import how_to_list, suggest_wiping
-from zkprov.operations.add_node.new_places import check_new_places
+from zkprov.operations.add_node.new_places import check_new_places, with_other_obstacles
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Unchanged
 from zkprov.plan.rules.admission import mention_removed_hosts
@@ -85,8 +85,6 @@ def request_add(
     hosts = tuple(find_host_to_add(ensemble, name) for name in names)
     if len(set(names)) != len(names):
         raise BadInput("a host is named twice", place=" ".join(names), remedy="name each host once")
-    for host in hosts:
-        check_resolves(ensemble, host)
 
     request = AddRequest(provenance=new_provenance(ensemble, made_by), options=options, hosts=hosts)
     observation = observe(ensemble, Observation.judge_for_members, first)
@@ -97,6 +95,8 @@ def request_add(
         plan = _with_misfits(ensemble, observation.topology, hosts, plan)
     elif plan.rule is Rule.ONE_QUORUM and not current_blockers(observation.status()):
         plan = _with_retired_disks(observation, ensemble.inventory, request, plan)
+    else:
+        plan = with_other_obstacles(ensemble, observation.topology, plan, hosts, request.command)
     return Decision(plan, observation)
 
 
@@ -180,7 +180,7 @@ def find_named_host(inventory: Inventory, name: str) -> InventoryHost:
 
 def check_resolves(ensemble: Ensemble, host: InventoryHost) -> None:
     """Raises `NotHealthyError` if this machine cannot resolve the host's address."""
-    if host.tunnel:
+    if host.tunnel or ensemble.inventory.may_tunnel(host):
         return  # only the far end of the tunnel must resolve its name
     try:
         ensemble.machines.resolve(host.address)

@@ -143,7 +143,7 @@ def _refuse_broken_links(
     readiness = Readiness(links=try_links(ensemble, topology))
     for name, line in lines.items():
         without = suggest_leaving_out(name)
-        seen = check_reachability(ensemble, topology.survey, name, Members.of(recovery.founder), line)
+        seen = check_reachability(ensemble, topology.survey, Members.of(recovery.founder), {name: line})
         if gate := first_stop([preflight(seen)]):
             return refuse_by_gate(msgspec.structs.replace(gate, next=(*gate.next, without)), request.command)
         for risk in risks_of_joining(topology, readiness, line.id, name, final):

@@ -345,14 +345,21 @@ def empty_host_blocker(host: InventoryHost, topology: Topology) -> Blocker | Non
         return _doubt(f"{host.name} was not checked", ["the survey does not contain it"], show)
     if facts.up:
         return _running_server(host, facts, topology)
-    if no_access := facts.disk.no_access:
-        what = describe_no_access(host.name, no_access)
-        return _doubt(what, [no_access.problem], *suggest_access([facts]))
+    if blocker := access_blocker(facts):
+        return blocker
     if not facts.is_port_closed:
         return _unknown_port(host, facts)
     if facts.disk.value is None:
         return _unread_disk(host, facts.disk)
     return _used_disk(host, facts.disk.value)
+
+
+def access_blocker(facts: ServerFacts) -> Blocker | None:
+    """Finds that the login, sudo or Python fails on a new host."""
+    no_access = facts.disk.no_access
+    if no_access is None:
+        return None
+    return _doubt(describe_no_access(facts.name, no_access), [no_access.problem], *suggest_access([facts]))
 
 
 def _doubt(what: str, evidence: Iterable[str], *remedy: Suggestion) -> Blocker:

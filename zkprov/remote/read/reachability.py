@@ -1,5 +1,6 @@
 """Prints how this host resolves names, and whether it can connect to other hosts. A refused connection has reached its host."""
 
+import os
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -32,9 +33,22 @@ def try_connections(pairs: "list[tuple[str, int]]", timeout_s: float) -> "dict[s
         return dict(pool.map(attempt, map(tuple, pairs)))
 
 
+def active_firewall() -> str:
+    """`ufw`, `firewalld`, or empty. This needs no root."""
+    if os.path.lexists("/run/systemd/units/invocation:firewalld.service") or os.path.exists("/run/firewalld.pid"):
+        return "firewalld"
+    try:
+        with open("/etc/ufw/ufw.conf", "rb") as file:
+            return "ufw" if b"ENABLED=yes" in file.read(100_000).split() else ""
+    except OSError:
+        return ""
+
+
 def main(request: "Reachability") -> "dict[str, Any]":
     return {
         "names": {name: resolve_name(name) for name in request["names"]},
         "ports": try_connections(request["connect"], request["timeout_s"]),
         "now": time.time(),
+        "firewall": active_firewall(),
+        "is_root": os.geteuid() == 0,
     }

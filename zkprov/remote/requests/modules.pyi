@@ -37,6 +37,7 @@ class Release(Holder):
     config_dir: str
     unit: str
     archive: str
+    is_listed: bool
     sha512: str
     keyring: str
     control: str

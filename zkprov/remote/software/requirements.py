@@ -44,9 +44,10 @@ def read_requirements(arguments: "Requirements") -> "dict[str, Any]":
 def problem_with(arguments: "Requirements", seen: "dict[str, Any]") -> "Problem | None":
     """One problem that names all that is missing. `seen`: `read_requirements`, and `foreign_unit`."""
     problems = missing(arguments, seen)
-    if len(problems) > 1:
-        return Problem("unhealthy", "; ".join(f"{problem} ({remedy})" for problem, remedy in problems))
-    return Problem("unhealthy", *problems[0]) if problems else None
+    if not problems:
+        return None
+    texts, remedies = zip(*problems)
+    return Problem("unhealthy", "; ".join(texts), "\n".join(sorted(set(remedies), key=remedies.index)))
 
 
 def missing(arguments: "Requirements", seen: "dict[str, Any]") -> "list[tuple[str, str]]":
@@ -101,9 +102,17 @@ def missing_release(arguments: "Requirements", seen: "dict[str, Any]") -> "list[
     if not arguments["release"]:
         return [] if seen["current"] else [("no release is set", "set zkprov_release")]
     if arguments["archive"]:
-        return []
+        return missing_download(arguments) if "is_listed" in arguments and "://" in arguments["archive"] else []
 
-    remedy = "set zkprov_archive to an URL, or to a path on the machine that runs Ansible"
+    # zkprov_archive counts only for zkprov_release, which need not be the members' release
+    remedy = f"set archive (a URL, or a path on this machine) and sha512 of {arguments['release']} in zkprov_releases"
     if seen["unit"].get("LoadState") != "loaded":
         remedy += f", or correct zkprov_unit: there is no unit {arguments['unit']} here"
     return [(f"ZooKeeper {arguments['release']} is not in {arguments['install_dir']}", remedy)]
+
+
+def missing_download(arguments: "Requirements") -> "list[tuple[str, str]]":
+    from .download import Source, problem_with_url  # urllib takes long to import
+
+    problem = problem_with_url(Source(arguments["archive"], arguments["release"], arguments["is_listed"]))
+    return [(problem.text, problem.remedy)] if problem else []

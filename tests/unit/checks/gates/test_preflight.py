@@ -19,12 +19,13 @@ from zkprov.ensemble.surveys.reachability import members_on_hosts
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import remedy_text
+from zkprov.model.suggestion import manual_step, remedy_text
 from zkprov.model.survey.facts import Reach
 from zkprov.operations.add_node.request import non_member_hosts
 from zkprov.resources import program
 
 NAMES = {"zk1": ("10.0.0.1",), "zk4": ("10.0.0.4",)}
+ALL_PORTS = (2181, 2888, 3888)
 
 
 def seen(**changed: Reach) -> list[Reach]:
@@ -48,6 +49,61 @@ def test_hosts_that_agree_pass() -> None:
 def test_a_blocked_port_stops_the_change(what: str) -> None:
     gate = of(zk1=Reach("zk1", NAMES, ports={("zk4", 2888): "refused", ("zk4", 3888): what}))
     assert gate.stops and gate.summary == f"zk1: does not reach zk4:3888 ({what})" and remedy_text(gate.next)
+
+
+def end(name: str, closed: tuple[int, ...] = (), **more: Any) -> Reach:
+    """zk1 and zk2 are members, and zk4 is new. `closed`: the ports of the other side that this host does not reach."""
+    others = ("zk1", "zk2") if name == "zk4" else ("zk4",)
+    return Reach(
+        name,
+        {f"zk{n}": (f"10.0.0.{n}",) for n in (1, 2, 4)},
+        ports={(to, port): "no answer" if port in closed else "refused" for to in others for port in ALL_PORTS},
+        peer_ports=((name, 2888), (name, 3888)),
+        client_port=(name, 2181),
+        is_new=name == "zk4",
+        **more,
+    )
+
+
+def opened_by(gate: GateResult) -> list[str]:
+    """What sudo would run for the suggested commands."""
+    script = 'sudo() { echo "$@"; }\n' + "\n".join(step.text for step in gate.next)
+    return subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=True).stdout.splitlines()
+
+
+@pytest.mark.programs
+def test_one_refusal_names_all_closed_ports_and_opens_those_of_servers_only_for_servers() -> None:
+    gate = preflight([end("zk4", firewall="ufw"), end("zk1", ALL_PORTS), end("zk2", ALL_PORTS)])
+    assert gate.lines == ("zk1, zk2: does not reach zk4:2181, 2888, 3888 (no answer)",)
+    for_servers = [f"ufw allow proto tcp from 10.0.0.{n} to any port 2888,3888" for n in (1, 2)]
+    assert opened_by(gate) == [*for_servers, "ufw allow 2181/tcp"]
+
+
+@pytest.mark.programs
+def test_the_members_are_opened_for_the_new_host() -> None:
+    gate = preflight([end("zk4", (3888,)), end("zk1", firewall="firewalld"), end("zk2", firewall="firewalld")])
+    rule = "rule family=ipv4 source address=10.0.0.4 port port=3888 protocol=tcp accept"
+    assert opened_by(gate) == [f"firewall-cmd --permanent --add-rich-rule {rule}", "firewall-cmd --reload"]
+    assert gate.next[0].purpose.startswith("zk1, zk2: ")
+
+
+def test_without_a_known_firewall_the_step_names_ports_and_addresses() -> None:
+    gate = preflight([end("zk4"), end("zk1", (2888,)), end("zk2", (2888,))])
+    assert remedy_text(gate.next) == "zk4: open TCP 2888 for 10.0.0.1, 10.0.0.2 in its firewall or security group"
+
+
+def test_a_client_port_need_not_be_more_open_than_those_of_the_members() -> None:
+    members = [end("zk1", (2181,)), end("zk2", (2181,))]
+    assert preflight([end("zk4"), *members]).stops
+    assert not preflight([end("zk4", (2181,)), *members]).stops
+    all_closed = preflight([end("zk4", (2181,), firewall="ufw"), end("zk1", ALL_PORTS), end("zk2", ALL_PORTS)])
+    assert all_closed.next[-1] == manual_step("zk4: open TCP 2181 for your clients, as on the members")
+
+
+def test_each_cause_has_its_own_step() -> None:
+    gate = preflight([end("zk4", ahead_s=600.0), end("zk1", (2888,), unresolved={"zk5": "unknown"}), end("zk2")])
+    hosts_file, firewall, clocks = (step.purpose for step in gate.next)
+    assert "/etc/hosts on zk1" in hosts_file and "firewall" in firewall and "clocks" in clocks
 
 
 def test_a_name_with_different_addresses_stops_the_change() -> None:
@@ -145,3 +201,38 @@ class TestTheProgram:
         assert found["ports"]["nowhere.invalid 1"] not in ("open", "refused")
         assert "127.0.0.1" in found["names"]["localhost"]["addresses"]
         assert found["names"]["nowhere.invalid"]["error"] and found["names"]["a b"]["error"]
+
+
+def own_name_at(address: str) -> dict[str, dict[str, str]]:
+    return {name: {name: address} for name in ("zk1", "zk2", "zk4")}
+
+
+@pytest.mark.parametrize(
+    ("views", "everywhere", "clocks", "passes"),
+    [
+        (own_name_at("127.0.1.1"), "zk1 zk2 zk4", (0, 0, 0), True),
+        (own_name_at("127.0.1.1"), "zk1 zk2", (0, 0, 0), False),
+        (own_name_at("172.17.0.2"), "zk1 zk2 zk4", (0, 0, 0), True),
+        ({"zk1": {"zk2": "10.9.0.2", "zk4": "10.9.0.4"}}, "", (0, 0, 0), True),
+        ({"zk1": {"zk4": "10.9.0.4"}}, "", (0, 0, 0), False),
+        ({"zk1": {"zk2": "10.9.0.2"}, "zk4": {"zk4": "127.0.1.1"}}, "", (0, 0, 0), False),
+        ({}, "", (0, 300, 10), True),
+        ({}, "", (0, 300, 400), False),
+        ({}, "", (0, 0, 100), False),
+    ],
+)
+def test_no_more_is_asked_of_a_joiner_than_the_members_meet(views, everywhere, clocks, passes) -> None:
+    """`views`: host → the names that mean something else there."""
+    usual = {"zk1": "10.0.0.1", "zk2": "10.0.0.2", "zk4": "10.0.0.4"}
+    hosts = [
+        Reach(
+            host,
+            {name: (address,) for name, address in (usual | views.get(host, {})).items()},
+            ahead_s=ahead_s,
+            peer_ports=((host, 2888), (host, 3888)),
+            is_new=host == "zk4",
+            listens_everywhere=host in everywhere,
+        )
+        for host, ahead_s in zip(usual, clocks, strict=True)
+    ]
+    assert preflight(hosts).stops is not passes

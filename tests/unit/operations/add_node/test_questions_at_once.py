@@ -25,10 +25,11 @@ def test_plan_reads_its_gates_at_once_and_keeps_their_order(monkeypatch):
     let_meet(
         monkeypatch,
         new_places,
-        run_preflight=("preflight",),
+        security_gates=["preflight"],
         check_planned_logins="logins",
         check_properties="properties",
     )
+    monkeypatch.setattr(new_places, "password_gates", lambda *_: [])
     plan = MagicMock(leavers=(), moved=(), stay_down=())
     plan.base.ids = frozenset()
     checker = new_places._Checker(

@@ -7,7 +7,7 @@ from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.doors.reconfig import Change, UndoWithoutVote
 from zkprov.engine.run.doors.stop import NoMember, stop_server
-from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, ONLY_INSTALLED, Remains, Undone
 from zkprov.engine.step_helpers.foreign_server import foreign_server_in_undo
 from zkprov.engine.step_helpers.reconfiguration import request_in_undo
 from zkprov.engine.step_helpers.undo import planned_server_in_config
@@ -104,4 +104,6 @@ def _clear_host(run: ActiveRun, host: Host, step: Step, live: Members) -> Undone
         undone = f"{step.host} is stopped; its data was moved to {folder}"
         run.events.emit(Undoing(what=undone))
     host.fence.release(run.holder)
+    if not undone and not _may_have_joined(run, step) and host.host.installs_releases:
+        return ONLY_INSTALLED
     return Undone(undone) if undone else _undone_membership(run, step)

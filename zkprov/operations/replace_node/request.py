@@ -20,8 +20,8 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.start_facts import UNTRIED, StartFacts
 from zkprov.model.suggestion import Verb, manual_step, only_if
 from zkprov.model.survey.facts import Fact
-from zkprov.operations.add_node.new_places import check_new_places
-from zkprov.operations.add_node.request import check_resolves, find_host_to_add
+from zkprov.operations.add_node.new_places import check_new_places, with_other_obstacles
+from zkprov.operations.add_node.request import find_host_to_add
 from zkprov.operations.member_arguments import members_leaving, named_members, present_members
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
 from zkprov.plan.plan import Options, Plan
@@ -57,7 +57,6 @@ def request_replace(
             *only_if(f"{old} has a new disk", Verb.REPLACE_NODE.command(old, same_host=True)),
         )
         raise BadInput(problem, place=ensemble.inventory.path, remedy=remedy)
-    check_resolves(ensemble, host)
 
     role = Role.OBSERVER if leaver.part == "observer" else Role.PARTICIPANT
     request = ReplaceRequest(
@@ -69,6 +68,8 @@ def request_replace(
     plan = plan_replace(judge(observation), ensemble.inventory, request)
     if isinstance(plan, Plan):
         plan = check_new_places(ensemble, topology, plan, request.command)
+    else:
+        plan = with_other_obstacles(ensemble, topology, plan, request.hosts, request.command)
     return Decision(plan, observation)
 
 

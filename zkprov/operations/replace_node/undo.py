@@ -10,7 +10,7 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.doors.stop import Rollback, StopBlocked, stop_server
-from zkprov.engine.run.undo_result import NOTHING_CHANGED, Remains, Undone
+from zkprov.engine.run.undo_result import NOTHING_CHANGED, ONLY_INSTALLED, Remains, Undone
 from zkprov.engine.step_helpers.foreign_server import foreign_server_in_undo
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
@@ -46,7 +46,7 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> Undone | Rem
     if foreign := foreign_server_in_undo(run, step):
         return Undone(foreign)
     if not host.data.has_folders():
-        return NOTHING_CHANGED
+        return ONLY_INSTALLED if host.host.installs_releases else NOTHING_CHANGED
 
     try:
         stop_server(host, because=Rollback(run.ensemble, run.plan), prepare=partial(run.confirm_ownership, step))

@@ -25,7 +25,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, Verb
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.add_node.new_places import check_new_places
+from zkprov.operations.add_node.new_places import check_new_places, with_other_obstacles
 from zkprov.operations.add_node.request import check_resolves
 from zkprov.operations.bootstrap.plan import BootstrapPlan, check_has_voter
 from zkprov.operations.bootstrap.request import request_bootstrap
@@ -188,8 +188,8 @@ def _request_changes(
             or Unchanged((*unapplied_lines(drift.hosts), *remaining, *warnings, *_note_on_health(health)))
         )
 
-    for host in (*comparison.new_hosts, *(ensemble.inventory_host(moved.host) for moved in comparison.moved)):
-        check_resolves(ensemble, host)
+    for moved in comparison.moved:
+        check_resolves(ensemble, ensemble.inventory_host(moved.host))
     restart = msgspec.structs.replace(request, names=tuple(host.name for host in comparison.restartable_hosts))
     if comparison.release is not None or comparison.moved or files != NewFiles():
         restart = with_missing_rights(ensemble, health.topology, restart)
@@ -215,7 +215,10 @@ def _request_changes(
         plan, [host.name for host in comparison.new_hosts], health.topology, ensemble.inventory
     )
     if isinstance(plan, Blocker):
-        return plan
+        new_hosts = comparison.new_hosts
+        return with_other_obstacles(
+            ensemble, health.topology, plan, new_hosts, COMMAND, gets_other_release=bool(switch)
+        )
     changes_security = isinstance(with_leavers, NewFiles) and with_leavers.changes_security
     return check_new_places(ensemble, health.topology, plan, COMMAND, changes_security=changes_security)
 

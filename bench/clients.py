@@ -1,7 +1,7 @@
 """Removes a server with many client sessions, all of which know other servers. None may stop the run, or expire.
 
-The sessions are those of ZooKeeper's Java client. Half of them have all four servers in their connect string. The others
-have only a load balancer, which picks any server at random, so that they may come back by chance. The server that is
+The sessions are those of ZooKeeper's Java client. Some have all four servers in their connect string. The others
+(`--balanced`) have only a load balancer, which picks any server at random, so that they may come back by chance. The server that is
 removed is a follower and the leader in turn.
 """
 
@@ -30,6 +30,11 @@ SIZES = (1_000,)
 SERVERS = 4
 
 
+class Sessions(NamedTuple):
+    with_list: int
+    balanced: int
+
+
 class Removal(NamedTuple):
     took_s: float
     longest_pause_s: float
@@ -37,15 +42,15 @@ class Removal(NamedTuple):
     has_stopped: bool
 
 
-def remove(lab: Lab, leaver: InventoryHost, sessions: int, ports: list[Relay], folder: Path) -> Removal:
+def remove(lab: Lab, leaver: InventoryHost, sessions: Sessions, ports: list[Relay], folder: Path) -> Removal:
     balancer, *direct = ports
     # at first, only the leaver can be reached
     balancer.servers = [leaver.client]
     for relay, host in zip(direct, lab.founders, strict=True):
         relay.servers = [host.client] if host == leaver else []
     with (
-        java_sessions(",".join(str(relay.address) for relay in direct), sessions // 2, folder) as listing,
-        java_sessions(str(balancer.address), sessions // 2, folder) as balanced,
+        java_sessions(",".join(str(relay.address) for relay in direct), sessions.with_list, folder) as listing,
+        java_sessions(str(balancer.address), sessions.balanced, folder) as balanced,
     ):
         balancer.servers = [host.client for host in lab.founders]
         for relay, host in zip(direct, lab.founders, strict=True):
@@ -64,7 +69,7 @@ def add_again(lab: Lab, host: InventoryHost) -> bool:
     return not change(lab, "add-node", host.name, *options).has_stopped
 
 
-def measure(lab: Lab, removals: int, sessions: int, folder: Path) -> bool:
+def measure(lab: Lab, removals: int, sessions: Sessions, folder: Path) -> bool:
     ports = relays(SERVERS + 1)
     found: dict[str, list[Removal]] = {"follower": [], "leader": []}
     for number in range(removals):
@@ -88,15 +93,17 @@ def main() -> int:
     parser = parser_of("clients", __doc__, SIZES)
     parser.add_argument("--removals", type=int, default=4)
     parser.add_argument("--on-leaver", type=int, default=1000, metavar="SESSIONS")
+    parser.add_argument("--balanced", type=int, default=500, metavar="SESSIONS", help="so many of them")
     parser.set_defaults(sessions=10, rate=50)
     options = parser.parse_args()
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
 
+    sessions = Sessions(options.on_leaver - options.balanced, options.balanced)
     passed = []
     for znodes in options.znodes:
         with lab_for(options, znodes, servers=SERVERS) as lab, tempfile.TemporaryDirectory() as folder:
-            passed.append(measure(lab, options.removals, options.on_leaver, Path(folder)))
+            passed.append(measure(lab, options.removals, sessions, Path(folder)))
             passed.append(has_kept_writes(lab))
     return int(not all(passed))
 

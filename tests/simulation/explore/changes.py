@@ -132,7 +132,8 @@ _WITH_CLIENTS = (
         "zk1 zk2 zk3",
         _STOPPED,
     ),
-    _change("clients-sync-stay", _MOVE, "sync", "zk1 zk3 zk4", _STOPPED),
+    _change("clients-sync-stay", f"{_MOVE}; hook before-remove", "sync", "zk1 zk3 zk4", _STOPPED),
+    _change("clients-sync-stop", _MOVE, "sync", "zk1 zk3 zk4", _STOPPED),
 )
 _ON_OTHER_LAYOUTS = {
     "adopted": ("add", "remove-dead", "replace", "replace-disk", "restart", "start", "sync-dead", "recover", "restore"),

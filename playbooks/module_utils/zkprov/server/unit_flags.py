@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/unit_flags.py

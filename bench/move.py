@@ -6,7 +6,7 @@ ensemble of its own. The parts are:
   restart    a rolling restart, to compare with
   hook       the hook before-remove moves all clients
   no-hook    the run stops; the operator moves the clients, and resumes it
-  forgotten  the hook forgets the fixed list, so the run stops; the operator moves that too, and resumes it
+  forgotten  the hook forgets the fixed list, so the run stops; the operator resumes it with a corrected hook
 
 It needs root and Debian's packages, like the tests in `tests/hosts`.
 """
@@ -125,9 +125,10 @@ def restart(site: Site) -> bool:
     return is_quiet
 
 
-def _sync_with_hook(site: Site, hook: Waiting, applications: Sequence[Application]) -> driver.Done:
-    site.ask_for_move()
-    running = site.zkprov.start(*SYNC, *hook.options)
+def _run_with_hook(site: Site, command: Sequence[str], applications: Sequence[Application]) -> driver.Done:
+    """Each call writes another hook, which moves these applications."""
+    hook = Waiting(Path(tempfile.mkdtemp(dir=site.folder)) / "hooks", "before-remove")
+    running = site.zkprov.start(*command, *hook.options)
     with hook.held(running):
         if running.process.poll() is None:
             site.move(applications)
@@ -135,8 +136,8 @@ def _sync_with_hook(site: Site, hook: Waiting, applications: Sequence[Applicatio
 
 
 def with_hook(site: Site) -> bool:
-    hook = Waiting(site.folder / "hooks", "before-remove")
-    return site.report("a move with a hook", _sync_with_hook(site, hook, site.applications), ExitCode.DONE)
+    site.ask_for_move()
+    return site.report("a move with a hook", _run_with_hook(site, SYNC, site.applications), ExitCode.DONE)
 
 
 def without_hook(site: Site) -> bool:
@@ -147,12 +148,11 @@ def without_hook(site: Site) -> bool:
 
 
 def with_forgetful_hook(site: Site) -> bool:
-    hook = Waiting(site.folder / "hooks", "before-remove")
+    site.ask_for_move()
     forgotten = [application for application in site.applications if isinstance(application, FixedList)]
-    stopped = _sync_with_hook(site, hook, [each for each in site.applications if each not in forgotten])
+    stopped = _run_with_hook(site, SYNC, [each for each in site.applications if each not in forgotten])
     is_quiet = site.report("a move whose hook forgets the fixed list, until its stop", stopped, ExitCode.INTERRUPTED)
-    site.move(forgotten)
-    site.report("that whole move", site.zkprov("resume", *hook.options, timeout_s=LIMIT_S), ExitCode.DONE)
+    site.report("that whole move", _run_with_hook(site, ["resume"], forgotten), ExitCode.DONE)
     return is_quiet
 
 

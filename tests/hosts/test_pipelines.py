@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterable
 from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -99,8 +100,11 @@ class Site:
     def add_hosts(self, *names: str) -> None:
         self.hosts |= {name: {"ansible_host": self.machines[name].address} for name in names}
 
-    def change(self, service: Service, *shown: str, cancel: Cancel | None = None) -> None:
-        """Proposes, merges and approves the inventory. `shown`: words that the reviewer and the approver must see."""
+    def change(self, service: Service, *shown: str, cancel: Cancel | None = None, moves: bool = False) -> None:
+        """Proposes, merges and approves the inventory. `shown`: words that the reviewer and the approver must see.
+
+        `moves`: whether no member stays, so that the run stops once for its clients
+        """
         inventory = {"kafka_zk": {"hosts": self.hosts, "vars": self.variables}}
         commit = self.team.repository.propose({"inventory/hosts.yml": yaml.safe_dump(inventory)})
         (proposed,) = service.open_request(commit)
@@ -116,6 +120,9 @@ class Site:
         if cancel:
             assert job.is_cancelled, job.log
             assert_run_is_kept(job.expect(7, "zkprov resume"), plan_id)
+            job = service.resume(pipeline)
+        if moves:
+            assert_run_is_kept(job.expect(7, "the clients must be moved"), plan_id)
             job = service.resume(pipeline)
         assert_run_is_kept(job.expect(0, "Done: "), plan_id)
         service.run_nightly().expect(0, "kafka_zk: in sync")
@@ -196,9 +203,8 @@ def move_to_other_machines(site: Site, service: Service) -> None:
     for name in FIRST:
         site.hosts[name]["zkprov_state"] = "absent"
     # at that moment, the run has not yet started the servers of zk5 and zk6
-    site.change(
-        service, *FIRST, *OTHERS, cancel=lambda: site.machines["zk4"].shell("pgrep -f QuorumPeer[M]ain || true")
-    )
+    has_started = partial(site.machines["zk4"].shell, "pgrep -f QuorumPeer[M]ain || true")
+    site.change(service, *FIRST, *OTHERS, cancel=has_started, moves=True)
     site.assert_members(*OTHERS)
     for name in OTHERS:
         assert "refused" in site.machines["zk1"].shell(f"{SRVR.format(at=site.machines[name].address)} || true")

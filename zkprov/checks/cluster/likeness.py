@@ -97,7 +97,8 @@ def is_asked(name: str, own: Profile, model: Profile, asked: Mapping[str, str]) 
     if name == FURTHER_PORTS:
         return set(own.traits[name].split(", ")) <= {*asked[name].split(", "), *model.traits[name].split(", ")}
     if name in PORTS and asked[name] == OPEN:
-        return model.traits[name] == Reach.CLOSED and name != CLIENT
+        # the TLS mode decides on the plain port, and a plan that opens it needs --accept
+        return model.traits[name] == Reach.CLOSED or (name == CLIENT and model.traits[name] == Reach.LOOPBACK)
     return is_same(name, own, Profile(asked, own.release))
 
 

@@ -38,6 +38,7 @@ class NewServer(NamedTuple):
     `later`: the traits that only the run decides, such as those that it changes on the voters
     `start`: where the operator sets its flags, in words; empty if zkprov sets them
     `is_urgent`: whether the ensemble is being created or repaired. Then only a system property stops the server
+    `has_own_zoo_cfg`: whether its `start` also writes its zoo.cfg
     """
 
     name: str
@@ -46,6 +47,7 @@ class NewServer(NamedTuple):
     later: Set[str] = frozenset()
     start: str = ""
     is_urgent: bool = False
+    has_own_zoo_cfg: bool = False
 
 
 class Unlike(NamedTuple):
@@ -148,7 +150,7 @@ def _remedy_for_setting(new: NewServer, unlike: Unlike) -> str:
     if names_password(name) and setting:
         return f"set {setting} in zkprov_settings, vaulted, or in zkprov_kept_settings"
     variable = "zkprov_settings" if setting else "zkprov_jvm_flags"
-    place = new.start if new.start and not setting else variable
+    place = new.start if new.start and (new.has_own_zoo_cfg or not setting) else variable
     correct = f"give {new.name} the members' {setting or name} in {place}"
     if _must_match(unlike) or name not in new.profile.traits:
         return f"{correct}, or change the members first"

@@ -25,14 +25,14 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import setting_of
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.observe.host.disk import ZOO_CFG
-from zkprov.operations.add_node.comparison import check_properties as check_properties  # noqa: PLC0414
 from zkprov.operations.add_node.member_defaults import (
     heap_to_take,
-    starts_by_own_command,
     with_defaults,
     with_properties,
 )
 from zkprov.operations.add_node.members_release import inherit_release_from_members, replace_host
+from zkprov.operations.likeness.comparison import check_properties as check_properties  # noqa: PLC0414
+from zkprov.operations.likeness.unit_flags import starts_by_own_command
 
 
 def inherit_settings_from_members(

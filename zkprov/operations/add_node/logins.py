@@ -25,7 +25,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import jaas_path
 from zkprov.model.security.sasl import is_true
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
-from zkprov.operations.add_node.member_defaults import member_logins, starts_by_own_command
+from zkprov.operations.add_node.member_defaults import member_logins
+from zkprov.operations.likeness.unit_flags import starts_by_own_command
 
 MEMBERS_TO_ASK = 3
 """With how many members a running joiner is compared."""

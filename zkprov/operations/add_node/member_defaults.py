@@ -31,6 +31,7 @@ from zkprov.model.security.login_names import (
 )
 from zkprov.model.security.sasl import CONTEXTS, PROVIDER
 from zkprov.model.text.sizes import java_size
+from zkprov.operations.likeness.unit_flags import heap_fits, starts_by_own_command
 
 _NEVER_TAKEN = re.compile(
     r"(server|group|weight|quorum|observer|authProvider|enforce)\..*"
@@ -167,11 +168,6 @@ def _should_take(key: str, value: str, host: InventoryHost, zoo_cfg: Mapping[str
     return not _NEVER_TAKEN.fullmatch(key) and not why_not_settable(key)
 
 
-def starts_by_own_command(host: InventoryHost, own_jvm: Jvm) -> bool:
-    """Whether the operator's own unit or command starts the server, so that zkprov cannot set its Java flags."""
-    return own_jvm.has_operator_unit or bool(host.start_command)
-
-
 def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) -> _JavaOptions:
     """The Java flags and the heap that the host takes from the members."""
     if starts_by_own_command(host, own_jvm):
@@ -206,11 +202,6 @@ def heap_to_take(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) 
     fits = not own_jvm.was_read or heap_fits(size, own_jvm.memory_kb)
     initial_sizes = [java_size(flag.removeprefix("-Xms")) or 0 for flag in host.jvm_flags if flag.startswith("-Xms")]
     return heap if fits and max(initial_sizes, default=0) <= size else ""
-
-
-def heap_fits(heap: int, memory_kb: int) -> bool:
-    """`heap`: in bytes."""
-    return heap // 1024 <= memory_kb * 3 // 4
 
 
 def _heap_of(member: Jvm, host: InventoryHost) -> str:

@@ -18,9 +18,9 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.recovery import Recovery, TakenSettings
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.add_node.comparison import check_properties
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.members_release import inherit_release_from_members, replace_host
+from zkprov.operations.likeness.comparison import check_properties
 from zkprov.operations.rebuild.data_settings import overridden, with_data_settings, with_taken
 from zkprov.operations.rebuild.former_setup import (
     has_own_setup,

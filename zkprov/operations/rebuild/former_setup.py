@@ -20,7 +20,8 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.add_node.member_defaults import starts_by_own_command, with_defaults, with_properties
+from zkprov.operations.add_node.member_defaults import with_defaults, with_properties
+from zkprov.operations.likeness.unit_flags import starts_by_own_command
 from zkprov.remote.logins.names import setting_of
 
 

@@ -17,7 +17,7 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Conf
 from zkprov.model.survey.traits import asked_by
-from zkprov.operations.add_node.unit_flags import flags_for_unit
+from zkprov.operations.likeness.unit_flags import flags_for_unit
 from zkprov.remote.read.jvm import suitable
 
 MEMORY_KB = 8 << 20
@@ -127,6 +127,7 @@ def test_tuning_and_monitoring_are_only_noted(members: str, joiner: str, word: s
     [
         ("-Xss1m", "-Xss1m", ""),
         ("", "-Xmx512M", "-Xmx1024m"),
+        ("-Xss1m -Xss2m", "", "-Xss2m"),
         ("", "-Xmx2g", ""),
         ("-Xmx7g", "", ""),
         ("-Djute.maxbuffer=4194304 -Dzookeeper.plugin.pin=c4nary", "", "-Djute.maxbuffer=4194304"),

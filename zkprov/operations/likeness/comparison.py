@@ -21,9 +21,8 @@ from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.release.release import Release
 from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, RELEASE, SETTINGS, asked_by, heap_trait, traits_of_files
-from zkprov.operations.add_node.member_defaults import starts_by_own_command
-from zkprov.operations.add_node.unit_flags import flags_for_unit
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, settings_in
+from zkprov.operations.likeness.unit_flags import flags_for_unit, starts_by_own_command
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import switches_release
 from zkprov.plan.step_kinds import StepKind
@@ -146,7 +145,11 @@ class Comparison:
 
         ledger = ledger_of(survey)
         is_urgent = self._returns or bool(survey.expected_jvms) or (ledger is not None and ledger.founding)
-        return NewServer(host.name, own, asked, _changed_on_members(self._plan), self._start, is_urgent)
+        later = _changed_on_members(self._plan)
+        is_by_restarts = self._plan is not None and any(step.kind is StepKind.CREATE for step in self._plan.steps)
+        if is_by_restarts:
+            later |= _changed_by_definitions(self._topology)
+        return NewServer(host.name, own, asked, later, self._start, is_urgent, has_own_zoo_cfg=is_by_restarts)
 
     def _may_have_default_heap(self) -> bool:
         """zkprov's default depends on the host. A sync gives it to each server that is not adopted."""
@@ -170,4 +173,13 @@ def _changed_on_members(plan: Plan | None) -> set[str]:
             # a difference is that of a setting, or of a whole line
             key = difference.what.partition(" ")[2] or (difference.old or difference.new).partition("=")[0]
             names |= {key, key.removeprefix("-D"), PREFIX + key, *([HEAP] if key.startswith("-Xmx") else [])}
+    return names
+
+
+def _changed_by_definitions(topology: Topology) -> set[str]:
+    """The properties that the members' next containers set otherwise than the present ones."""
+    names = set()
+    for disk in (facts.disk.value for facts in topology.members):
+        if disk and disk.flags and disk.recreation and disk.recreation.flags is not None:
+            names |= {name for name, _ in disk.flags.properties.items() ^ disk.recreation.flags.items()}
     return names

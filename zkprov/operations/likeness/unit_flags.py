@@ -11,11 +11,21 @@ from zkprov.checks.gates.likeness import NewServer, Unlike, differences
 from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN
 from zkprov.model.disclosure import public_value
 from zkprov.model.host.jvm import Jvm
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import is_login_flag, is_plain_value
 from zkprov.model.survey.traits import HEAP, flag_traits
-from zkprov.operations.add_node.member_defaults import heap_fits
 
 _COLLECTOR = re.compile(r"-XX:Use\w+GC")
+
+
+def starts_by_own_command(host: InventoryHost, own_jvm: Jvm) -> bool:
+    """Whether the operator's own unit or command starts the server, so that zkprov cannot set its Java flags."""
+    return own_jvm.has_operator_unit or bool(host.start_command)
+
+
+def heap_fits(heap: int, memory_kb: int) -> bool:
+    """`heap`: in bytes."""
+    return heap // 1024 <= memory_kb * 3 // 4
 
 
 def flags_for_unit(
@@ -25,7 +35,9 @@ def flags_for_unit(
     unwanted = [one for one in differences(new, voters) if not is_asked(one.name, new.profile, one.model, new.asked)]
     names = {one.name for one in unwanted}
     of_member = next((jvm.flags for jvm in jvms if jvm.flags), ())
-    flags = [flag for flag in of_member if flag_traits([flag]).keys() & names and not flag.startswith("-Xmn")]
+    last_of = {name: flag for flag in of_member for name in flag_traits([flag])}
+    # the young generation fits only the members' heap
+    flags = [flag for name, flag in last_of.items() if name in names and name != "-Xmn"]
     if any(_COLLECTOR.fullmatch(name) and name in new.profile.traits for name in names):
         # Java does not start with two collectors
         flags = [flag for flag in flags if not flag.startswith("-XX:")]

@@ -158,18 +158,13 @@ class Gate(StrEnum):
     PLACE = "place"
     """A member may move to its new address, and the ports there are free."""
     PROPERTIES = "properties"
-    """The new server has the system properties that the voters share.
+    """The new server runs like the voters: in its settings, system properties, heap, Java flags, release and ports.
 
-    zkprov copies them, but refuses the plan if the inventory has another value, or if the property is a password. If
-    your own unit, command or container starts the server, the plan names the properties that you must add there.
+    zkprov compares its files for the plan, and the running server before it becomes a member, also after a `resume`.
+    The page on settings lists what counts, under "How servers are compared".
 
-    zkprov compares the properties again once the new server runs, and adds it only if they match. A member that returns
-    with a new disk is compared only before its start. A restore reports a difference, but continues. For passwords, and
-    for flags that zkprov does not know, it compares only whether they are set.
-
-    These properties belong to one host, so they are neither copied nor compared: paths, key stores, the address and
-    port of the AdminServer, and what the start scripts set for logs and JMX. A new server gets `4lw.commands.whitelist`
-    and numbers of threads, but servers may differ in them.
+    A member that returns with a new disk is compared only before its start, and only a system property stops it. Nor
+    does anything else stop a server that `bootstrap` adds. The first server of a restore is never stopped.
     """
     QUORUM = "quorum"
     """The other members are a quorum without the server that stops, and serve before its hooks begin."""

@@ -336,7 +336,6 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `is_closed_here`: whether its client port has turned out to answer only over SSH, which the inventory does not say
     `is_recreated`: whether its container may be created again at any time. Only its disk tells what it then starts with
     `has_container`: whether the inventory says that it runs in a container or a pod
-    `opened_by_inventory`: the ports that the inventory wants on all addresses, as keys of `listening.PORTS`
     `asked`: how the inventory wants it to run, as the public items of `traits.asked_by`
     `has_local_line`: whether its static configuration names it by an address that others cannot use, such as 0.0.0.0
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
@@ -379,7 +378,6 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     backups: tuple[Backup, ...] = ()
     why_backups_unread: str = ""
     moved_data: tuple[str, ...] = ()
-    opened_by_inventory: frozenset[str] = frozenset()
     asked: frozenset[tuple[str, str]] = frozenset()
 
     @property

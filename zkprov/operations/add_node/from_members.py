@@ -31,7 +31,6 @@ from zkprov.operations.add_node.member_defaults import (
     with_properties,
 )
 from zkprov.operations.add_node.members_release import inherit_release_from_members, replace_host
-from zkprov.operations.likeness.comparison import check_properties as check_properties  # noqa: PLC0414
 from zkprov.operations.likeness.unit_flags import starts_by_own_command
 
 

@@ -10,7 +10,6 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.changes.inventory_mismatch import common_settings
-from zkprov.checks.cluster.likeness import EQUAL as EQUAL  # noqa: PLC0414
 from zkprov.checks.security.joiner_logins import MemberLogins, is_decided_by_variable, lacking_logins
 from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN, flags_of, is_guarding
 from zkprov.model.config.system_properties import comparable_value, usual_settings

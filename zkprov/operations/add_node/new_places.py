@@ -27,13 +27,13 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.add_node.from_members import (
-    check_properties,
     inherit_heap_from_members,
     inherit_settings_from_members,
 )
 from zkprov.operations.add_node.logins import check_planned_logins
 from zkprov.operations.add_node.members_release import inherit_release_from_members, replace_host
 from zkprov.operations.capacity import check_capacity
+from zkprov.operations.likeness.comparison import check_properties
 from zkprov.operations.new_hosts import Examination
 from zkprov.operations.start_checks import try_new_server
 from zkprov.plan.parts import each_part

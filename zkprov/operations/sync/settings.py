@@ -9,12 +9,12 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.blocker import Blocker
+from zkprov.checks.cluster.likeness import EQUAL
 from zkprov.checks.security.weakening import ProtectionChange
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.config.zoo_cfg import OF_VOTERS
 from zkprov.model.host.jvm import MAX_BUFFER
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.operations.add_node.member_defaults import EQUAL
 from zkprov.operations.configure.diff import JAAS, RELEASE, STORES, ZOO_CFG, FileDrift
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import Drift, HostDrift, files_to_write, remaining_differences

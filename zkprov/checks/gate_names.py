@@ -86,9 +86,9 @@ class Gate(StrEnum):
     PREFLIGHT = "preflight"
     """The hosts can work together. They check each other before a server is added, replaced or moved.
 
-    - Each name in a server line resolves to the same addresses on every host.
-    - The quorum and election ports are reachable in both directions.
-    - The clocks differ by less than a minute.
+    - Each name in a server line resolves to the same addresses on every host, unless the members differ in that too.
+    - The quorum and election ports are reachable in both directions. For a plan, the members also try the client port.
+    - The clocks differ by less than a minute, beyond what the members' clocks do.
 
     If a host gives no answer, the change is refused too, unless the same plan removes its member. A member that the
     inventory does not reach over SSH is not asked. The plan then says so, and the change continues.

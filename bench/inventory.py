@@ -3,6 +3,9 @@ with stubs that answer at once.
 
 `python -m bench.inventory [COUNT]`: the reading, in a fresh process and without the cache, is compared with a bare
 `ansible-inventory --list`, which it includes.
+
+It then reads three hosts among 5,000 others with large variables, and compares the processor time with that of
+`ansible-inventory --list --limit`: with the group, without it, and until the error where two groups are likely.
 """
 
 from __future__ import annotations
@@ -10,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import resource
 import statistics
 import subprocess
 import sys
@@ -19,7 +23,18 @@ import time
 from pathlib import Path
 
 LIMIT = 2.0
+SHARED_LIMIT = 1.5
+OTHER_HOSTS = 5000
 ROUNDS = 3
+READ = """
+import sys
+from zkprov.inventory.read import read_inventory
+from zkprov.model.errors import BadInput
+try:
+    print(len(read_inventory(*sys.argv[1:]).hosts))
+except BadInput as error:
+    print(error.remedy)
+"""
 SRVR = b"Zookeeper version: 3.9.5-1, built on x\nConnections: 1\nZxid: 0x100000002\nMode: follower\nNode count: 7\n"
 
 
@@ -84,6 +99,55 @@ def by_zkprov(path: Path, count: int) -> tuple[float, float]:
     return read, whole
 
 
+def write_shared(folder: Path, groups: list[str]) -> Path:
+    """The inventory of a whole company, with an ensemble of three in each of these groups."""
+    lines = []
+    for group in groups:
+        lines += [f"[{group}]", *(f"{group}{number} zookeeper_id={number}" for number in (1, 2, 3))]
+    keys = "".join(f"  - ssh-rsa {'A' * 740} key{number}\n" for number in range(20))
+    variables = "".join(f"variable_{number}: value {number}\n" for number in range(120))
+    (folder / "group_vars").mkdir(parents=True)
+    (folder / "group_vars/all.yml").write_text(f"zkprov_release: 3.9.5\nadmin_keys:\n{keys}{variables}")
+    for team in range(50):
+        lines.append(f"[team{team}]")
+        lines += [f"web{team}-{number} ansible_host=10.1.{team}.{number}" for number in range(OTHER_HOSTS // 50)]
+        (folder / f"group_vars/team{team}.yml").write_text(f"team_keys:\n{keys}{variables}")
+    (folder / "hosts.ini").write_text("\n".join(lines))
+    return folder / "hosts.ini"
+
+
+def processor_s(command: list[str], expected: str) -> float:
+    """Of a command and its children, with an empty cache. `expected`: a part of its output."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    with tempfile.TemporaryDirectory() as cache:
+        environment = {**os.environ, "XDG_CACHE_HOME": cache, "LC_ALL": "C.UTF-8"}
+        done = subprocess.run(command, env=environment, input="", capture_output=True, text=True, check=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    if expected not in done.stdout:
+        raise SystemExit(f"expected {expected!r}, but got: {done.stdout[:300]}")
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
+
+def shared_ratio() -> float:
+    """Prints the processor times for a shared inventory. Returns the worst ratio."""
+    program = str(Path(sys.executable).with_name("ansible-inventory"))
+    with tempfile.TemporaryDirectory() as folder:
+        one = str(write_shared(Path(folder) / "one", ["zk"]))
+        two = str(write_shared(Path(folder) / "two", ["zk_a", "zk_b"]))
+        commands = {
+            "ansible-inventory --limit": ([program, "-i", one, "--list", "--limit", "zk"], "zk3"),
+            "read with -E": ([sys.executable, "-c", READ, one, "zk"], "3\n"),
+            "read without -E": ([sys.executable, "-c", READ, one], "3\n"),
+            "the error for a missing -E": ([sys.executable, "-c", READ, two], "-E zk_b"),
+        }
+        rounds = [[processor_s(*command) for command in commands.values()] for _ in range(ROUNDS)]
+    times = [statistics.median(column) for column in zip(*rounds, strict=True)]
+    print(f"processor time with {OTHER_HOSTS} other hosts (limit {SHARED_LIMIT:g}):")
+    for name, seconds in zip(commands, times, strict=True):
+        print(f"  {name + ':':28} {seconds:.2f} s; ratio {seconds / times[0]:.2f}")
+    return max(times) / times[0]
+
+
 def main() -> int:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 50
     with tempfile.TemporaryDirectory() as folder:
@@ -94,7 +158,7 @@ def main() -> int:
     print(f"ansible-inventory:        {bare:.2f} s")
     print(f"{count} hosts read, checked:   {read:.2f} s; ratio {read / bare:.2f}   (limit {LIMIT:g})")
     print(f"read, and each surveyed:  {whole:.2f} s")
-    return int(read / bare > LIMIT)
+    return int(shared_ratio() > SHARED_LIMIT or read / bare > LIMIT)
 
 
 if __name__ == "__main__":

@@ -49,9 +49,9 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
     asked: list[Path] = []
     ask = ansible_inventory._ask
 
-    def counted(path: str) -> object:
+    def counted(path: str, *more: object) -> object:
         asked.append(Path(path))
-        return ask(path)
+        return ask(path, *more)
 
     monkeypatch.setattr(ansible_inventory, "_ask", counted)
     return asked

@@ -13,10 +13,10 @@ from zkprov.inventory.host_variables import PREFIX, flag_of, hosts_at
 from zkprov.inventory.read import inventory_of
 from zkprov.inventory.templated_values import holds_template, with_values
 from zkprov.inventory.text_values import unquoted
+from zkprov.inventory.variable_names import ENSEMBLE
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.hosts import Inventory
 
-ENSEMBLE = "zkprov_ensemble"
 CANARY = "zkprov_canary"
 
 
@@ -52,7 +52,7 @@ def read_fleet(path: str, limit: str | None = None) -> Fleet:
     Raises `BadInput` if there is none, if two share a host, a port or a folder, or if the pattern selects a part of
     one.
     """
-    return fleet_of(listing(path), path, limit)
+    return fleet_of(listing(path, is_fleet=True), path, limit)
 
 
 def fleet_of(listed: Listing, path: str, limit: str | None = None) -> Fleet:

@@ -45,7 +45,7 @@ class _HostSecrets:
     def __init__(self, path: str, host: str) -> None:
         self._path = path
         self._host = host
-        self._answer = UncachedAnswer(path)
+        self._answer = UncachedAnswer(path, host)
         self.values = self._answer.variables_of(host)
 
     def render(self, variable: str, value: Any) -> Any:

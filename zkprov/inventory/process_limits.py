@@ -8,7 +8,6 @@ import resource
 import signal
 import subprocess
 import threading
-from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -46,7 +45,7 @@ def watching(process: subprocess.Popen[bytes], limit_s: float, place: str) -> It
 class Watchdog(threading.Thread):
     """Kills a process and its descendants if they take too long, or if one of them uses too much memory.
 
-    Only memory in use counts, because Java and Node.js reserve far more.
+    Only memory in use counts, because Java and Node.js reserve far more. So a resource limit does not do.
     """
 
     def __init__(self, pid: int, limit_s: float) -> None:
@@ -60,32 +59,28 @@ class Watchdog(threading.Thread):
     def run(self) -> None:
         while not self.ended.wait(_CHECK_EVERY_S):
             self.is_late = self._deadline.is_over
-            self.is_too_large = max(_memory_of_family(self._pid).values()) > INVENTORY_MEMORY.most
+            self.is_too_large = max(map(_bytes_in_use, _family(self._pid))) > INVENTORY_MEMORY.most
             if self.is_late or self.is_too_large:
                 self.kill()
                 return
 
     def kill(self) -> None:
-        for pid in _memory_of_family(self._pid):
+        for pid in _family(self._pid):
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.kill(pid, signal.SIGKILL)
 
 
-def _memory_of_family(ancestor: int) -> dict[int, int]:
-    """The process and each of its descendants → the bytes that it uses."""
-    children = defaultdict[int, list[int]](list)
-    pages = {}
-    for folder in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError, IndexError):
-            # proc(5): these follow the program's name, which may have blanks
-            fields = limited_read.read_bytes(folder / "stat", SYSTEM_FILE).rpartition(b")")[2].split()
-            children[int(fields[1])].append(int(folder.name))
-            pages[int(folder.name)] = int(fields[21])
-
-    family = {}
-    pending = [ancestor]
-    while pending:
-        pid = pending.pop()
-        family[pid] = pages.get(pid, 0) * resource.getpagesize()
-        pending += children.pop(pid, [])
+def _family(pid: int) -> list[int]:
+    """The process and its descendants."""
+    family = [pid]
+    with contextlib.suppress(OSError):  # it has ended
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            for child in limited_read.read_bytes(thread / "children", SYSTEM_FILE).split():
+                family += _family(int(child))
     return family
+
+
+def _bytes_in_use(pid: int) -> int:
+    with contextlib.suppress(OSError, IndexError):
+        return int(limited_read.read_bytes(f"/proc/{pid}/statm", SYSTEM_FILE).split()[1]) * resource.getpagesize()
+    return 0

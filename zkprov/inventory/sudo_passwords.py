@@ -53,7 +53,7 @@ def _typed() -> SudoPassword | None:
 
 def _read_variables(inventory: Inventory) -> dict[str, SudoPassword]:
     """Host → its password, for the hosts that have one of the variables."""
-    listed = listing(inventory.path, as_last_read=True)
+    listed = listing(inventory.path, inventory.ensemble, as_last_read=True)
     asked = {}
     for host in inventory.hosts:
         variables = listed.variables.get(host.name, {})

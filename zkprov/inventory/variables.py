@@ -68,7 +68,8 @@ NEW_SERVER = (
         kinds.ID,
         "zkprov writes this id to `myid`. For a server that is already a member, zkprov uses the id from the running "
         "configuration and ignores this value.",
-        default="the lowest id that was never used",
+        default="that of your own variable which has the id of each member, such as `zookeeper_id`; "
+        "otherwise the lowest id that was never used",
     ),
     Variable(
         "zkprov_role",
@@ -130,8 +131,9 @@ NETWORK = (
     Variable(
         "zkprov_tunnel",
         kinds.BOOLEAN,
-        "If true, zkprov always reaches the client port and the AdminServer over SSH. Use it if a firewall closes these ports "
-        "to this machine.",
+        "If true, zkprov reaches the client port and the AdminServer over SSH, without trying them directly. If false, it uses "
+        "SSH only for a port that the inventory binds to `127.0.0.1`.",
+        default="over SSH if the port gives this machine no answer",
     ),
 )
 

@@ -65,7 +65,9 @@ class TooLarge(BadInput):
 INVENTORY_FILE = Limit("an inventory file", 16 * MB)
 INVENTORY_TOTAL = Limit("all files of an inventory", 64 * MB, remedy="check that this is the right folder")
 INVENTORY_FILES = Limit("the files of an inventory", 100_000, "files", remedy="check that this is the right folder")
-INVENTORY_ANSWER = Limit("the variables of all hosts", 16 * MB, remedy="name an inventory with fewer hosts")
+INVENTORY_ANSWER = Limit(
+    "the names of all hosts, and the variables that zkprov reads", 16 * MB, remedy="name an inventory with fewer hosts"
+)
 INVENTORY_MEMORY = Limit(
     "the memory in which Ansible reads an inventory",
     1 * GB,

@@ -125,7 +125,7 @@ class TestWhichEnsemble:
 
     def test_several_groups_need_a_name(self) -> None:
         problem = refused(self.TWO)
-        assert "kafka, solr" in str(problem) and "-E kafka" in problem.remedy
+        assert "kafka, solr" in str(problem) and "-E GROUP" in problem.remedy
 
     def test_an_unknown_group_is_refused_with_a_suggestion(self) -> None:
         problem = refused(self.TWO, "kafak")

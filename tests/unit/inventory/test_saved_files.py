@@ -152,7 +152,6 @@ class TestLimits:
     @pytest.fixture(autouse=True)
     def without_ansible(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr("zkprov.inventory.ansible._attempt", lambda *_: pytest.fail("Ansible was started"))
-        monkeypatch.setattr("zkprov.inventory.ansible._settings", lambda _: {})
 
     def exceeded(self, path: str) -> Limit:
         with pytest.raises(TooLarge) as caught:

@@ -84,7 +84,7 @@ def test_no_repeatable_option_is_refused_as_repeated() -> None:
 
 @pytest.mark.parametrize("command", [["status", "--all"], ["plan", "restart"]])
 def test_the_sources_keep_their_order(command: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    def stop(path: str) -> None:
+    def stop(path: str, *_: object, **__: object) -> None:
         raise BadInput(path, remedy=suggested("zkprov check"))
 
     monkeypatch.setattr("zkprov.inventory.read.listing", stop)

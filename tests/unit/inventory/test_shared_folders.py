@@ -184,8 +184,7 @@ def test_the_key_of_the_cache_covers_links_and_the_current_folder(write) -> None
 
 def test_a_process_remembers_a_vaulted_inventory_until_it_changes(write, monkeypatch: pytest.MonkeyPatch) -> None:
     asked = []
-    monkeypatch.setattr(ansible, "_ask", lambda path: asked.append(path) or (b"{}", []))
-    monkeypatch.setattr(ansible, "_settings", lambda _: {})
+    monkeypatch.setattr(ansible, "_ask", lambda path, *_: asked.append(path) or (b"{}", []))
     monkeypatch.setattr(ansible, "_FRESH_S", float("inf"))
     write(VaultLib().encrypt("a: b", VaultSecret(b"key")).decode(), "group_vars/all.yml")
     path = write(INI)

@@ -59,7 +59,7 @@ SECOND_SETTINGS = YAML + at(8, "zkprov_settings:\n  initLimit: 30\n")
 
 @pytest.fixture(autouse=True)
 def _warns_again() -> None:
-    findings._warn_once.cache_clear()
+    findings.warn_once.cache_clear()
 
 
 def slips(write, files: dict[str, str]) -> list[str]:

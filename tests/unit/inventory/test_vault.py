@@ -99,16 +99,16 @@ class TestTheCache:
     @pytest.mark.parametrize("secret", ["c4nary", 4711, ["c4nary"], {"c4nary": True}])
     def test_keeps_no_value_that_the_files_do_not_have(self, write, own_cache: Path, secret: object) -> None:
         """Such a value comes from a plugin, such as that of sops."""
-        self.entry(write("a: b")).keep(b"answer", {"a": secret})
+        self.entry(write("a: b")).keep(b"question", b"answer", {"a": secret})
         assert cached(own_cache) == []
 
     def test_opens_only_with_the_unchanged_inventory(self, write, own_cache: Path) -> None:
         path = write("a: c4nary")
-        self.entry(path).keep(b"c4nary", {"a": "c4nary"})
-        assert self.entry(path).recall() == b"c4nary"
+        self.entry(path).keep(b"question", b"c4nary", {"a": "c4nary"})
+        assert self.entry(path).recall(b"question") == b"c4nary"
         (kept,) = own_cache.iterdir()
         assert b"c4nary" not in base64.b64decode(kept.read_bytes())
 
         changed = self.entry(write("a: other"))
-        os.replace(kept, changed._file)
-        assert changed.recall() is None
+        os.replace(kept, changed._file(b"question"))
+        assert changed.recall(b"question") is None

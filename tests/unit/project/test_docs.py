@@ -110,7 +110,7 @@ def every_variable_has_its_place(site: Path) -> None:
     told = page(site, "reference/variables").text
     assert not [name for name in VARIABLES if name not in told]
     rows = {v.name: v for _, of in variables.variables() for v in of}
-    assert rows["zkprov_client_port"].default == "`2181`" and rows["zkprov_tunnel"].default == "`false`"
+    assert rows["zkprov_client_port"].default == "`2181`" and rows["zkprov_enforce_auth"].default == "`false`"
     assert rows["zkprov_key_store"].default == "none" and rows["zkprov_role"].default == "`participant`"
     assert all(row.kind and row.meaning for row in rows.values())
 

@@ -27,6 +27,11 @@ ALLOWED = {
     ("zkprov/hosts/local/processes.py", "readall"): "the kernel limits a command line",
     ("zkprov/inventory/render_values/action_plugins/zkprov_values.py", "read_text"): "zkprov has just written it",
     ("zkprov/inventory/render_values/known_connections.py", "json.load"): "zkprov itself sends it",
+    ("zkprov/inventory/render_values/list_inventory.py", "json.load"): "zkprov itself sends it",
+    (
+        "zkprov/inventory/render_values/list_inventory.py",
+        "read_bytes",
+    ): "Ansible would read it, within its memory limit",
     ("playbooks/action_plugins/zkprov_files.py", "read_bytes"): "it checks the size first, and cannot import zkprov",
 }
 

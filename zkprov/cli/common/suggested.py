@@ -85,6 +85,11 @@ def remember_ensemble(path: str, ensemble: str) -> None:
     click.get_current_context().meta[_TYPED] = selecting(path, ensemble)
 
 
+def add_to_target(options: dict[str, Option]) -> None:
+    """Let suggestions have these options, as if they were typed."""
+    click.get_current_context().meta.setdefault(_TYPED, {}).update(options)
+
+
 def _typed() -> dict[str, Option]:
     """The options that select the ensemble, as they were typed."""
     ctx = click.get_current_context(silent=True)

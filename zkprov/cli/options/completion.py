@@ -66,6 +66,11 @@ def _selected_hosts(ctx: click.Context) -> dict[str, str]:
         from zkprov.lab.fleet import default_lab
 
         path = default_lab(group)
+    if not path:
+        from zkprov.inventory.search_settings import ansible_inventory
+
+        named = ansible_inventory()
+        path = joined_sources(named.sources) if named else None
     return _hosts_of(path, group) if path else {}
 
 

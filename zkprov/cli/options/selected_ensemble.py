@@ -1,6 +1,6 @@
 """Finds the ensemble that a command acts on.
 
-Options come first, then the environment, then the configuration file, then the running lab.
+Options come first, then the environment, then the configuration file, then the running lab, then Ansible's settings.
 """
 
 from __future__ import annotations
@@ -17,13 +17,15 @@ from zkprov.cli import CHANGES, LOOKING, SECTIONS
 from zkprov.cli.common.arguments import command_path, root_options
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.journal import last_members_reader
+from zkprov.cli.common.suggested import add_to_target
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.config_file import configured_value, path_in_use
 from zkprov.cli.options.statefulset import refuse_beside_statefulset, selected_statefulset, typed_values
 from zkprov.cli.options.target import ConnectOptions, InventoryOptions, TargetOptions
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import inventory_options, joined_sources, selecting, sources_of
-from zkprov.model.suggestion import Verb, manual_step, options_text
+from zkprov.model.suggestion import Suggestion, Verb, manual_step, options_text
+from zkprov.model.text.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -36,6 +38,7 @@ ONLY_READ = ("backup list", "backup fetch", "retired list", "salvage from", "sal
 """Commands of other sections that change nothing either."""
 PLANNING = (*CHANGES, "plan", "apply", "bootstrap", "recover", "render", "backup restore")
 """Commands that act on the inventory's values. A slip in it must not stop the others, such as `status` and `abort`."""
+_FROM_ANSIBLE = "zkprov.inventory_from_ansible"
 
 
 class NoEnsemble(BadInput):
@@ -72,8 +75,14 @@ def _read_selected(selection: InventoryOptions, *, check_passwords: bool) -> Inv
         group = configured_value(click.get_current_context(), "ensemble")
     with naming_origin(selection.inventory):
         path = inventory_path(selection.inventory, group)
-        to_plan = _plans_change(click.get_current_context())
-        return read_inventory(path, group, check_passwords=check_passwords, to_plan=to_plan)
+        ctx = click.get_current_context()
+        with_ids = command_path(ctx) == ("discover",)
+        inventory = read_inventory(
+            path, group, check_passwords=check_passwords, to_plan=_plans_change(ctx), with_ids=with_ids
+        )
+    if _FROM_ANSIBLE in ctx.meta:
+        add_to_target(selecting("", inventory.ensemble))
+    return inventory
 
 
 def _read_statefulset(name: StatefulSetName, selection: InventoryOptions) -> Inventory:
@@ -204,11 +213,42 @@ def inventory_path(typed: str | None, group: str | None = None) -> str:
         return chosen_lab(labs, group, has_all=has_all) if labs else path
     if lab := default_lab(group, has_all=has_all):
         return lab
+    return _inventory_of_ansible(has_connect="connect" in options)
 
-    selecting = "-i INVENTORY or --connect HOST:2181" if "connect" in options else "-i INVENTORY"
-    remedies = (
-        manual_step(f"add {selecting}"),
-        manual_step("or name the inventory once, in ZKPROV_INVENTORY or in zkprov.toml"),
-        Verb.LAB_UP.suggest(purpose="or start a test ensemble"),
-    )
-    raise NoEnsemble("no ensemble is selected", remedy=remedies)
+
+def _inventory_of_ansible(*, has_connect: bool) -> str:
+    """The sources that Ansible's own settings name. Suggested commands name them, so that they work in any folder."""
+    from zkprov.inventory.findings import warn_once
+    from zkprov.inventory.search_settings import ansible_inventory
+    from zkprov.lab.fleet import own_labs
+
+    named = ansible_inventory()
+    if named is None:
+        raise NoEnsemble("no ensemble is selected", remedy=tuple(_ways_to_select(has_connect=has_connect)))
+    existing = [source for source in named.sources if os.path.exists(source)]  # noqa: PTH110 — Path may raise
+    if not existing:
+        remedy = f"the path comes from {named.origin}; correct it there, or use -i"
+        raise NoEnsemble("there is no such inventory", place=named.sources[0], remedy=remedy)
+    path = joined_sources(existing)
+    if labs := own_labs():
+        # a command that was meant as a rehearsal must not reach production because the lab has stopped
+        remedies = [manual_step(f"for the stopped lab {name}, add -E {name}") for name in labs]
+        remedies.append(manual_step(f"for the inventory from {named.origin}, add {inventory_options(path)}"))
+        raise NoEnsemble("no ensemble is selected", remedy=remedies)
+
+    for source in named.sources:
+        if source not in existing:
+            warn_once(f"{named.origin} names {source}, which does not exist; skipped")
+    click.get_current_context().meta[_FROM_ANSIBLE] = True
+    add_to_target(selecting(path))
+    return path
+
+
+def _ways_to_select(*, has_connect: bool) -> Iterator[Suggestion]:
+    from zkprov.inventory.search_settings import is_folder_distrusted
+
+    if is_folder_distrusted() and os.access("ansible.cfg", os.R_OK):
+        yield Suggestion(shell_command("chmod o-w ."), "Ansible ignores ansible.cfg in a folder that all can write")
+    yield manual_step("add -i INVENTORY or --connect HOST:2181" if has_connect else "add -i INVENTORY")
+    yield manual_step("or name the inventory once, in ansible.cfg, in ZKPROV_INVENTORY or in zkprov.toml")
+    yield Verb.LAB_UP.suggest(purpose="or start a test ensemble")

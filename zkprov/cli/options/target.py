@@ -33,7 +33,8 @@ _ENDPOINT_REMEDY = "write e.g. zk1:2181,zk2:2181, and an IPv6 address in bracket
 
 
 inventory_option = sources_option(
-    "Ansible inventory; repeatable. [env: ZKPROV_INVENTORY] [default: from the configuration file, or the running lab]"
+    "Ansible inventory; repeatable. [env: ZKPROV_INVENTORY] "
+    "[default: from the configuration file, the running lab, or ansible.cfg]"
 )
 ensemble_option = target_option(
     "-E", "--ensemble", metavar="GROUP", help="Inventory group of the ensemble. [env: ZKPROV_ENSEMBLE]"

@@ -37,6 +37,7 @@ from zkprov.operations.configure.diff import FLAGS, JAAS, OF_START, UNIT, ZOO_CF
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan
 from zkprov.operations.member_arguments import live_members
 from zkprov.plan.rules.admission import free_id, ids_seen
+from zkprov.plan.rules.own_ids import own_id
 
 
 def find_drift(ensemble: Ensemble, health: Health, limit: Sequence[InventoryHost] = ()) -> Drift:
@@ -248,7 +249,8 @@ def render_files(ensemble: Ensemble, health: Health, host: InventoryHost, for_re
 
 def _line_of_joiner(inventory: Inventory, topology: Topology, live: Members, host: InventoryHost) -> Server:
     """The line that a host would get if it were added now."""
-    server_id = host.id
+    own = own_id(host, inventory, topology)
+    server_id = own.id if own else host.id
     if server_id is None:
         used_ids = ids_seen(topology, host).keys()
         server_id = free_id(live, ledger_of(topology.survey), inventory, set(), used_ids)

@@ -67,4 +67,4 @@ def test_none_is_another_word_for_stopped(word: str, stopped: bool) -> None:
 def test_without_an_ensemble_the_error_lists_how_to_select_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    assert "ZKPROV_INVENTORY or in zkprov.toml" in run().exception.remedy
+    assert "ansible.cfg, in ZKPROV_INVENTORY or in zkprov.toml" in run().exception.remedy

@@ -40,10 +40,12 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         return result
 
 
-def _value(hosts: Mapping[str, Mapping[str, Any]], host: str, name: str) -> dict[str, Any]:
+def _value(hosts: Mapping[str, Any], host: str, name: str) -> dict[str, Any]:
     """{`value`}, or {`problem`} with a few words that contain no value, or {`locked`} for a vault without its password."""
     try:
-        value = _plain(hosts[host][name])
+        variables = hosts[host]
+        variables._vars["hostvars"] = hosts  # a task for that host would have it too
+        value = _plain(variables[name])
     except RecursionError:
         return {"problem": "refers to itself"}
     except Exception as error:  # a template can raise anything

@@ -1,0 +1,125 @@
+"""Without settings of its own, zkprov takes the inventory that Ansible would take."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from tests.support.inventories import own_cache, write
+from zkprov.cli import zkprov
+from zkprov.inventory import search_settings
+from zkprov.inventory.search_settings import ansible_inventory
+from zkprov.lab.fleet import INVENTORY_FILE, labs_home
+from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import Verb
+
+__all__ = ["own_cache", "write"]
+ASK_ANSIBLE = "import json, ansible.constants as settings; print(json.dumps(settings.DEFAULT_HOST_LIST))"
+
+
+@pytest.fixture(autouse=True)
+def repository(tmp_path: Path, write, own_cache, monkeypatch: pytest.MonkeyPatch) -> Path:
+    write("[defaults]\ninventory = hosts.ini\n", "repository/ansible.cfg")
+    write("[zookeeper]\nzk1\n[web]\nweb1\n", "repository/hosts.ini")
+    write("[defaults]\ninventory = ../other/, ~/a.yml,$HOME/b , {{CWD}}/c ; a comment\n", "conf/ansible.cfg")
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setattr(search_settings, "DEFAULT_INVENTORY", tmp_path / "etc-hosts")
+    monkeypatch.chdir(tmp_path / "repository")
+    return tmp_path / "repository"
+
+
+@pytest.mark.programs
+@pytest.mark.parametrize(
+    ("variables", "mode"),
+    [
+        ({}, 0o755),
+        ({}, 0o777),
+        ({"ANSIBLE_CONFIG": "../conf"}, 0o755),
+        ({"ANSIBLE_CONFIG": "ansible.cfg"}, 0o777),
+        ({"ANSIBLE_CONFIG": "missing.cfg"}, 0o777),
+        ({"ANSIBLE_CONFIG": "$HOME/conf/ansible.cfg", "ANSIBLE_INVENTORY": "a, ../b"}, 0o755),
+    ],
+)
+def test_the_sources_are_those_of_ansible(repository: Path, write, monkeypatch, variables, mode: int) -> None:
+    write("[defaults]\ninventory: at-home\n", ".ansible.cfg")
+    repository.chmod(mode)
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    by_ansible = subprocess.run([sys.executable, "-c", ASK_ANSIBLE], capture_output=True, check=True).stdout
+    assert ansible_inventory().sources == json.loads(by_ansible)
+
+
+def test_the_default_file_counts_only_with_hosts(write) -> None:
+    Path("ansible.cfg").unlink()
+    write("# [webservers]\n\n", "etc-hosts")
+    assert ansible_inventory() is None
+    default = write("[zk]\nzk1\n", "etc-hosts")
+    assert ansible_inventory().sources == [default]
+
+
+@pytest.fixture
+def failure(monkeypatch: pytest.MonkeyPatch):
+    """Runs `status`. If it gets as far as an ensemble, it fails with that, and suggests `check`."""
+    from zkprov.cli.common.suggested import completed
+
+    def stop(inventory, *_, **__):
+        raise BadInput(f"{inventory.path} {inventory.ensemble}", remedy=completed([Verb.CHECK.suggest()]))
+
+    monkeypatch.setattr("zkprov.ensemble.ensemble.Ensemble.__init__", lambda _, *more, **__: stop(*more))
+
+    def run() -> BadInput:
+        error = CliRunner().invoke(zkprov, ["status"]).exception
+        assert isinstance(error, BadInput), error
+        return error
+
+    return run
+
+
+@pytest.mark.programs
+def test_suggested_commands_name_the_inventory_and_the_group(repository: Path, write, failure) -> None:
+    write("[defaults]\ninventory = missing,hosts.ini\n", "repository/ansible.cfg")
+    assert failure().remedy == f"zkprov check -i {repository}/hosts.ini -E zookeeper"
+
+
+@pytest.mark.programs
+def test_zkprovs_own_settings_and_a_running_lab_come_first(write, failure, monkeypatch: pytest.MonkeyPatch) -> None:
+    own = write("[own]\nzk1\n", "own.ini")
+    with monkeypatch.context() as patch:
+        patch.setenv("ZKPROV_INVENTORY", own)
+        assert str(failure()) == f"{own} own"
+    with monkeypatch.context() as patch:
+        patch.setattr("zkprov.lab.fleet.running_labs", lambda: {"own": own})
+        assert str(failure()) == f"{own} own"
+    monkeypatch.setenv("ZKPROV_CONFIG", write(f'inventory = "{own}"\n', "zkprov.toml"))
+    assert str(failure()) == f"{own} own"
+
+
+def test_a_command_for_a_stopped_lab_does_not_reach_production(repository: Path, write, failure) -> None:
+    write("", str(labs_home() / "rehearsal" / INVENTORY_FILE))
+    error = failure()
+    assert str(error) == "no ensemble is selected"
+    assert "-E rehearsal" in error.remedy and f"-i {repository}/hosts.ini" in error.remedy
+
+
+def test_an_ignored_file_is_explained(repository: Path, failure) -> None:
+    repository.chmod(0o777)
+    assert failure().remedy.startswith("chmod o-w .")
+
+
+@pytest.mark.parametrize(
+    ("text", "told"),
+    [
+        ("[defaults]\ninventory = gone\n", "gone: there is no such inventory"),
+        ("inventory = hosts.ini\n", "ansible.cfg:1: Ansible cannot read this line"),
+        ("[defaults]\nc4nary\n", "ansible.cfg:2: Ansible cannot read this line"),
+        ("[defaults]\nforks = 1\nforks = 2\n", "ansible.cfg:3: Ansible cannot read this line"),
+    ],
+)
+def test_a_fault_in_the_settings_is_named(write, failure, text: str, told: str) -> None:
+    write(text, "repository/ansible.cfg")
+    assert str(failure()).endswith(told)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+import click
 import msgspec
 from msgspec.structs import replace
 
 from zkprov.checks.topology.server_reports import is_standalone
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb
+from zkprov.model.text.printable import printable
 from zkprov.operations.discover.plan import InventoryDraft, WrongValue
 from zkprov.operations.discover.values import Gap, Member, Secret, for_clients, id_in_files, running_release
 from zkprov.reports.text import console, labelled, paragraph, table
@@ -39,6 +41,13 @@ class FoundServer(msgspec.Struct, frozen=True):
     compose_file: str = ""
 
 
+class Paste(msgspec.Struct, frozen=True):
+    """Variables for a file in group_vars or host_vars, which may not exist yet. They replace those with the same names."""
+
+    file: str
+    yaml: str
+
+
 class DiscoverDocument(msgspec.Struct, frozen=True):
     """`zkprov discover`.
 
@@ -48,6 +57,7 @@ class DiscoverDocument(msgspec.Struct, frozen=True):
     `secrets`: passwords that zkprov needs, and where to put them
     `wrong`: values of the inventory that contradict the servers. In a new one, they come from group_vars or host_vars
     `unlisted`: members without a host in that inventory
+    `paste`: the right values, and those that a new server needs
     """
 
     ensemble: str
@@ -60,6 +70,7 @@ class DiscoverDocument(msgspec.Struct, frozen=True):
     unlisted: tuple[str, ...] = ()
     next: Suggestions = ()
     format: int = 1
+    paste: tuple[Paste, ...] = ()
 
 
 def found_servers(members: Sequence[Member]) -> tuple[FoundServer, ...]:
@@ -133,6 +144,11 @@ def show(document: DiscoverDocument, *, err: bool = False) -> None:
     else:
         ends = "; some were not compared" if document.missing else ""
         out.print(f"{head} compared, no wrong value in {document.file}{ends}", soft_wrap=True)
+        if document.paste:
+            out.print()
+    for paste in document.paste:
+        # neither wrapped nor indented, so that it can be copied
+        click.echo(f"# {printable(paste.file)}\n{paste.yaml}")
     labels = [] if compared else [("runs in", line) for line in _containers(servers)]
     labels += [("missing", str(gap)) for gap in document.missing]
     if not compared:

@@ -1,9 +1,10 @@
-"""Writes a new inventory as YAML, with comments on what is missing in it. It contains no secret."""
+"""Writes a new inventory, or variables for an existing one, as YAML with comments. It contains no secret."""
 
 from __future__ import annotations
 
 import json
 import re
+import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -21,6 +22,22 @@ _WORDS = re.compile(r"(?i)true|false|yes|no|on|off|null|y|n")
 def inventory_text(draft: InventoryDraft, path: str) -> str:
     """The text of the inventory. `path`: the name that its comments use for the file."""
     return "".join(f"{line}\n" for line in _lines(draft, path))
+
+
+def variables_text(by_reason: Mapping[str, Mapping[str, Any]]) -> str:
+    """The text for a file in group_vars or host_vars. A reason that is not empty becomes a comment."""
+    lines: list[str] = []
+    for reason, variables in by_reason.items():
+        lines += textwrap.wrap(
+            printable(reason),
+            WIDTH,
+            initial_indent="# ",
+            subsequent_indent="# ",
+            break_long_words=False,
+            break_on_hyphens=False,
+        )
+        lines += _block(variables, "")
+    return "".join(f"{line}\n" for line in lines)
 
 
 def _lines(draft: InventoryDraft, path: str) -> Iterator[str]:

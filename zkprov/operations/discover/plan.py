@@ -126,7 +126,7 @@ def draft_of(
     shared |= _release_values(members, unfit, gaps)
     shared |= _setting_values(members, wish, security, unfit, gaps)
 
-    group_variables = _group_access(members, wish) | wish.files | _as_variables(_ordered(shared))
+    group_variables = _group_access(members, wish) | wish.files | as_variables(_ordered(shared))
     if wish.stopped:
         group_variables["zkprov_foreign_config_manager"] = STOPPED
     else:
@@ -384,17 +384,7 @@ def _divide(by_host: Mapping[str, Values]) -> _DividedValues:
     logs_are_with_data = all(values.get("data_log_dir") == values.get("data_dir") for values in by_host.values())
     if logs_are_with_data:
         fields = [field for field in fields if field != "data_log_dir"]
-    never_shared = [*OF_HOST]
-    # a new host cannot listen on the address of another one, even if that is the only member
-    never_shared += [field for values in by_host.values() for field in LISTENING if _is_of_one_host(values.get(field))]
-    if any("container_name" in values for values in by_host.values()):
-        # a host without one of these has none: it must not get that of the others
-        described = [values for values in by_host.values() if "data_dir" in values or "container_name" in values]
-        of_some = (*STARTED_BY, *FOLDERS)
-        never_shared += [field for field in of_some if not all(field in values for values in described)]
-    if "config_file" in fields:
-        # a new server gets zkprov's own files. Its unit has the members' name, and so replaces that of Kafka's packages
-        never_shared += ["config_file", "log_dir"]
+    never_shared = fields_of_one_host(by_host)
 
     hosts: dict[str, Values] = {name: {} for name in by_host}
     shared: Values = {}
@@ -407,6 +397,22 @@ def _divide(by_host: Mapping[str, Values]) -> _DividedValues:
             for name, value in known.items():
                 hosts[name] |= _unless_default(field, value)
     return _DividedValues(hosts, shared)
+
+
+def fields_of_one_host(by_host: Mapping[str, Values]) -> list[str]:
+    """The fields that are not written for the group, even if all members have the same value."""
+    fields = [*OF_HOST]
+    # a new host cannot listen on the address of another one, even if that is the only member
+    fields += [field for values in by_host.values() for field in LISTENING if _is_of_one_host(values.get(field))]
+    if any("container_name" in values for values in by_host.values()):
+        # a host without one of these has none: it must not get that of the others
+        described = [values for values in by_host.values() if "data_dir" in values or "container_name" in values]
+        of_some = (*STARTED_BY, *FOLDERS)
+        fields += [field for field in of_some if not all(field in values for values in described)]
+    if any("config_file" in values for values in by_host.values()):
+        # a new server gets zkprov's own files. Its unit has the members' name, and so replaces that of Kafka's packages
+        fields += ["config_file", "log_dir"]
+    return fields
 
 
 def _is_of_one_host(address: str | None) -> bool:
@@ -449,7 +455,7 @@ def _host_variables(member: Member, members: Sequence[Member], values: Values) -
     values = dict(values)
     if values.get("address") == (member.reach or member.name):
         del values["address"]
-    return _host_access(member, members) | _as_variables(values)
+    return _host_access(member, members) | as_variables(values)
 
 
 def _host_access(member: Member, members: Sequence[Member]) -> dict[str, Any]:
@@ -459,7 +465,7 @@ def _host_access(member: Member, members: Sequence[Member]) -> dict[str, Any]:
     return {"ansible_host": member.reach} if member.reach != member.name else {}
 
 
-def _as_variables(values: Values) -> dict[str, Any]:
+def as_variables(values: Values) -> dict[str, Any]:
     variables = {variable_of(field): _yaml_value(value) for field, value in values.items()}
     if variables.get("zkprov_admin_address") == 0:
         variables["zkprov_admin_address"] = ""  # all addresses
@@ -485,10 +491,18 @@ def _yaml_setting(setting: str | dict[str, str]) -> Any:
     return {"true": True, "false": False}.get(setting, setting)
 
 
-def wrong_values(
+class Comparison(NamedTuple):
+    """A host of an existing inventory, with the values of its server, and the settings of all members."""
+
+    host: InventoryHost
+    member: Member
+    running: Values
+    settings: dict[str, str]
+
+
+def comparisons(
     hosts: Sequence[tuple[InventoryHost, Member]], live: Members | None, given: GivenAccess, usual: Mapping[str, str]
-) -> tuple[WrongValue, ...]:
-    """The variables that contradict the running servers, in the order of the hosts."""
+) -> Iterator[Comparison]:
     members = [member for _, member in hosts]
     security = security_of(members, given)
     real_settings = common_settings(members) | without_passwords(common_withheld(members))
@@ -498,43 +512,55 @@ def wrong_values(
     if any(member.settings for member in members) and not security.gaps:
         security_values = {"posture": TlsMode.PLAIN, "quorum_sasl": False, **security.values}
 
-    wrong: list[WrongValue] = []
     for host, member in hosts:
         stores = store_values(member) if security.tls_mode.quorum and member.settings else {}
-        wrong += _wrong_fields(host, member, values_of(member, live) | security_values | stores)
-        wrong += _missing_commands(host, member)
-        wrong += _wrong_settings(host, settings, usual)
+        yield Comparison(host, member, values_of(member, live) | security_values | stores, settings)
+
+
+def wrong_values(
+    hosts: Sequence[tuple[InventoryHost, Member]], live: Members | None, given: GivenAccess, usual: Mapping[str, str]
+) -> tuple[WrongValue, ...]:
+    """The variables that contradict the running servers, in the order of the hosts."""
+    wrong = []
+    for host, member, running, settings in comparisons(hosts, live, given, usual):
+        for field, value in wrong_fields(host, member, running).items():
+            wrong.append(WrongValue(host.name, variable_of(field), _as_text(_listed(host, field)), _as_text(value)))
+        for field, command in missing_commands(host, member).items():
+            wrong.append(WrongValue(host.name, variable_of(field), "not set", command))
+        for key, listed in wrong_settings(host, settings, usual).items():
+            wrong.append(WrongValue(host.name, f"zkprov_settings: {key}", listed, public_value(key, settings[key])))
     return tuple(wrong)
 
 
-def _wrong_fields(host: InventoryHost, member: Member, running: Values) -> Iterator[WrongValue]:
-    for field, value in running.items():
-        listed = getattr(host, field)
-        if field == "further_addresses" and listed is None:
-            listed = ()
-        if listed != value and not _may_differ(host, member, field, value):
-            yield WrongValue(host.name, variable_of(field), inventory=_as_text(listed), running=_as_text(value))
+def wrong_fields(host: InventoryHost, member: Member, running: Values) -> Values:
+    """Those of the server's values that the host contradicts."""
+    differing = {field: value for field, value in running.items() if _listed(host, field) != value}
+    return {field: value for field, value in differing.items() if not _may_differ(host, member, field, value)}
 
 
-def _missing_commands(host: InventoryHost, member: Member) -> Iterator[WrongValue]:
+def _listed(host: InventoryHost, field: str) -> Any:
+    return host.further_addresses or () if field == "further_addresses" else getattr(host, field)
+
+
+def missing_commands(host: InventoryHost, member: Member) -> Values:
     """The commands that the inventory lacks for a server without a unit of its own."""
     setup = member.setup
     if setup is None or setup.unit or setup.container or not host.has_unit:
-        return
-    for field, command in commands_of(setup).items():
-        yield WrongValue(host.name, f"zkprov_{field}", inventory="not set", running=command)
+        return {}
+    return dict(commands_of(setup))
 
 
-def _wrong_settings(host: InventoryHost, running: dict[str, str], usual: Mapping[str, str]) -> Iterator[WrongValue]:
-    """The members' settings that a zoo.cfg from this inventory would not have."""
+def wrong_settings(host: InventoryHost, running: dict[str, str], usual: Mapping[str, str]) -> dict[str, str]:
+    """Each setting of the members that a zoo.cfg from this inventory would not have → the value that it would show."""
     usual = {**usual, **whitelist_with_ruok([running])}
     written = {**usual, **host.posture_settings, **host.settings, **adopted_settings(host, running, [LISTEN_ON_ALL])}
+    wrong = {}
     for key, value in running.items():
         is_kept = key in host.kept_settings and key not in written
         if HIDDEN in value or is_kept or comparable_value(written.get(key, "")) == comparable_value(value):
             continue
-        listed = public_value(key, written[key]) if key in written else "not set"
-        yield WrongValue(host.name, f"zkprov_settings: {key}", inventory=listed, running=public_value(key, value))
+        wrong[key] = public_value(key, written[key]) if key in written else "not set"
+    return wrong
 
 
 def _may_differ(host: InventoryHost, member: Member, field: str, running: Any) -> bool:  # noqa: C901, PLR0911, PLR0912 - a table by field

@@ -27,7 +27,7 @@ def read_text_as_inventory(text: str, group: str, out: Path | None) -> Inventory
 def unreached_servers(written: Ensemble, found: DiscoveredEnsemble) -> tuple[Gap, ...]:
     """The servers that run, but give no answer to a survey through the new inventory."""
     running = [member.name for member in found.members if member.answers or (member.setup and member.setup.ports)]
-    how = "correct its zkprov_address and zkprov_client_port, or set zkprov_tunnel: true"
+    how = "correct its zkprov_address and zkprov_client_port"
     try:
         silent = [facts for facts in written.survey(clients=False).servers if facts.name in running and not facts.up]
     except ZkprovError as error:

@@ -157,7 +157,7 @@ def test_missing_or_wrong_archives_are_refused(
         return failed.value.remedy
 
     assert "zkprov_release" in refused("no release is set")
-    assert "zkprov_archive" in refused(r"ZooKeeper 3\.9\.7 is not in /opt/zookeeper", zkprov_release="3.9.7")
+    assert "zkprov_releases" in refused(r"ZooKeeper 3\.9\.7 is not in /opt/zookeeper", zkprov_release="3.9.7")
     assert "zkprov_java" in refused(r"no executable /no/java", **good, zkprov_java="/no/java")
     machine.shell(
         "printf '#!/bin/sh\\necho openjdk version \\\\\"1.8.0_392\\\\\" >&2\\n' >/usr/bin/java8; chmod +x /usr/bin/java8"

@@ -108,10 +108,9 @@ class UnreachableError(NotHealthyError):
         self.obstacle = obstacle
 
     @property
-    def with_remedy(self) -> str:
-        """The problem in one line with its remedy, for a message whose `next` is about something else."""
-        steps = [f"{step.purpose}: `{step.text}`" if step.command else step.purpose for step in self.next]
-        return f"{self.problem} ({'; '.join(steps)})" if steps else self.problem
+    def remedy(self) -> str:
+        """In one line, because messages whose `next` is about something else quote it."""
+        return "; ".join(f"`{step.text}` {step.purpose}" if step.command else step.purpose for step in self.next)
 
 
 class NoAnswerError(NotHealthyError):

@@ -11,7 +11,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import installed_on
 from zkprov.model.disclosure import public_url
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Survey
@@ -50,21 +50,29 @@ def _refuse_wrong_archive(ensemble: Ensemble, survey: Survey, installations: Ite
             continue
         refusal = check(release, source.archive, source.sha512)
         if installation.step_kind is StepKind.START:
-            refusal = refusal or _check_file(ensemble, host, source.archive)
+            refusal = refusal or _check_complete(ensemble, host, source)
         if refusal and _needs_archive(ensemble, survey, host, release, installation.step_kind):
             return refusal
     return None
 
 
-def _check_file(ensemble: Ensemble, host: InventoryHost, archive: str) -> Blocker | None:
-    """A hook of the operator may still fetch the file."""
-    if "://" in archive or ensemble.playbooks is not None or ensemble.machines.has_file_here(archive):
+def _check_complete(ensemble: Ensemble, host: InventoryHost, source: ReleaseSource) -> Blocker | None:
+    """Finds a missing file and a missing checksum. The operator's playbooks or hooks may do without them."""
+    if ensemble.playbooks is not None:
         return None
-    variable = (
-        f"the archive of {host.release} in zkprov_releases" if host.release in host.releases else "zkprov_archive"
-    )
-    remedy = manual_step(f"copy it there, or correct {variable}")
-    return Blocker(Rule.NONE, f"{archive} is not on this machine", next=(remedy,), code=ExitCode.NOT_HEALTHY)
+    is_listed = host.release in host.releases
+    lacks = {}
+    if "://" not in source.archive and not ensemble.machines.has_file_here(source.archive):
+        variable = f"the archive of {host.release} in zkprov_releases" if is_listed else "zkprov_archive"
+        lacks[f"{source.archive} is not on this machine"] = f"copy it there, or correct {variable}"
+    if not source.sha512 and "zkprov_archive_keyring" not in ensemble.inventory.variables_of.get(host.name, ()):
+        variable = f"the sha512 of {host.release} in zkprov_releases" if is_listed else "zkprov_archive_sha512"
+        lacks["it has no checksum"] = f"set {variable}, from the .sha512 file next to the archive"
+    if not lacks:
+        return None
+    steps = tuple(map(manual_step, lacks.values()))
+    what = f"the archive of {host.release} cannot be installed"
+    return Blocker(Rule.NONE, what, tuple(lacks), steps, code=ExitCode.NOT_HEALTHY)
 
 
 def _check_archive(ensemble: Ensemble, release: str, archive: str, sha512: str) -> Blocker | None:

@@ -44,6 +44,9 @@ class MachinesWithReleases(RealMachines):
         (INSTALL, "zk.tar.gz", RIGHT, (), False),
         (INSTALL, "zk.tar.gz", WRONG, ("3.8.6",), False),
         (INSTALL, "missing.tar.gz", WRONG, (), False),
+        (START, "missing.tar.gz", RIGHT, (), True),
+        (START, "missing.tar.gz", RIGHT, ("3.8.6",), False),
+        (START, "zk.tar.gz", "", (), True),
         (RESTART, "zk.tar.gz", WRONG, (), False),
     ],
 )
@@ -59,7 +62,7 @@ def test_only_a_wrong_archive_that_is_needed_is_refused(tmp_path, step, file, sh
 
     assert isinstance(found, Blocker) is refused
     if step is START:
-        assert local_archives.check_new_hosts(ensemble, healthy(3).survey, ["zk1"]) == found
+        assert local_archives.check_new_hosts(ensemble, healthy(3).survey, ["zk1"]) == (found if refused else None)
 
 
 SOURCE = "apache-zookeeper-3.8.6"
@@ -84,6 +87,7 @@ def test_the_source_archive_is_refused_but_not_a_renamed_binary_one(tmp_path, st
             file.addfile(tarfile.TarInfo(f"{top}/README.md"))
     releases = {"3.8.6": ReleaseSource(archive=archive)}
     inventory = inventory_of(InventoryHost("zk1", "zk1", release="3.8.6", releases=releases))
+    inventory = msgspec.structs.replace(inventory, variables_of={"zk1": frozenset({"zkprov_archive_keyring"})})
     ensemble = Ensemble(inventory, machines=MachinesWithReleases(inventory), servers=FixedServers())
 
     found = local_archives.check_archives(ensemble, healthy(3).survey, msgspec.structs.replace(plan(), steps=(step,)))

@@ -78,8 +78,8 @@ class HostReader:
     def _unread(self, question: str, error: UnreachableError) -> Fact[Any]:
         has_cure = error.obstacle is not SshObstacle.OTHER or error.next
         no_access = NoAccess(error.obstacle, error.problem, error.next) if has_cure else None
-        source = f"{question}@{self.host.name}"
-        return Fact(source, FactOutcome(error.outcome), detail=error.with_remedy, no_access=no_access)
+        detail = f"{error.problem} ({error.remedy})" if error.remedy else error.problem
+        return Fact(f"{question}@{self.host.name}", FactOutcome(error.outcome), detail=detail, no_access=no_access)
 
     # -- files
 

@@ -109,7 +109,8 @@ def test_the_unit_of_a_vendor_starts_a_new_server_like_the_members_or_it_gets_no
     add = ("add-node", odd.name, "--role", "observer", *QUICK)
     failed = old.zkprov(*add, timeout_s=900)
     print(failed)
-    assert failed.code and "maxSessionTimeout is 9000" in failed.said and "9999; members: none" in failed.said
+    assert failed.code and "9999; members: none" in failed.said
+    assert "maxSessionTimeout is 9000, but 60000 on the members" in failed.said
     assert not word(old.hosts[4]) and "server.5" not in word(old.hosts[0], "conf")
 
     add_drop_in(odd)

@@ -14,7 +14,7 @@ from zkprov.model.config.jvm_flags import is_guarding
 from zkprov.model.config.system_properties import may_differ, meaning
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.survey.listening import CLIENT, PORTS, SECURE
-from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, OPEN, RELEASE, SETTINGS, Reach, public_text_of
+from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, OPEN, RELEASE, SETTINGS, Reach, by_tick, public_text_of
 
 DECIDE_ON_DATA = ("jute.maxbuffer", "zookeeper.extendedTypesEnabled")
 """A voter with another value fails at znodes that the leader accepts."""
@@ -66,7 +66,8 @@ def weigh(name: str, own: Profile, model: Profile) -> Weight:
         return _weigh_port(name, Reach(mine), Reach(theirs))
     if name.startswith("-"):
         return Weight.MATTERS if is_guarding(f"{name}=") else Weight.MINOR
-    return Weight.NONE if may_differ(name) else Weight.MATTERS
+    follows_tick = mine and (mine, theirs) == (by_tick(name, own.traits), by_tick(name, model.traits))
+    return Weight.NONE if follows_tick or may_differ(name) else Weight.MATTERS
 
 
 def _weigh_port(key: str, mine: Reach, theirs: Reach) -> Weight:

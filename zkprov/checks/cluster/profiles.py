@@ -18,11 +18,11 @@ from zkprov.model.survey.listening import ADMIN, CLIENT, METRICS, PORTS, SECURE,
 from zkprov.model.survey.traits import (
     FURTHER_PORTS,
     RELEASE,
-    SETTINGS,
     Reach,
     flag_traits,
     heap_trait,
     setting_traits,
+    with_default_settings,
 )
 
 _PORT_SETTINGS = {
@@ -45,15 +45,14 @@ class Profile(NamedTuple):
 def running_profile(facts: ServerFacts, jvm: Jvm | None = None, line: Server | None = None) -> Profile:
     """`jvm`: adds its sockets, its other flags, and the values that a survey hides. `line`: for a server that is no member yet."""
     release = reported_release(facts)
-    said = facts.conf.value.settings if facts.conf.value else {}
-    in_force = {key: said[key] for key in SETTINGS if key in said}
+    in_force = setting_traits(facts.conf.value.settings if facts.conf.value else {})
     disk = facts.disk.value
     if disk is None or not disk.settings:
-        return Profile(setting_traits(in_force), release, "its host was not read")
+        return Profile(in_force, release, "its host was not read")
 
     jvm = jvm or Jvm()
     flags = disk.flags or Flags(unseen="its process is not visible")
-    traits = SETTINGS | setting_traits(disk.real_settings | in_force)
+    traits = with_default_settings(setting_traits(disk.real_settings) | in_force)
     traits |= common_properties(flags.properties | jvm.properties, disk.real_settings)
     traits |= flag_traits((*flags.java, *(jvm.flags or ())))
     if not flags.unseen:

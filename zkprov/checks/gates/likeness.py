@@ -39,6 +39,7 @@ class NewServer(NamedTuple):
     `start`: where the operator sets its flags, in words; empty if zkprov sets them
     `is_urgent`: whether the ensemble is being created or repaired. Then only a system property stops the server
     `has_own_zoo_cfg`: whether its `start` also writes its zoo.cfg
+    `is_running`: False if the profile is that of its files
     """
 
     name: str
@@ -48,6 +49,13 @@ class NewServer(NamedTuple):
     start: str = ""
     is_urgent: bool = False
     has_own_zoo_cfg: bool = False
+    is_running: bool = False
+
+    def place_of(self, variable: str) -> str:
+        """Where the operator corrects what the variable decides. If the files were right, something else has changed it."""
+        if self.start and (self.has_own_zoo_cfg or variable != "zkprov_settings"):
+            return self.start
+        return f"{variable}, or in the hook or unit that overrides it" if self.is_running else variable
 
 
 class Unlike(NamedTuple):
@@ -138,7 +146,7 @@ def _remedy(new: NewServer, unlike: Unlike) -> str:
         variable = "zkprov_admin_port (0: none) or " if name.startswith("admin") else ""
         return f"for {new.name}, set {variable}{PORTS[name].variable}; 0.0.0.0 allows all addresses"
     if name == HEAP:
-        place = new.start or "zkprov_heap"
+        place = new.place_of("zkprov_heap")
         return f"give {new.name} the members' heap in {place}, with memory for it; or allow its own: zkprov_heap: {own}"
     return _remedy_for_setting(new, unlike)
 
@@ -150,8 +158,10 @@ def _remedy_for_setting(new: NewServer, unlike: Unlike) -> str:
     if names_password(name) and setting:
         return f"set {setting} in zkprov_settings, vaulted, or in zkprov_kept_settings"
     variable = "zkprov_settings" if setting else "zkprov_jvm_flags"
-    place = new.start if new.start and (new.has_own_zoo_cfg or not setting) else variable
-    correct = f"give {new.name} the members' {setting or name} in {place}"
+    allow = f"to allow its own value, name that in {variable}"
+    if name not in unlike.model.traits:
+        return f"remove {setting or name} from the start of {new.name}; {allow}"
+    correct = f"give {new.name} the members' {setting or name} in {new.place_of(variable)}"
     if _must_match(unlike) or name not in new.profile.traits:
-        return f"{correct}, or change the members first"
-    return f"{correct}; to allow its own value, name that in {variable}"
+        return f"{correct}; or change the members first"
+    return f"{correct}; {allow}"

@@ -81,13 +81,19 @@ OPEN = "open"
 
 
 def setting_traits(settings: Mapping[str, str]) -> dict[str, str]:
-    """A session timeout that only follows from `tickTime` counts as not set."""
-    traits = {key: settings[key] for key in SETTINGS if key in settings}
-    tick = settings.get("tickTime", SETTINGS["tickTime"])
-    for key, ticks in _SESSION_TICKS.items():
-        if tick.isdecimal() and traits.get(key) == str(ticks * int(tick)):
-            traits[key] = SETTINGS[key]
-    return traits
+    return {key: settings[key] for key in SETTINGS if key in settings}
+
+
+def with_default_settings(traits: Mapping[str, str]) -> dict[str, str]:
+    """For a server whose zoo.cfg is known."""
+    complete = {**SETTINGS, **traits}
+    return complete | {key: by_tick(key, complete) for key in _SESSION_TICKS if complete[key] == SETTINGS[key]}
+
+
+def by_tick(name: str, traits: Mapping[str, str]) -> str:
+    """The default of a session timeout, which follows from `tickTime`; empty for other traits."""
+    tick = traits.get("tickTime", "")
+    return str(_SESSION_TICKS[name] * int(tick)) if name in _SESSION_TICKS and tick.isdecimal() else ""
 
 
 def flag_traits(flags: Iterable[str]) -> dict[str, str]:

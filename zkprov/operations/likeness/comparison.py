@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from msgspec.structs import replace
+
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.profiles import Profile, of_running_voters, running_profile
 from zkprov.checks.gates.likeness import NewServer, runs_like_members
 from zkprov.checks.topology.topology import Topology, release_of
-from zkprov.checks.verdict import Evidence, GateResult
+from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.server_files import with_kept_settings, with_super_user
 from zkprov.ensemble.surveys.host_files import read_jvms
@@ -20,7 +22,15 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.release.release import Release
-from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, RELEASE, SETTINGS, asked_by, heap_trait, traits_of_files
+from zkprov.model.survey.traits import (
+    FURTHER_PORTS,
+    HEAP,
+    RELEASE,
+    asked_by,
+    heap_trait,
+    traits_of_files,
+    with_default_settings,
+)
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, settings_in
 from zkprov.operations.likeness.unit_flags import flags_for_unit, starts_by_own_command
 from zkprov.plan.plan import Plan
@@ -66,7 +76,9 @@ class Comparison:
         facts = self._topology.survey.by_name(self._host.name)
         own = running_profile(facts, self._jvm, line) if facts else Profile({}, unseen="it was not asked")
         written = facts.disk.value.real_settings if facts and facts.disk.value else {}
-        return runs_like_members(self._new_server(own, written), self._voters)
+        gate = runs_like_members(self._new_server(own, written)._replace(is_running=True), self._voters)
+        is_failed = gate.verdict is Verdict.FAIL
+        return replace(gate, summary=f"{self._host.name} does not run like the members") if is_failed else gate
 
     def foresee(self, files: Mapping[str, str]) -> GateResult:
         """Its warnings also name the flags that its unit gets. The rule `refuse_unknown_address` judges its addresses."""
@@ -114,12 +126,12 @@ class Comparison:
         more = heap_trait(flags, self._jvm.memory_kb)
         if FURTHER_PORTS not in asked_by(host):
             more[FURTHER_PORTS] = ""
-        return Profile(SETTINGS | traits_of_files(zoo_cfg, flags) | more, self._release)
+        return Profile(with_default_settings(traits_of_files(zoo_cfg, flags)) | more, self._release)
 
     def _with_other_start(self, zoo_cfg: Mapping[str, str], flags: tuple[str, ...] | None) -> Profile:
         """A flag with a password is never among the `flags`, so the server may have more."""
         heap = {} if flags is None else heap_trait(flags, self._jvm.memory_kb)
-        traits = SETTINGS | traits_of_files(zoo_cfg, flags or ()) | heap
+        traits = with_default_settings(traits_of_files(zoo_cfg, flags or ())) | heap
         return Profile(traits, self._release, f"{self._start} decides that")
 
     @property

@@ -60,6 +60,7 @@ def judged(members: str, joiner: str, variables: Mapping[str, object] | None = N
         ("-Xmx2g||", "-Xmx512M", "zkprov_heap: 512m", {"jvm_flags": ("-Xmx512m",)}),
         ("conf:tickTime=3000", "tickTime=2000", "zkprov_settings", {"settings": {"tickTime": "2000"}}),
         ("maxClientCnxns=0", "maxClientCnxns=0 conf:maxClientCnxns=60", "zkprov_settings", {"settings": {"maxClientCnxns": "60"}}),
+        ("tickTime=2000", "tickTime=2000 maxSessionTimeout=60000", "zkprov_settings", {"settings": {"maxSessionTimeout": "60000"}}),
         ("", "autopurge.purgeInterval=7", "zkprov_settings", {"settings": {"autopurge.purgeInterval": "7"}}),
         ("", "-Dzookeeper.skipACL=yes", "zkprov_settings", {"settings": {"skipACL": "yes"}}),
         ("never.seen=1", "never.seen=2", "zkprov_settings", {"settings": {"never.seen": "2"}}),

@@ -35,6 +35,7 @@ from zkprov.plan.provenance import Request
 from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.rules.admission import joiner_of, refuse_id_seen_elsewhere
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
+from zkprov.plan.rules.own_ids import own_id
 from zkprov.plan.rules.quorum_groups import SeatCandidate, group_notes, seat_for
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
@@ -163,6 +164,8 @@ def _joiners_of(
         if isinstance(seat, Blocker):
             return seat
         joiners.append(msgspec.structs.replace(joiner, seat=seat))
+        if own := own_id(host, draft.inventory, draft.health.topology):
+            draft.notes.append(str(own))
     return joiners
 
 

@@ -34,6 +34,7 @@ from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.durations import utc
 from zkprov.plan.plan import Joiner, Plan
+from zkprov.plan.rules.own_ids import own_id
 from zkprov.plan.rules.refusals import SHOW_MEMBERS, start_members
 from zkprov.plan.rules.server_lines import refuse_line
 
@@ -69,17 +70,20 @@ def joiner_of(
         inventory=inventory,
         planned={joiner.server.id for joiner in earlier},
     )
+    own = own_id(host, inventory, topology)
     try:
-        server_id = _choose_id(host, known, topology)
+        server_id = own.id if own else _choose_id(host, known, topology)
     except BadInput as error:
         taken = f"ids in {error.place}, of members and removed servers, and on disks are taken"
         return Blocker(Rule.EMPTY_JOINER, error.problem, (taken,), error.next)
 
     client = client_part_of_joiner(host, topology)
     server = Server(id=server_id, addresses=host.server_addresses, role=role, client=client)
+    of_id = _refuse_id_in_use(host, server_id, known) or _refuse_id_of_removed_server(host, server_id, known)
+    if of_id and own:
+        of_id = of_id._replace(evidence=(*of_id.evidence, str(own)))
     refusal = (
-        _refuse_id_in_use(host, server_id, known)
-        or _refuse_id_of_removed_server(host, server_id, known)
+        of_id
         or empty_host_blocker(host, topology)
         or refuse_other_release(host, health)
         or refuse_line(host, server, topology)

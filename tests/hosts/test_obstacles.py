@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -39,7 +40,8 @@ class Mirror(SimpleHTTPRequestHandler):
         if self.path == "/once" and Mirror.has_once:
             Mirror.has_once = False
             self.path = "/"
-        super().do_GET()
+        with suppress(ConnectionError):  # the trial reads no content
+            super().do_GET()
 
 
 class Site:
@@ -52,9 +54,7 @@ class Site:
         self.variables: dict[str, dict[str, Any]] = {"zk1": {}, "zk2": {}, "zk3": {}}
 
     def zkprov(self, *words: str) -> Done:
-        done = self.made.of(3, host_vars=self.variables)(*words, timeout_s=300)
-        print(repr(done))
-        return done
+        return self.made.of(3, host_vars=self.variables)(*words, timeout_s=300)
 
     def plan(self, *names: str) -> Done:
         return self.zkprov("plan", "add-node", *names, "--role", "observer", "--output", "json")
@@ -104,7 +104,7 @@ def on_host(script: str) -> Callable[[Site], object]:
 FAILURES = (
     Failure("cannot log in to zk3", "name another key or user", variables={"ansible_user": "none"}),
     Failure("cannot log in to zk3", "check that sshd runs there", variables={"ansible_port": 2181}),
-    Failure("cannot become root", "!requiretty", "echo 'Defaults requiretty' >/etc/sudoers.d/a", cure=on_host(":")),
+    Failure("cannot become root", "!requiretty", "echo 'Defaults:ops requiretty' >/etc/sudoers.d/a", cure=on_host(":")),
     Failure("no sudo", "install sudo", "mv /usr/bin/sudo /root/", cure=on_host("mv /root/sudo /usr/bin/")),
     Failure("is not root on zk3", "ansible_become: true", variables={"ansible_become": False}),
     Failure("cannot start Python", "correct ansible_python_int", variables={"ansible_python_interpreter": "/opt/py"}),

@@ -75,7 +75,7 @@ class Examination:
         """What a failed login, sudo or Python hides; empty if nothing."""
         parts = []
         if self._without_access:
-            parts.append(f"Python, Java, the disks and the download on {', '.join(self._without_access)}")
+            parts.append(f"the software, the disks and the download on {', '.join(self._without_access)}")
         if self._without_sudo:
             parts.append(f"the files that only root can read on {', '.join(self._without_sudo)}")
         return "not examined yet: " + "; ".join(parts) if parts else ""

@@ -6,10 +6,13 @@ import pytest
 
 from tests.simulation.edges import machines
 from tests.simulation.support.scene import Scene
+from zkprov.checks.blocker import Blocker
 from zkprov.model.errors import SshObstacle
 from zkprov.model.inventory.hosts import Access
+from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, NoAccess
+from zkprov.operations.add_node import new_places
 
 HOSTS = ("healthy 3", "spare zk4 zk5")
 COMMANDS = ["zkprov plan add-node zk4 zk5", "zkprov plan sync"]
@@ -61,3 +64,10 @@ def test_a_host_with_a_used_id_is_examined_too():
     scene = Scene("healthy 4", "remove zk4", "lose java zk4", "edit zk4 id=4")
     used_id, *_, java = scene.play("zkprov plan add-node zk4").refusal.evidence
     assert "a removed server had id 4" in used_id and "no executable" in java
+
+
+def test_the_space_for_the_data_is_in_the_same_refusal(monkeypatch):
+    too_small = Blocker(Rule.DATA_FITS, "the disk of zk4 cannot hold the data")
+    monkeypatch.setattr(new_places, "check_capacity", lambda *_: too_small)
+    java, space = Scene("healthy 3", "spare zk4", "lose java zk4").play("zkprov plan add-node zk4").refusal.evidence
+    assert "no executable" in java and too_small.what in space

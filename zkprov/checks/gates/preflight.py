@@ -35,7 +35,8 @@ def preflight(seen: Sequence[Reach]) -> GateResult:
 
     remedies = []
     if unresolved:
-        remedies.append(manual_step(f"add these names to your DNS, or to /etc/hosts on {names_in(unresolved)}"))
+        places = f"your DNS, or to /etc/hosts on {names_in(unresolved)}"
+        remedies.append(manual_step(f"add these names to {places}; until then, their ports cannot be tried"))
     if unusable:
         wanted = "one address on all hosts, and no loopback address"
         remedies.append(manual_step(f"give {names_in(unusable)} {wanted}: see /etc/hosts and your DNS"))

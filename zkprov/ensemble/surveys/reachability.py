@@ -76,29 +76,15 @@ def _listens_everywhere(host: InventoryHost, survey: Survey, members: Set[str]) 
 
 def _ask_each(ensemble: Ensemble, ends: Sequence[Reach], names: Sequence[str]) -> tuple[Reach, ...]:
     """`ends`, with what each has seen. Members try no ports of other members."""
-    ports_to_try: dict[str, list[tuple[str, int]]] = {}
+    questions = []
     for end in (end for end in ends if end.was_asked):
         targets = [other for other in ends if other is not end and (end.is_new or other.is_new)]
-        ports_to_try[end.host] = [at for other in targets for at in (*other.peer_ports, other.client_port) if at]
+        ports = [at for other in targets for at in (*other.peer_ports, other.client_port) if at]
+        questions.append((ensemble.inventory_host(end.host), ports))
 
-    def by_name(seen: Reach, known: Mapping[str, str]) -> Reach:
-        wanted = ports_to_try[seen.host] if seen.ports else []
-        return replace(seen, ports={(host, port): seen.ports[known.get(host, host), port] for host, port in wanted})
-
-    def ask(hosts: Iterable[str], known: Mapping[str, str]) -> dict[str, Reach]:
-        """`known`: name → the address to try in its place."""
-        ports = {name: [(known.get(host, host), port) for host, port in ports_to_try[name]] for name in hosts}
-        answers = ensemble.machines.reachability(
-            [(ensemble.inventory_host(name), ports[name]) for name in ports], names
-        )
-        return {seen.host: by_name(seen, known) for seen in answers}
-
-    answers = ask(ports_to_try, {})
-    if again := [name for name, seen in answers.items() if seen.problem or seen.unresolved]:
-        # an unknown name must not hide a closed port
-        unresolved = sorted({name for seen in answers.values() for name in seen.unresolved})
-        here = ensemble.machines.addresses(unresolved)
-        answers |= ask(again, {name: min(found) for name, found in here.items() if found})
+    answers = {seen.host: seen for seen in ensemble.machines.reachability(questions, names)}
+    if again := [(host, ports) for host, ports in questions if answers[host.name].problem]:
+        answers |= {seen.host: seen for seen in ensemble.machines.reachability(again, names)}
     return tuple(
         replace(
             answers.get(end.host, end),

@@ -78,12 +78,12 @@ def test_clients_that_know_only_leavers_stop_the_first_removal(make_lab, tmp_pat
         java_sessions(connect_string(*leavers), 4, tmp_path) as stranded,
         java_sessions(connect_string(*lab.founders), 40, tmp_path) as informed,
     ):
-        zkprov(*REMOVE, *names).expect(7, STOPPED, "4 sessions from 127.", "are observers")
+        zkprov(*REMOVE, *names).expect(7, STOPPED, "they came back", "are observers")
         assert len(roles(leavers[0])) == 5
         zkprov("abort", "--yes").expect(0, *(f"{name} votes again" for name in names))
         assert stranded.settled() == (4, 0)
 
-        zkprov(*REMOVE, *names, "--accept", "stranded-clients").expect(0, "cut off, as accepted: 4 sessions")
+        zkprov(*REMOVE, *names, "--accept", "stranded-clients").expect(0, "cut off, as accepted")
         assert informed.settled() == (40, 0)
 
 

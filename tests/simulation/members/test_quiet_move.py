@@ -51,6 +51,15 @@ def test_an_older_session_of_a_staying_server_is_tried() -> None:
     assert scene.play("remove zk1").exit_code == 7
 
 
+def test_an_older_session_that_is_reconnecting_at_the_first_reading_is_tried() -> None:
+    scene = Scene("healthy 4", "client app knows zk2, zk1 count=20", "bounce zk2", "wait 1m")
+    for client in scene.world.clients.all:
+        client.knows, client.position = [client.connected_at], 0
+    scene.play("bounce leader", "wait 1.2s")
+    stopped = scene.play("remove zk1 --no-backup --samples 1")
+    assert stopped.result.evidence[0].startswith("20 sessions from")
+
+
 def test_a_session_that_a_staying_server_has_created_during_the_run_needs_no_try() -> None:
     scene = Scene("healthy 4", "client app knows zk1", "remove zk1")
     scene.play("client app knows zk2, zk1", "bounce zk2", "wait 1m")

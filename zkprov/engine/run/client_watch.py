@@ -93,6 +93,7 @@ class ClientWatch:
         self._last_seen: set[str] = set()
         """Like `fully_seen`, for the last reading. An election may have come between its survey and that reading."""
         self._last_seen_at = 0.0
+        self._listed_earlier: tuple[str, ...] = ()
         self._terms: dict[str, Term] = {}
         self._given_up: set[int] = set()
         self._unchecked: list[str] = []
@@ -104,6 +105,7 @@ class ClientWatch:
     def recall(self, found: LeaverClients) -> None:
         """Continues with what earlier attempts have found."""
         self.listed = set(found.servers)
+        self._listed_earlier = found.servers
         self.asked_to_move = found.asked_to_move
         self.whereabouts = Whereabouts.of_earlier_attempt(found.sessions)
 
@@ -251,7 +253,7 @@ class ClientWatch:
         An older session may be from a former host or port of that server, or its client may have got another list since.
         """
         plan = self._run.whole_plan
-        are_listed = all(step.host in self.listed for step in removals_in(plan).values())
+        are_listed = {step.host for step in removals_in(plan).values()} <= {*self.fully_seen, *self._listed_earlier}
         if not are_listed or plan.moved or plan.restarted or max(plan.base.ids | plan.final.ids, default=0) >= CREATORS:
             return {}
         return {server_id: plan.name_of(server_id) for server_id in plan.final.ids}

@@ -313,7 +313,8 @@ class _Move:
             return "they are connected to no server"
         if not (closings := max(self._budget.closings[session] for session in sessions)):
             return "zkprov cannot close their connections, to see whether they know another server"
-        return f"they came back {closings} times: they know no other server, or a load balancer has led them back"
+        times = "once" if closings == 1 else f"{closings} times"
+        return f"they came back {times}: they know no other server, or a load balancer has led them back"
 
 
 def _cannot_list(servers: str, why: str) -> InterruptedRun:

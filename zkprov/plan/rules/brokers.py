@@ -52,9 +52,7 @@ COMMANDS: dict[str, Verb] = {
 HOOK = "before-remove"
 """The operator's hook that gives clients their new connect string."""
 ASKED_AGAIN = f"{RULE}: Kafka is asked again after the hook {HOOK}"
-USE_HOOK = manual_step(
-    f"or let the hook {HOOK} do that during the run; see `zkprov help change/move`"
-)
+USE_HOOK = manual_step(f"or let the hook {HOOK} do that during the run; see `zkprov help change/move`")
 
 
 def takes_members(plan: Plan) -> bool:

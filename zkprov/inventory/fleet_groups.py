@@ -77,11 +77,11 @@ def only_whole(
     for group in ensembles:
         inside = [host for host in groups[group] if host in hosts]
         if 0 < len(inside) < len(groups[group]):
-            what = f"{pattern!r} matches only a part of {group}: {_first_names(inside)}, not all of {_first_names(groups[group])}"
+            what = f"{pattern!r} matches only a part of {group}: {first_names(inside)}, not all of {first_names(groups[group])}"
             raise BadInput(what, place="--limit", remedy=f"name the whole group: --limit {group}")
     matched = tuple(name for name in ensembles if groups[name][0] in hosts)
     if not matched:
-        what = f"{pattern!r} matches none of the ensembles {_first_names(ensembles)}"
+        what = f"{pattern!r} matches none of the ensembles {first_names(ensembles)}"
         raise BadInput(what, place="--limit", remedy="use a pattern of Ansible, such as kafka_*:!kafka_test")
     return matched
 
@@ -134,6 +134,6 @@ def _places(host: InventoryHost) -> Iterator[tuple[tuple[str, int | str], str]]:
         yield (disk_owner, folder), f"{folder} on {shown_owner}"
 
 
-def _first_names(names: Sequence[str]) -> str:
+def first_names(names: Sequence[str]) -> str:
     more = f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else ""
     return ", ".join(names[:MOST_NAMED]) + more

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from zkprov.inventory.ansible import Listing
-from zkprov.inventory.fleet_groups import BUILT_IN, in_order
+from zkprov.inventory.fleet_groups import MOST_NAMED, first_names, in_order
 from zkprov.inventory.text_values import unquoted
 from zkprov.inventory.variable_names import ENSEMBLE, ZOOKEEPER
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import selecting
 from zkprov.model.suggestion import Suggestions, manual_step, options_text
 
-MOST_NAMED = 10
 _ONLY_SERVERS = re.compile(r"(?i)(zookeeper|zk)s?([-_.]?(server|node|host|cluster|ensemble|quorum)s?)?")
 """Names that leave no doubt, unlike `zk_clients` or `zookeeper_exporter`."""
 
@@ -43,7 +42,7 @@ def chosen_group(listed: Listing, path: str, ensemble: str | None) -> str:
     if ensemble not in listed.groups:
         near = difflib.get_close_matches(ensemble, filled, n=1)
         raise BadInput(
-            f"there is no group {ensemble!r}; the groups are: {_names(filled) or 'none'}",
+            f"there is no group {ensemble!r}; the groups are: {first_names(filled) or 'none'}",
             place=path,
             remedy=f"did you mean {near[0]}?" if near else _proposals(listed, _candidates(listed, filled)),
         )
@@ -62,7 +61,9 @@ def _unnamed_group(listed: Listing, path: str, filled: tuple[str, ...]) -> str:
     candidates = _candidates(listed, filled)
     if candidates and _leaves_no_doubt(listed, candidates):
         return next(iter(candidates))
-    raise BadInput(f"several groups have hosts: {_names(filled)}", place=path, remedy=_proposals(listed, candidates))
+    raise BadInput(
+        f"several groups have hosts: {first_names(filled)}", place=path, remedy=_proposals(listed, candidates)
+    )
 
 
 def _candidates(listed: Listing, groups: Iterable[str]) -> dict[str, _Evidence]:
@@ -100,21 +101,12 @@ def _leaves_no_doubt(listed: Listing, candidates: dict[str, _Evidence]) -> bool:
     if evidence.mentions_zookeeper:
         return evidence.has_servers_name or has_variables
     # a group such as `production` may have variables of zkprov for one of its parts
-    return not any(_parts_of(listed, hosts))
-
-
-def _parts_of(listed: Listing, hosts: set[str]) -> Iterator[str]:
-    return (group for group, own in listed.groups.items() if group not in BUILT_IN and own and set(own) < hosts)
+    return not any(part and set(part) < hosts for name, part in listed.groups.items() if name != "ungrouped")
 
 
 def _proposals(listed: Listing, candidates: dict[str, _Evidence]) -> Suggestions:
     proposals = [
-        manual_step(f"add {options_text(selecting('', group))} for {_names(listed.groups[group], 3)} ({evidence})")
+        manual_step(f"add {options_text(selecting('', group))} for {first_names(listed.groups[group])} ({evidence})")
         for group, evidence in list(candidates.items())[:MOST_NAMED]
     ]
     return tuple(proposals) or (manual_step("name the group of the ZooKeeper servers: -E GROUP"),)
-
-
-def _names(names: tuple[str, ...], most: int = MOST_NAMED) -> str:
-    more = f" and {len(names) - most} more" if len(names) > most else ""
-    return ", ".join(names[:most]) + more

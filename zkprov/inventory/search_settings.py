@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import configparser
 import contextlib
 import os
 import re
-import stat
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
 from zkprov import limited_read
-from zkprov.model.errors import BadInput
-from zkprov.model.limits import ANSIBLE_CFG, INVENTORY_FILE
-from zkprov.model.saved_text import decoded
+from zkprov.model.limits import INVENTORY_FILE
+from zkprov.system.ansible_cfg import read_settings, resolved_path, settings_file
 
 # The default of Ansible's INVENTORY_IGNORE_EXTS. Before ansible-core 2.19, it also has `.ini`.
 _IGNORED_ENDS = (".pyc", ".pyo", ".swp", ".bak", "~", ".rpm", ".md", ".txt", ".rst", ".orig", ".cfg", ".retry")
@@ -43,49 +40,6 @@ class AnsibleInventory(NamedTuple):
     origin: str
 
 
-def settings_file() -> Path | None:
-    """The ansible.cfg that Ansible uses."""
-    places = [_resolved("~/.ansible.cfg"), Path("/etc/ansible/ansible.cfg")]
-    if not is_folder_distrusted():
-        places.insert(0, _resolved("ansible.cfg"))
-    if (variable := os.environ.get("ANSIBLE_CONFIG")) is not None:
-        named = _resolved(variable)
-        places.insert(0, named / "ansible.cfg" if os.path.isdir(named) else named)  # noqa: PTH112 — Path may raise
-    return next((file for file in places if os.access(file, os.R_OK)), None)
-
-
-def is_folder_distrusted() -> bool:
-    """Ansible does not look for ansible.cfg in the current folder if every user can write it, or if it was deleted."""
-    with contextlib.suppress(OSError):
-        return bool(Path.cwd().stat().st_mode & stat.S_IWOTH)
-    return True
-
-
-def _resolved(path: str, folder: Path = Path()) -> Path:
-    """A path in Ansible's settings. A relative one begins in `folder`."""
-    expanded = os.path.expanduser(os.path.expandvars(path))  # noqa: PTH111 — Path may raise an error
-    if "{{CWD}}" in expanded:
-        expanded = expanded.replace("{{CWD}}", str(Path.cwd()))
-    return Path(os.path.abspath(folder / expanded))  # noqa: PTH100 — Path does not take `..` out
-
-
-def read_settings() -> configparser.ConfigParser:
-    """The content of ansible.cfg; empty without one. Raises `BadInput` if Ansible cannot read it either."""
-    config = configparser.ConfigParser(inline_comment_prefixes=(";",), interpolation=None)
-    file = settings_file()
-    try:
-        text = decoded(limited_read.read_bytes(file, ANSIBLE_CFG), str(file)) if file else ""
-        config.read_string(text)
-    except OSError as error:
-        raise BadInput(f"cannot read Ansible's settings: {error.strerror}", place=str(file)) from None
-    except configparser.Error as error:
-        # its message quotes the line, which may have a password
-        line = getattr(error, "lineno", None) or error.errors[0][0]  # type: ignore[attr-defined]
-        remedy = "write KEY = VALUE below a [section], and each of them once"
-        raise BadInput("Ansible cannot read this line", place=f"{file}:{line}", remedy=remedy) from None
-    return config
-
-
 def ansible_inventory() -> AnsibleInventory | None:
     """None if Ansible's settings name no inventory, and its default file has only comments. Raises `BadInput`."""
     file = settings_file()
@@ -95,7 +49,7 @@ def ansible_inventory() -> AnsibleInventory | None:
         origin, folder = str(file), file.parent
     else:
         return AnsibleInventory([str(DEFAULT_INVENTORY)], "Ansible's default") if _has_default_inventory() else None
-    sources = [str(_resolved(part.strip(), folder)) for part in text.split(",") if part.strip()]
+    sources = [str(resolved_path(part.strip(), folder)) for part in text.split(",") if part.strip()]
     return AnsibleInventory(sources, origin) if sources else None
 
 
@@ -122,9 +76,9 @@ def search_settings() -> SearchSettings:
     patterns = listed("ANSIBLE_INVENTORY_IGNORE_REGEX", "ignore_patterns")
     folder = Path()
     if variable := os.environ.get("ANSIBLE_PLAYBOOK_DIR"):
-        folder = _resolved(variable)
+        folder = resolved_path(variable)
     elif (file := settings_file()) and (configured := config.get("defaults", "playbook_dir", fallback="")):
-        folder = _resolved(configured, file.parent)
+        folder = resolved_path(configured, file.parent)
     return SearchSettings(
         ignored_ends=_IGNORED_ENDS if ends is None else ends,
         ignored_patterns=patterns or (),

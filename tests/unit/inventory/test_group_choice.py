@@ -59,6 +59,6 @@ def test_in_doubt_the_groups_with_evidence_are_proposed(inventory: Listing, prop
 
 def test_the_error_for_a_wrong_name_is_short_and_proposes_by_evidence() -> None:
     inventory = listed(" ".join(f"team{number}=x" for number in range(500)) + " zookeeper=123")
-    with pytest.raises(BadInput, match="and 492 more") as caught:
+    with pytest.raises(BadInput, match="and 497 more") as caught:
         chosen_group(inventory, "hosts", "quorum")
     assert "-E zookeeper" in caught.value.remedy

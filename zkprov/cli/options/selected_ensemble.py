@@ -245,7 +245,7 @@ def _inventory_of_ansible(*, has_connect: bool) -> str:
 
 
 def _ways_to_select(*, has_connect: bool) -> Iterator[Suggestion]:
-    from zkprov.inventory.search_settings import is_folder_distrusted
+    from zkprov.system.ansible_cfg import is_folder_distrusted
 
     if is_folder_distrusted() and os.access("ansible.cfg", os.R_OK):
         yield Suggestion(shell_command("chmod o-w ."), "Ansible ignores ansible.cfg in a folder that all can write")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import subprocess
+import sys
 from types import SimpleNamespace
 
 import pytest
@@ -14,7 +16,7 @@ from tests.support.peers import SRVR, says, stubs
 from tests.support.ssh_peer import connections, keys, sshds
 from zkprov.connect import dial
 from zkprov.connect.kazoo_handler import KazooHandler
-from zkprov.connect.tunnels import Tunnels
+from zkprov.connect.tunnels import Listener, Tunnels
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
@@ -23,6 +25,7 @@ from zkprov.observe.host.listener import read_listener
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
+from zkprov.remote.process.server_processes import MAIN_CLASS
 
 pytestmark = pytest.mark.programs
 
@@ -116,6 +119,18 @@ def test_the_tunnel_ends_at_the_address_of_the_server_and_not_at_another_one_on_
 
     stubs.listen(says(SRVR), at.host, at.port)
     assert scene.survey(at).srvr.value.zxid == 0x100000002
+
+
+def test_a_port_on_loopback_counts_if_the_process_of_the_server_has_it(keys, sshds, connections, tmp_path):
+    host = replace(keys.host(sshds()), config_dir=str(tmp_path), data_dir=str(tmp_path))
+    (tmp_path / "zoo.cfg").touch()
+    listen = "import socket; s = socket.create_server(('127.0.0.1', 0)); print(s.getsockname()[1], flush=True); input()"
+    command = [sys.executable, "-c", listen, MAIN_CLASS.decode(), host.zoo_cfg]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        at = HostPort("127.0.0.2", int(server.stdout.readline()))
+        assert read_listener(connections, host, at) == Listener(HERE)
+        assert read_listener(connections, replace(host, config_dir=f"{tmp_path}/other"), at) == Listener()
+        server.kill()
 
 
 @pytest.mark.parametrize(("failure", "logins"), [(FactOutcome.TIMEOUT, 2), (FactOutcome.DENIED, 1)])

@@ -56,6 +56,9 @@ def have_same_effect(present: Mapping[str, str], new: Mapping[str, str], flags: 
     """Whether a server with these `flags` runs alike with either zoo.cfg. The digest in a flag is hidden, and counts as equal."""
     if SUPER_DIGEST in flags and SUPER_DIGEST not in present:
         new = {key: value for key, value in new.items() if key != SUPER_DIGEST}
+    # a survey has shown that a relative path leads to the folder of the inventory
+    relative = [key for key in ("dataDir", "dataLogDir") if not present.get(key, "/").startswith("/")]
+    present = {**present, **{key: new[key] for key in relative if key in new}}
     return _effect({**flags, **present}) == _effect({**flags, **new})
 
 

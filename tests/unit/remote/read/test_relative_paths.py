@@ -11,6 +11,7 @@ import pytest
 from tests.support.host_readers import ssh_reader
 from tests.unit.observe.host.test_disk import THREE, lay
 from tests.unit.remote.read.test_host_facts import Here
+from zkprov.model.inventory.adopted_settings import have_same_effect
 from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.remote.backup.files import files_in_use
 from zkprov.remote.process.server_processes import MAIN_CLASS
@@ -81,3 +82,8 @@ def test_without_a_process_the_unit_counts_and_then_the_inventory(of_unit, writt
 def test_the_inventory_may_name_the_folder_by_a_link(tmp_path):
     (tmp_path / "current").symlink_to(tmp_path)
     assert working_folder(0, str(tmp_path), {"dataDir": "data"}, f"{tmp_path}/current/data") == f"{tmp_path}/current"
+
+
+@pytest.mark.parametrize(("present", "is_same"), [("data/zk", True), ("/data/zk", False)])
+def test_a_sync_restarts_no_member_only_to_write_the_full_path(present, is_same):
+    assert have_same_effect({"dataDir": present}, {"dataDir": "/opt/pulsar/data/zk"}, {}) is is_same

@@ -6,10 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.hosts.layouts import Layout, write
+from tests.hosts.layouts import ROLE, Layout, write
 from tests.hosts.machine import Machine
 from tests.hosts.operator import QUICK
-from tests.hosts.years import MakeMachines, Years
+from tests.hosts.test_adopted_start import ALONE
+from tests.hosts.years import ADOPT, MakeMachines, Years
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
@@ -56,7 +57,7 @@ def test_members_are_checked_adopted_and_joined_without_a_variable(make_machines
     assert "SSH" not in old.zkprov("check").expect(0, "SAFE").said
 
     second.shell("systemctl stop zookeeper")
-    stopped = old.zkprov("status").expect(4, "zk2 is down")
+    stopped = old.zkprov("status").expect(4, "DEGRADED", "zk2: its host is up, but the port is closed")
     assert "myid" not in stopped.said
     old.zkprov("restart", "--only", "zk2", *QUICK, timeout_s=200).expect(0)
 
@@ -64,3 +65,17 @@ def test_members_are_checked_adopted_and_joined_without_a_variable(make_machines
     old.change("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
 
     assert old.made.of(4, zkprov_tunnel=False)("status").code != 0
+
+
+def test_an_empty_host_joins_with_names_that_only_the_hosts_know(make_machines: MakeMachines, tmp_path: Path) -> None:
+    """Each host has its own name at 127.0.1.1, as on Debian."""
+    old = Years(make_machines, tmp_path, ROLE._replace(settings="quorumListenOnAllIPs=true\n"), 1, spares=1)
+    for machine in old.machines:
+        write(machine, "/etc/hosts", old.made.machines.hosts().replace(f"{machine.address} ", "127.0.1.1 "))
+        machine.shell(FIREWALL.format(here=old.made.machines.gateway, verdict="drop"))
+    variables = old.made.variables
+    for of_hosts in (variables, *variables["host_vars"].values()):
+        of_hosts.pop("zkprov_tunnel", None)
+    zkprov = old.made.of(2, zkprov_address="{{ inventory_hostname }}")
+    zkprov(*ADOPT, *ALONE, timeout_s=300).expect(0)
+    zkprov("add-node", "zk2", *QUICK, timeout_s=300).expect(0, "has the members {1,2}")

@@ -18,6 +18,7 @@ from zkprov.model.survey.facts import NAMED_BY, FactOutcome
 from zkprov.model.survey.own_line import means_itself
 from zkprov.model.text.shell import plain_name
 from zkprov.observe import four_letter_words
+from zkprov.observe.aliases import server_id_of
 from zkprov.observe.answers import Answers, value_of
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.target import Target, client_of
@@ -82,7 +83,7 @@ class Discovery:
                 continue
             # a loopback address in the configuration of a server on this machine means this machine
             if not means_itself(server, members) or (here and loopback(server.address.host)):
-                await self._ask_member(in_network_of(asked, server, members), by)
+                await self._ask_member(in_network_of(asked, server, members), members, by)
 
     def guess_client_ports(self, members: Members, by: int) -> None:
         """For members behind a load balancer, whose port may differ from theirs."""
@@ -143,7 +144,7 @@ class Discovery:
             if at and at not in self._answers.clients and at not in self._sessions.silent:
                 self._asker.guess(target, within_s)
 
-    async def _ask_member(self, server: Server, by: int) -> None:
+    async def _ask_member(self, server: Server, members: Members, by: int) -> None:
         """Ask a member that an answer names, unless it is asked already."""
         client, why = client_of(server)
         key = client or f"{server.address.host}:{server.address.quorum_port}"
@@ -157,6 +158,10 @@ class Discovery:
         label = f"{NAMED_BY}{self._id_or_name(by)}"
         target = Target(str(key), client, expected_id=server.id, known_as=(label,), unasked=why)
         self._named.add(key)
+        if self._answers_through_tunnel(server, members):
+            # an address that only the hosts reach would cost each survey its whole time
+            self._asker.guess(target, CALLERS_WITHIN_S)
+            return
         if client:
             # it may be a target under another name, so compare the addresses
             asked = await self._endpoints_asked()
@@ -168,6 +173,11 @@ class Discovery:
             self._asker.start(self._ask_at_port(target, HostPort(server.address.host, asked_at.port)))
             return
         self._asker.ask_all(target)
+
+    def _answers_through_tunnel(self, server: Server, members: Members) -> bool:
+        """Whether a host with a tunnel has opened a session as this member."""
+        sessions = [self._sessions.id_at(t.client) for t in self._targets if t.client and t.tunnel_host]
+        return any(session is not None and server_id_of(session, members) == server.id for session in sessions)
 
     async def _ask_at_port(self, target: Target, at: HostPort) -> None:
         """Ask a member at that port, because members mostly have the same one.

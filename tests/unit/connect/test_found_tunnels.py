@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
+from tests.support import peers
 from tests.support.pace import paced
 from tests.support.peers import SRVR, says, stubs
 from tests.support.ssh_peer import connections, keys, sshds
@@ -144,6 +145,17 @@ def test_a_host_that_is_too_late_does_not_turn_a_refusal_into_a_time_out(scene, 
     monkeypatch.setattr(dial.Dialer, "_ask_host", lambda dialer, at: asyncio.get_running_loop().create_future())
     scene.firewall = "rejects"
     assert scene.survey(HostPort(HERE, 1), timeout_s=1).has_no_listener
+
+
+def test_no_survey_waits_for_the_private_address_of_a_member_that_has_a_tunnel(stubs, monkeypatch):
+    greeting = peers.welcome(1 << 56 | 1 << 30)
+    monkeypatch.setattr(peers, "welcome", lambda _: greeting)
+    private = stubs.listen(peers.deaf)
+    at = stubs.listen(peers.tree(peers.config(f"server.1=127.0.0.1:1:2:participant;{private}")))
+    survey = take_survey(
+        [Target("zk1", at, known_as=("inventory",), tunnel_host=HERE)], ensemble="test", timeout_s=paced(20)
+    )
+    assert [facts.name for facts in survey.servers] == ["zk1"]
 
 
 def test_an_sshd_that_forwards_nothing_is_named(scene, stubs):

@@ -16,7 +16,6 @@ import msgspec
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.client_ports import mixed_lines_warning
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.profiles import listeners_of
 from zkprov.checks.gates.digests import NOT_COMPARED
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.risks import Readiness
@@ -36,7 +35,6 @@ from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Command
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
-from zkprov.model.survey.listening import listening_addresses
 from zkprov.model.survey.server_settings import allows_few_connections
 from zkprov.operations.add_node.differences import differences_from_members
 from zkprov.operations.capacity import check_capacity
@@ -59,7 +57,6 @@ from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.backup import refuse_backup
 from zkprov.plan.rules.closed_ports import with_closed_ports
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
-from zkprov.plan.rules.listening import refuse_unknown_address
 from zkprov.plan.rules.new_folders import may_be_repair, with_new_folders
 from zkprov.plan.rules.readiness import refuse_silence, risks_of_plan, with_readiness
 from zkprov.plan.rules.server_lines import refuse_last_known_server
@@ -162,12 +159,6 @@ def _check_protection(ensemble: Ensemble, observation: Observation, plan: Plan) 
     topology = observation.topology
     command = traits_of(plan).command(plan)
     new_servers = _new_servers(ensemble, observation, plan)
-    for name, new in new_servers.items():
-        host = ensemble.inventory_host(name)
-        addresses = listening_addresses(new.settings, new.release, new.client)
-        if refusal := refuse_unknown_address(host, addresses, listeners_of(topology), ensemble.inventory, command):
-            return refusal
-
     plan = plan.with_weakening(
         [*new_server_warnings(topology, new_servers), *_losses_in_heal(ensemble, topology, plan)]
     )

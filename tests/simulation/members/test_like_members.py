@@ -178,14 +178,14 @@ def test_the_address_is_in_its_server_line_if_it_is_in_theirs() -> None:
     [
         (CLIENT, OTHER_NETWORK, "client_host"),
         (METRICS, OTHER_NETWORK, f"settings.{METRICS}"),
-        (ADMIN, OTHER_NETWORK, "admin_address"),
-        (ADMIN, OWN, "admin_address"),
     ],
 )
 def test_an_address_that_zkprov_cannot_tell_is_asked_for(key: str, address: str, edit: str) -> None:
     scene = adopted_with({**OPENING[key], key: address}, listed=OPENING[key])
-    refusal = said(scene, "add zk4", exit_code=2)
-    assert f"{address.format(1)} on zk1" in refusal and f"for zk4, set {PORTS[key].variable}" in refusal
+    refusal = said(scene, "add zk4", exit_code=4)
+    assert (
+        "all addresses, but one address on the members" in refusal and f"for zk4, set {PORTS[key].variable}" in refusal
+    )
     assert scene["zk4"].server is None
 
     scene.play(f"edit zk4 {edit}={OWN.format(4)}")
@@ -193,10 +193,16 @@ def test_an_address_that_zkprov_cannot_tell_is_asked_for(key: str, address: str,
     assert scene["zk4"].server.settings[key] == OWN.format(4)
 
 
+def test_its_admin_server_stays_on_the_loopback_if_the_members_bind_theirs() -> None:
+    scene = adopted_with({ADMIN: OWN})
+    said(scene, "add zk4")
+    assert scene["zk4"].server.settings[ADMIN] == "127.0.0.1"
+
+
 def test_a_tunnel_needs_the_address_in_the_inventory() -> None:
     scene = adopted_with({CLIENT: OWN})
     scene.play("edit zk4 tunnel=true")
-    assert "for zk4, set zkprov_client_host" in said(scene, "add zk4", exit_code=2)
+    assert "for zk4, set zkprov_client_host" in said(scene, "add zk4", exit_code=4)
 
 
 def test_all_addresses_must_be_accepted() -> None:
@@ -318,3 +324,9 @@ def test_check_names_a_small_heap_unless_the_inventory_asks_for_it() -> None:
     assert "the heap is 64m on zk3, but" in said(scene, "zkprov check")
     scene.play("edit zk3 heap=64m")
     assert "the heap" not in said(scene, "zkprov check")
+
+
+def test_the_plan_names_a_file_that_zkprov_does_not_copy() -> None:
+    assert "zk4 will lack plugin.rules: copy these files" in said(
+        adopted_with({"plugin.rules": "/etc/rules"}), "add zk4"
+    )

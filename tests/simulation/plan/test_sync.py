@@ -38,7 +38,8 @@ def test_a_variable_that_cannot_be_applied_is_named(edit: str, command: str, oth
 
 def test_a_flag_that_only_the_joiner_gets_is_named() -> None:
     scene = Scene("healthy 3", "spare zk4", "own unit zk1, zk2, zk3", "edit all jvm_flags=-Djute.maxbuffer=4000000")
-    assert "which the members lack" in " ".join(scene.play("zkprov plan add-node zk4").text.split())
+    said = " ".join(scene.play("zkprov plan add-node zk4").text.split())
+    assert "zk4: jute.maxbuffer is 4000000, but not set on the members" in said
 
 
 def test_an_aborted_upgrade_names_the_members_that_keep_their_new_settings() -> None:

@@ -61,7 +61,7 @@ def running_profile(facts: ServerFacts, jvm: Jvm | None = None, line: Server | N
         traits[RELEASE] = str(release)
     if line := line or _line_on(disk):
         by_sockets = _ports_by_sockets(jvm, line, disk.effective) if jvm.listeners else {}
-        traits |= by_sockets or _ports_by_settings(line, disk.effective, release)
+        traits |= by_sockets or ports_by_settings(line, disk.effective, release)
     return Profile(traits, release, flags.unseen)
 
 
@@ -91,7 +91,7 @@ def _line_on(disk: Disk) -> Server | None:
     return disk.start_config.members.get(disk.my_id) if disk.start_config and disk.my_id is not None else None
 
 
-def _ports_by_settings(line: Server, settings: Mapping[str, str], release: Release | None) -> dict[str, str]:
+def ports_by_settings(line: Server, settings: Mapping[str, str], release: Release | None) -> dict[str, str]:
     addresses = listener_at(line, settings, release).addresses
     return {key: Reach.of(addresses.get(key)) for key in PORTS}
 

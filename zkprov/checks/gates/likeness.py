@@ -80,6 +80,7 @@ def differences(new: NewServer, voters: Mapping[str, Profile]) -> Iterator[Unlik
 
 
 def runs_like_members(new: NewServer, voters: Mapping[str, Profile]) -> GateResult:
+    """Its warnings are the differences that stop nothing. The plan itself lists those that the inventory asks for."""
     own = new.profile
     failed = []
     noted = []
@@ -139,7 +140,7 @@ def _remedy(new: NewServer, unlike: Unlike) -> str:
     name = unlike.name
     own = shown(name, new.profile)
     if name == RELEASE:
-        return f"install {shown(name, unlike.model)} on {new.name}, or name its archive in zkprov_releases"
+        return f"give {new.name} the release {shown(name, unlike.model)} in {new.place_of('zkprov_releases')}"
     if name == FURTHER_PORTS:
         return f"remove the flag that opens it on {new.name}; to allow it, name that flag in zkprov_jvm_flags"
     if name in PORTS:

@@ -137,10 +137,9 @@ def _asked_of_ports(host: InventoryHost, settings: Mapping[str, str]) -> dict[st
 
     asked: dict[str, str] = {
         CLIENT: at(host.client_part.host) if host.client_part else Reach.CLOSED,
+        SECURE: at(settings.get(SECURE)) if "secureClientPort" in settings else Reach.CLOSED,
         ADMIN: at(host.admin_address) if host.admin_port else Reach.CLOSED,
     }
-    if "secureClientPort" in settings:
-        asked[SECURE] = at(settings.get(SECURE))
     if "metricsProvider.className" in settings or METRICS in settings:
         asked[METRICS] = at(settings.get(METRICS))
     return asked

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.profiles import Profile, of_running_voters, running_profile
+from zkprov.checks.cluster.profiles import Profile, of_running_voters, ports_by_settings, running_profile
 from zkprov.checks.gates.likeness import NewServer, runs_like_members
 from zkprov.checks.topology.topology import Topology, release_of
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
@@ -16,6 +16,7 @@ from zkprov.ensemble.server_files import with_kept_settings, with_super_user
 from zkprov.ensemble.surveys.host_files import read_jvms
 from zkprov.inventory.super_user import credential_of
 from zkprov.model.cluster.server import Server
+from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.system_properties import PREFIX
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.host.jvm import Jvm
@@ -38,6 +39,8 @@ from zkprov.plan.restarts import switches_release
 from zkprov.plan.step_kinds import StepKind
 from zkprov.remote.files.start_paths import flags_drop_in_path
 from zkprov.remote.process.java import heap_of
+
+_STARTS = (StepKind.START, StepKind.RETURN, StepKind.CREATE)
 
 
 def check_properties(
@@ -69,7 +72,9 @@ class Comparison:
         self._jvms = read_jvms(ensemble, topology.survey, [name, *of_running_voters(topology, {}, without=name)])
         self._jvm = self._jvms.pop(name, Jvm())
         self._voters = of_running_voters(topology, self._jvms, without=name)
-        self._returns = plan is None or any(step.kind is StepKind.RETURN and step.host == name for step in plan.steps)
+        starts = (step for step in plan.steps if step.host == name and step.kind in _STARTS) if plan else iter(())
+        self._step = next(starts, None)
+        self._returns = self._step is None or self._step.kind is StepKind.RETURN
 
     def judge_running(self, line: Server) -> GateResult:
         """`line`: the server's own."""
@@ -81,7 +86,7 @@ class Comparison:
         return replace(gate, summary=f"{self._host.name} does not run like the members") if is_failed else gate
 
     def foresee(self, files: Mapping[str, str]) -> GateResult:
-        """Its warnings also name the flags that its unit gets. The rule `refuse_unknown_address` judges its addresses."""
+        """Its warnings also name the flags that its unit gets."""
         zoo_cfg = settings_in(files[ZOO_CFG])
         added: tuple[str, ...] = ()
         if not self._start:
@@ -90,6 +95,10 @@ class Comparison:
             flags = self._flags_of_unit()
             added = self._added_to(flags, zoo_cfg)
             own = self._with_other_start(zoo_cfg, None if flags is None else (*flags, *added))
+        if self._step and self._plan:
+            settings = flags_of(self._host.flags).settings | zoo_cfg
+            ports = ports_by_settings(self._plan.server(self._step.server), settings, own.release)
+            own = own._replace(traits={**own.traits, **ports})
 
         new = self._new_server(own, zoo_cfg)
         if self._may_get_password_later():
@@ -158,7 +167,7 @@ class Comparison:
         ledger = ledger_of(survey)
         is_urgent = self._returns or bool(survey.expected_jvms) or (ledger is not None and ledger.founding)
         later = _changed_on_members(self._plan)
-        is_by_restarts = self._plan is not None and any(step.kind is StepKind.CREATE for step in self._plan.steps)
+        is_by_restarts = self._step is not None and self._step.kind is StepKind.CREATE
         if is_by_restarts:
             later |= _changed_by_definitions(self._topology)
         return NewServer(host.name, own, asked, later, self._start, is_urgent, has_own_zoo_cfg=is_by_restarts)

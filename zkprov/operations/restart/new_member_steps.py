@@ -5,8 +5,6 @@ from __future__ import annotations
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.stop.rule import in_sync_during_change
-from zkprov.checks.topology.releases import running_releases
-from zkprov.checks.topology.server_reports import reported_release
 from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.engine.handler import UndoCause
@@ -45,7 +43,6 @@ def create(run: ActiveRun, step: Step) -> str:
     await_serving(run, host, step, started_at)
 
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, also=lambda now: _why_not_joined(now, step))
-    _check_release(health, step)
     _check_folders(health, step)
     gate = Comparison(run.ensemble, health.topology, step.host, run.whole_plan).judge_running(
         run.plan.server(step.server)
@@ -88,17 +85,6 @@ def _check_folders(health: Health, step: Step) -> None:
     if disk is not None and disk.data_elsewhere:
         remedy = inventory_edit(f"correct or remove zkprov_data_dir and zkprov_data_log_dir of {step.host}")
         raise GateFailed(failed_gate(Gate.JOINER, f"{step.host}: {disk.data_elsewhere}", remedy=remedy))
-
-
-def _check_release(health: Health, step: Step) -> None:
-    """A tag such as `latest` names no release."""
-    facts = health.topology.survey.by_name(step.host)
-    release = reported_release(facts) if facts else None
-    of_members = set(running_releases(health.topology).values())
-    if release not in of_members:
-        running = " and ".join(sorted(map(str, of_members)))
-        summary = f"{step.host} runs {release or 'an unknown release'}, but the members run {running}"
-        raise GateFailed(failed_gate(Gate.RELEASE, summary, remedy="give it the members' image"))
 
 
 def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:

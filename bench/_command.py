@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import re
 import subprocess
@@ -65,31 +64,6 @@ def change(lab: Lab, *arguments: str) -> Change:
     return Change(whole - repeated, run - repeated, repeated, memory_mb, has_stopped=done.returncode != 0)
 
 
-def trial_memory_mb(lab: Lab, *arguments: str) -> float:
-    """The peak memory of the Java of a trial start, while zkprov only plans this change; 0 if it makes no trial."""
-    peak_mb = 0.0
-    with subprocess.Popen(command_for(lab, *arguments, "--dry-run"), stdout=subprocess.DEVNULL) as planning:
-        while planning.poll() is None:
-            peak_mb = max([peak_mb, *map(_peak_mb, _javas_below(planning.pid))])
-            time.sleep(0.02)
-    return peak_mb
-
-
-def _javas_below(ancestor: int) -> list[str]:
-    """The `status` in /proc of each Java that descends from this process."""
-    statuses = {}
-    for path in Path("/proc").glob("[0-9]*/status"):
-        with contextlib.suppress(OSError):  # the process has ended
-            statuses[int(path.parent.name)] = path.read_text(errors="replace")
-
-    def descends(process: int) -> bool:
-        parent = re.search(r"^PPid:\t(\d+)", statuses.get(process, ""), re.MULTILINE)
-        return parent is not None and (int(parent[1]) == ancestor or descends(int(parent[1])))
-
-    return [status for process, status in statuses.items() if status.startswith("Name:\tjava\n") and descends(process)]
-
-
 def _peak_mb(status: str) -> float:
-    """0 for a process that is ending."""
     peak = re.search(r"^VmHWM:\s+(\d+) kB", status, re.MULTILINE)
     return int(peak[1]) / 1024 if peak else 0.0

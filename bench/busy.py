@@ -15,7 +15,7 @@ from typing import NamedTuple
 from bench import _scripts
 from bench._busy import REST_S, lab_for, parser_of, pauses_since
 from bench._clients import epoch_of
-from bench._command import change, command_for, trial_memory_mb
+from bench._command import change, command_for
 from bench._figures import in_turn, over, spread
 from tests.real.busy import leader_among, members_of, wipe_removed
 from zkprov.lab import traffic
@@ -123,9 +123,8 @@ def main() -> int:
     for znodes in options.znodes:
         with lab_for(options, znodes, spares=1) as lab:
             if options.only != "restart":
-                # this plan also fills the inventory's cache
-                java_mb = trial_memory_mb(lab, "add-node", "zk4")
-                print(f"  peak memory of a trial start's Java, a child process: {java_mb:.0f} MB", flush=True)
+                # this fills the inventory's cache
+                subprocess.run(command_for(lab, "status"), stdout=subprocess.DEVNULL, check=True)
                 missed |= compare("add-node", added(lab, options.rounds), ADD_RATIOS.get(znodes), most_epochs=0)
             if options.only != "add-node":
                 missed |= compare("restart", restarted(lab, options.restart_rounds), None, most_epochs=None)

@@ -19,7 +19,7 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import UNCHANGED, StartChange
 from zkprov.model.host.traces import Traces
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.leave.plan import LeaveRequest, plan_leave
+from zkprov.operations.leave.plan import LeaveRequest, plan_leave, refuse_children
 from zkprov.operations.restart.releases import judge_with_any_release
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
@@ -29,6 +29,8 @@ from zkprov.system.tasks import at_once
 def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) -> Decision[Plan | Blocker | None]:
     """None if nothing of zkprov is left. Raises `BusyError` if the ledger has an unfinished run."""
     observation = observe(ensemble, judge_with_any_release)
+    if refusal := refuse_children(ensemble.inventory):
+        return Decision(refusal, observation)  # before any trial
     topology = observation.topology
     ledger = ledger_in(topology)
     if ledger is not None and ledger.open_run is not None:

@@ -84,13 +84,14 @@ def connected(own: "list[int]", among: "set[tuple[str, int, str, int]]") -> "lis
 
 
 def socket_table(folder: str = "/proc/net") -> "dict[str, list[str]]":
-    """`socket:[INODE]` → the columns of each socket."""
+    """`socket:[INODE]` → the columns of each socket up to `STATE`. A server may have thousands of clients."""
     table = {}
     for name in ("tcp", "tcp6"):
         try:
             with open(folder + "/" + name) as file:
                 next(file, None)
-                table.update({"socket:[%s]" % fields[INODE]: fields for fields in map(str.split, file)})
+                for fields in map(str.split, file):
+                    table["socket:[%s]" % fields[INODE]] = fields[: STATE + 1]
         except OSError:
             continue
     return table

@@ -23,12 +23,13 @@ class Size(NamedTuple):
     """`runs`: in the journal. `other_hosts`: in the inventory, outside the ensemble. `steps`: of the runbook."""
 
     znodes: int
+    sessions: int
     runs: int
     other_hosts: int
     steps: int
 
 
-SIZES = {"small": Size(1_000, 20, 20, 4), "large": Size(500_000, 2_000, 2_000, 40)}
+SIZES = {"small": Size(1_000, 30, 20, 20, 4), "large": Size(500_000, 2_000, 2_000, 2_000, 40)}
 """`large` is ten times the usual size."""
 
 
@@ -53,7 +54,11 @@ def lab_of(zkprov: Sequence[str], size: Size, folder: Path) -> Iterator[dict[str
         _write_files(folder, size)
         _write_first_hosts(inventory, 3, folder / "members.yml")
         _write_first_hosts(inventory, 4, folder / "one-more.yml")
-        yield variables | {"INVENTORY": str(inventory), "CONNECT": run("connect-string").strip()}
+        yield variables | {
+            "INVENTORY": str(inventory),
+            "CONNECT": run("connect-string").strip(),
+            "SESSIONS": str(size.sessions),
+        }
     finally:
         run(f"lab down --name {LAB}")
 

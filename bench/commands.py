@@ -94,6 +94,9 @@ ROWS = (
     Row("plan set-role", "zk4 observer"),
     Row("plan remove-node", "zk4 --settle 0 --drain 0 --out removal.json"),
     Row("apply", "removal.json --yes"),
+    Row("lab load", f"--name {LAB} --rate 10 --sessions $SESSIONS"),
+    Row("status", variant="with clients"),
+    Row("plan add-node", "zk5", "with clients"),
     Row("lab break kill", f"zk1 --name {LAB}"),
     Row("status", variant="with a member down"),
     Row("lab break kill", f"zk2 --name {LAB}", "a second"),
@@ -115,7 +118,7 @@ def measure(zkprov: list[str], size: str, rows: list[Row]) -> bool:
     print(
         f"{size}: " + ", ".join(f"{count:,} {what.replace('_', ' ')}" for what, count in SIZES[size]._asdict().items())
     )
-    print(f"  {'':26} {'own s':>6} {'all s':>6} {'own MB':>7} {'largest MB':>11}", flush=True)
+    print(f"  {'':28} {'own s':>6} {'all s':>6} {'own MB':>7} {'largest MB':>11}", flush=True)
     usages: dict[str, Usage] = {}
     missed = False
     with tempfile.TemporaryDirectory() as folder, lab_of(zkprov, SIZES[size], Path(folder)) as variables:
@@ -126,7 +129,7 @@ def measure(zkprov: list[str], size: str, rows: list[Row]) -> bool:
             if used.code != row.code:
                 note += f"  EXIT CODE {used.code}:\n{used.output}"
             figures = f"{used.own_s:6.2f} {used.all_s:6.2f} {used.own_mb:7.0f} {used.largest_mb:11.0f}"
-            print(f"  {row.name:26} {figures}{note}", flush=True)
+            print(f"  {row.name:28} {figures}{note}", flush=True)
             missed |= bool(note)
 
     if "sync" in usages and "status" in usages:

@@ -74,33 +74,26 @@
                 java_comes: false
               register: zkprov_seen_now
 
-        - name: Create the user and the folders
-          zkprov_folders:
+        - name: Install the user, the folders, the release and the unit
+          zkprov_install:
             user: "{{ zkprov_user }}"
             home: "{{ zkprov_data_dir }}"
             folders: "{{ zkprov_folders_wanted | selectattr('path', 'in', zkprov_seen.folders | map(attribute='path')) }}"
-          when: not zkprov_seen.user or zkprov_seen.folders | length > 0
-
-        - name: Install the release
-          zkprov_release:
             install_dir: "{{ zkprov_install_dir }}"
-            release: "{{ zkprov_release }}"
-            archive: "{{ zkprov_source.archive }}"
+            release: "{{ zkprov_release if zkprov_needs_release else '' }}"
+            archive: "{{ zkprov_source.archive if zkprov_needs_release else '' }}"
             sha512: "{{ zkprov_source.sha512 | default('') }}"
-            keyring: "{{ zkprov_archive_keyring }}"
+            keyring: "{{ zkprov_archive_keyring if zkprov_needs_release else '' }}"
             config_dir: "{{ zkprov_config_dir }}"
-            unit: "{{ zkprov_unit }}"
             current: "{{ not zkprov_early }}"
             free_mb: "{{ 0 if zkprov_seen.release_there else zkprov_seen.free_mb[zkprov_install_dir] }}"
-          when: >-
-            zkprov_release | length > 0 and not zkprov_classpath and not zkprov_seen.foreign_unit
-            and (not zkprov_seen.release_there or zkprov_seen.current != zkprov_release)
-
-        - name: Write the systemd unit
-          zkprov_unit:
-            name: "{{ zkprov_unit }}"
-            text: "{{ lookup('ansible.builtin.template', 'zookeeper.service.j2') }}"
-          # a task costs half a second, and most often there is nothing to do
-          when: >-
-            not zkprov_seen.foreign_unit and not zkprov_early
-            and zkprov_seen.unit_sha1 != lookup('ansible.builtin.template', 'zookeeper.service.j2') | hash('sha1')
+            unit: "{{ zkprov_unit }}"
+            unit_text: "{{ lookup('ansible.builtin.template', 'zookeeper.service.j2') if zkprov_needs_unit else '' }}"
+          vars:
+            zkprov_needs_release: >-
+              {{ zkprov_release | length > 0 and not zkprov_classpath and not zkprov_seen.foreign_unit
+              and (not zkprov_seen.release_there or zkprov_seen.current != zkprov_release) }}
+            zkprov_needs_unit: >-
+              {{ not zkprov_seen.foreign_unit and not zkprov_early
+              and zkprov_seen.unit_sha1 != lookup('ansible.builtin.template', 'zookeeper.service.j2') | hash('sha1') }}
+          when: not zkprov_seen.user or zkprov_seen.folders | length > 0 or zkprov_needs_release or zkprov_needs_unit

@@ -1,4 +1,7 @@
-"""Copies an archive from this machine to the host, if the host lacks the release and has enough disk space for it."""
+"""Copies an archive from this machine to the host, if the host lacks the release and has enough disk space for it.
+
+A link makes this the plugin of `zkprov_install` too.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ SPARE = 100_000_000
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
-    """The module runs twice: first it says whether it wants the archive, and then it gets it.
+    """If there are files to send, the module runs twice: first it says whether it wants them, and then it gets them.
 
     `free_mb`: the free disk space of a host that is known to lack the release. If the archive fits, the first run is skipped.
     """
@@ -29,15 +32,15 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         arguments["size"] = _size(archive) if is_local else 0
         releases = self._templar.template((task_vars or {}).get("zkprov_releases"))
         arguments["is_listed"] = arguments.get("release") in (releases or {})
+        files = _files_to_send(archive if is_local else "", str(arguments.get("keyring") or ""))
 
         first: dict[str, Any] = {}
-        surely_fits = is_local and free >= 3 * arguments["size"] + SPARE
-        if self._task.check_mode or not surely_fits:
-            first = self._execute_module("zkprov_release", module_args=dict(arguments), task_vars=task_vars)
+        surely_fits = free >= 3 * arguments["size"] + SPARE
+        if self._task.check_mode or (files and not surely_fits):
+            first = self._execute_module(module_args=dict(arguments), task_vars=task_vars)
             if first.get("failed") or not first.get("wants"):
                 return {**result, **first}
 
-        files = _files_to_send(archive if is_local else "", str(arguments.get("keyring") or ""))
         if refusal := _check_files(files, str(arguments.get("sha512") or ""), is_listed=arguments["is_listed"]):
             return {**result, **refusal}
         if self._task.check_mode:
@@ -55,7 +58,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             for kind, path in files.items():
                 sent[kind] = shell.join_path(shell.tmpdir, kind)
                 self._transfer_file(path, sent[kind])
-            return self._execute_module("zkprov_release", module_args={**arguments, "sent": sent}, task_vars=task_vars)
+            return self._execute_module(module_args={**arguments, "sent": sent}, task_vars=task_vars)
         finally:
             if files:
                 self._remove_tmp_path(shell.tmpdir)

@@ -26,22 +26,26 @@ def main() -> None:
         supports_check_mode=True,
     )
     params: Folders = module.params
-    changes = []
     with failing_on_problem(module):
-        if not is_user(params["user"]):
-            changes.append({"path": "user " + params["user"], "before": "not there", "after": "a system user"})
-            if not module.check_mode:
-                create_user(params["user"], params["home"])
-        for wanted in params["folders"]:
-            change = differs(wanted, params["user"])
-            if not change:
-                continue
-            changes.append(change)
-            if not module.check_mode:
-                set_up_folder(wanted, params["user"])
-    before = "".join(f"{change['path']}: {change['before']}\n" for change in changes)
-    after = "".join(f"{change['path']}: {change['after']}\n" for change in changes)
-    module.exit_json(changed=bool(changes), diff={"before": before, "after": after})
+        diff = set_up_folders(params, module.check_mode)
+    module.exit_json(changed=bool(diff["after"]), diff=diff)
+
+
+def set_up_folders(params: "Folders", check: bool) -> "dict[str, str]":
+    """Returns the diff for Ansible."""
+    changes = []
+    if not is_user(params["user"]):
+        changes.append({"path": "user " + params["user"], "before": "not there", "after": "a system user"})
+        if not check:
+            create_user(params["user"], params["home"])
+    for wanted in params["folders"]:
+        change = differs(wanted, params["user"])
+        if not change:
+            continue
+        changes.append(change)
+        if not check:
+            set_up_folder(wanted, params["user"])
+    return {side: "".join(f"{change['path']}: {change[side]}\n" for change in changes) for side in ("before", "after")}
 
 
 def is_user(name: str) -> bool:

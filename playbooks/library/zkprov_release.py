@@ -44,6 +44,15 @@ SPARE = 50_000_000
 LONGEST_PAUSE_S = 60
 LARGEST_KEYRING = 50_000_000
 ARMORED_KEY = re.compile(rb"-----BEGIN PGP PUBLIC KEY BLOCK-----(.*?)-----END", re.DOTALL)
+ARGUMENT_SPEC = {
+    **{name: {"type": "str", "required": True} for name in ("install_dir", "release", "config_dir", "unit")},
+    **{name: {"type": "str", "default": ""} for name in ("archive", "sha512", "keyring", "control", "run")},
+    "attempt": {"type": "int", "default": 0},
+    "current": {"type": "bool", "default": True},
+    "is_listed": {"type": "bool", "default": False},
+    "size": {"type": "int", "default": 0},
+    "sent": {"type": "dict"},
+}
 
 
 def place_of(params: "Release") -> str:
@@ -270,17 +279,8 @@ def install(module: Any) -> "dict[str, Any]":
 
 
 def main() -> None:
-    required = ("install_dir", "release", "config_dir", "unit")
     module = AnsibleModule(
-        argument_spec={
-            **{name: {"type": "str", "required": True} for name in required},
-            **{name: {"type": "str", "default": ""} for name in ("archive", "sha512", "keyring", "control", "run")},
-            "attempt": {"type": "int", "default": 0},
-            "current": {"type": "bool", "default": True},
-            "is_listed": {"type": "bool", "default": False},
-            "size": {"type": "int", "default": 0},
-            "sent": {"type": "dict"},
-        },
+        argument_spec=ARGUMENT_SPEC,
         supports_check_mode=True,
         no_log=True,  # the URL may have a token, which must not reach the host's syslog
     )

@@ -25,6 +25,21 @@ def exempt_from_needrestart(unit: str) -> None:
         write_file(path, f"$nrconf{{override_rc}}{{'^{unit}$'}}=0;\n".encode(), 0o644, (0, 0))
 
 
+def write_unit(name: str, text: str, check: bool) -> "dict[str, str]":
+    """Returns the diff for Ansible."""
+    path = f"/etc/systemd/system/{name}.service"
+    before = text_in(path)
+    if not check:
+        if before and OURS not in before:
+            # the unit of an adopted member that gets a new disk
+            write_file(path + ".before-zkprov", f"{before}\n".encode(), 0o600, (0, 0))
+        exempt_from_needrestart(f"{name}.service")
+        write_file(path, text.encode(), 0o644, (0, 0))
+        systemctl("daemon-reload")
+    shown_before = masked_lines(f"{before}\n") if before else ""
+    return {"before_header": path, "after_header": path, "before": shown_before, "after": masked_lines(text)}
+
+
 def main() -> None:
     module = AnsibleModule(
         argument_spec={"name": {"type": "str", "required": True}, "text": {"type": "str", "required": True}},
@@ -32,19 +47,8 @@ def main() -> None:
         no_log=True,  # the unit may have a secret, which must not reach the host's syslog
     )
     params: UnitFile = module.params
-    path = f"/etc/systemd/system/{params['name']}.service"
-    text = params["text"]
     with failing_on_problem(module):
-        before = text_in(path)
-        if not module.check_mode:
-            if before and OURS not in before:
-                # the unit of an adopted member that gets a new disk
-                write_file(path + ".before-zkprov", f"{before}\n".encode(), 0o600, (0, 0))
-            exempt_from_needrestart(f"{params['name']}.service")
-            write_file(path, text.encode(), 0o644, (0, 0))
-            systemctl("daemon-reload")
-    shown_before = masked_lines(f"{before}\n") if before else ""
-    diff = {"before_header": path, "after_header": path, "before": shown_before, "after": masked_lines(text)}
+        diff = write_unit(params["name"], params["text"], module.check_mode)
     module.exit_json(changed=True, diff=diff)
 
 

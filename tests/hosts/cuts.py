@@ -345,7 +345,7 @@ def held(play: str) -> str:
     if play == "install":
         tasks = next(task["block"] for task in tasks if "block" in task)
     before = {
-        "install": "Install the release",
+        "install": "Install the user, the folders, the release and the unit",
         "configure": "Write the configuration files",
         "start": "Start the server",
     }[play]

@@ -68,11 +68,13 @@ def test_the_playbooks_install_start_and_stop_a_server(
     machine = machines[0]
     plays = playing(machines, tmp_path, zkprov_archive=str(archive), zkprov_archive_sha512=sha512)
     seen = dry_run(plays, "install", "zk1")
-    assert seen.changed >= 3 and any("ExecStart=" in line for line in seen.diff)
+    assert seen.changed == 1
+    for change in ("+user zookeeper", "+/var/log/zookeeper", f"+/opt/zookeeper/{TOP}", "+ExecStart="):
+        assert any(line.startswith(change) for line in seen.diff), change
     assert machine.shell(f"ls -d {FOLDERS} 2>/dev/null || true") == ""
 
     machine.shell("mkdir -p /etc/needrestart/conf.d")
-    assert plays.play("install", "zk1").changed >= 3
+    assert plays.play("install", "zk1").changed == 1
     assert machine.shell("cat /etc/needrestart/conf.d/*.conf") == "$nrconf{override_rc}{'^zookeeper.service$'}=0;\n"
     by_hand = ["ansible-playbook", "-i", plays.inventory, "-l", "zk1", resource_folder("playbooks") / "install.yml"]
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"

@@ -15,6 +15,7 @@ import msgspec
 import pytest
 from typing_extensions import get_type_hints
 
+from tests.unit.hosts.test_release_module import ansible_module
 from zkprov import resources
 from zkprov.hosts.acts import backup, container, files, server
 from zkprov.hosts.container.transport import ContainerTransport
@@ -147,12 +148,14 @@ def test_a_question_has_the_type_that_its_program_reads(kind: type[msgspec.Struc
     assert not [key for key in sent if not fits(sent[key], read[key])]
 
 
-@pytest.mark.parametrize("name", ["backup", "files", "folders", "look", "reboot", "release", "service", "unit"])
-def test_an_ansible_module_has_the_parameters_of_its_type(name: str) -> None:
+@pytest.mark.parametrize(
+    "name", ["backup", "files", "folders", "install", "look", "reboot", "release", "service", "unit"]
+)
+def test_an_ansible_module_has_the_parameters_of_its_type(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     tree = ast.parse(resources.resource_text("playbooks", f"library/zkprov_{name}.py"))
     (main,) = (node for node in tree.body if isinstance(node, ast.FunctionDef) and node.name == "main")
     end, declared = next((at, node) for at, node in enumerate(main.body) if isinstance(node, ast.AnnAssign))
-    names: dict[str, Any] = {"AnsibleModule": dict}
+    names: dict[str, Any] = vars(ansible_module(f"zkprov_{name}", monkeypatch)) | {"AnsibleModule": dict}
     exec(compile(ast.Module(main.body[:end], []), name, "exec"), names)
 
     parameters = request_type("modules", ast.unparse(declared.annotation).strip("'"))

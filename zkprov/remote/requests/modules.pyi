@@ -45,6 +45,12 @@ class Release(Holder):
     size: int
     sent: dict[str, str] | None  # the files that the action plugin has copied to the host
 
+class Install(Release):
+    folders: list[OwnedFolder]
+    user: str
+    home: str
+    unit_text: str
+
 class Service(Startable, Holder):
     state: str
     start_command: str

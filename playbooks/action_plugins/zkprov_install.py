@@ -1,0 +1,1 @@
+zkprov_release.py

@@ -1,0 +1,1 @@
+../library/zkprov_folders.py

@@ -206,9 +206,7 @@ def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Z
     inventory = edited_inventory(
         calm.lab, tmp_path / "y.yml", "zk4", zkprov_classpath=jar, zkprov_jvm_flags=["-Xmx80m"]
     )
-    incomplete = calm.with_inventory(inventory)
-    incomplete.add("zk4").expect(4, "zk4 would not start.", "fails in a trial start", "ClassNotFoundException")
-    done = incomplete.add("zk4", "--accept", "next-start")
+    done = calm.with_inventory(inventory).add("zk4")
     done.expect(4, "zk4: the server exited after its start", "undone")
     assert "its data was moved to" in done.said and "see its log in" in done.said
     assert re.search(r"zk4: its log says: \w*(Error|Exception): ", done.said)

@@ -246,5 +246,5 @@ def test_a_bad_flag_of_the_inventory_stops_and_adds_no_server(lab: Lab, tmp_path
     zkprov = Zkprov(lab, tmp_path / "runs", edited_inventory(lab, tmp_path / "bad.yml", everywhere=flags))
     before = [LocalHost(host).processes() for host in lab.founders]
     zkprov("restart", "--config", *QUICK).expect(4, "Refused", "Unrecognized VM option 'UseConcMarkSweepGC'")
-    zkprov("add-node", "zk4", *QUICK).expect(4, "zk4 would not start.", "Unrecognized VM option")
+    zkprov("add-node", "zk4", *QUICK).expect(4, "zk4: ", "Unrecognized VM option", "undone")
     assert [LocalHost(host).processes() for host in lab.founders] == before

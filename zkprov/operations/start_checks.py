@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health
+from zkprov.checks.start.joiner_trial import needs_trial
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
@@ -19,7 +20,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.survey.facts import Fact
-from zkprov.operations.configure.diff import UNIT
+from zkprov.operations.configure.diff import FLAGS, UNIT, ZOO_CFG, settings_in
 from zkprov.operations.configure.request import render_files, unit_of
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import (
@@ -32,6 +33,7 @@ from zkprov.plan.rules.start_checks import (
     start_after_undo,
 )
 from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
 from zkprov.system.tasks import at_once
 
 HOOKS_BEFORE_FIRST_START = ("before-configure", "after-configure", "before-start")
@@ -59,9 +61,17 @@ def read_planned_start(ensemble: Ensemble, health: Health, start: PlannedStart) 
     return ensemble.hosts.read_next_start(start.host, msgspec.structs.replace(start.change, files=written))
 
 
-def try_new_server(ensemble: Ensemble, name: str, files: Mapping[str, str]) -> tuple[PlannedStart, StartVerdict]:
+def try_new_server(
+    ensemble: Ensemble, topology: Topology, step: Step, files: Mapping[str, str]
+) -> tuple[PlannedStart, StartVerdict]:
     """The first start of a server with these files. A hook that runs before that start may still bring what it needs."""
-    start = PlannedStart(name, StartChange(files=tuple(files.items()), is_new=True))
+    name = step.host
+    change = StartChange(files=tuple(files.items()), is_new=True)
+    if step.kind is StepKind.START and not needs_trial(
+        topology, settings_in(files[ZOO_CFG]), files[FLAGS].splitlines()
+    ):
+        change = msgspec.structs.replace(change, is_routine=True, is_tried=False)
+    start = PlannedStart(name, change)
     if ensemble.inventory_host(name).has_image or any(map(ensemble.hosts.has_hook, HOOKS_BEFORE_FIRST_START)):
         return start, StartVerdict()
     return start, judge_new_server(ensemble.hosts.read_next_start(name, start.change))

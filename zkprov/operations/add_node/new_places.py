@@ -184,18 +184,18 @@ class _Checker:
         if refusal := self._check_container(step.host, server):
             return [refusal]
         with self._ensemble.tasks.pool(1) as pool:
-            trial = pool.submit(self._refuse_start, step.host, files)
+            trial = pool.submit(self._refuse_start, step, files)
             gates = self._with_notes(self._gates_of_new_server(step, server, files))
         what = f"{step.host} and the members are not ready for each other"
         failed = [refuse_until_passed(gate, what, self._command) for gate in gates if gate.stops]
         # a store or a login that fails its gate would fail the trial too
         return [*failed] or [trial.result()]
 
-    def _refuse_start(self, name: str, files: Mapping[str, str]) -> Blocker | None:
+    def _refuse_start(self, step: Step, files: Mapping[str, str]) -> Blocker | None:
         """A host over SSH gets its Java, its release and its unit only in the run, so its trial must wait for that."""
-        if not self._ensemble.inventory_host(name).is_local or switches_release(self._plan):
+        if not self._ensemble.inventory_host(step.host).is_local or switches_release(self._plan):
             return None
-        start, verdict = try_new_server(self._ensemble, name, files)
+        start, verdict = try_new_server(self._ensemble, self._topology, step, files)
         checked = with_start_checks(self._plan, {start: verdict})
         return checked if isinstance(checked, Blocker) else None
 
@@ -275,7 +275,7 @@ class _BeforeRebuild(_Checker):
     def _later_obstacles(self, examination: Examination, names: Sequence[str]) -> list[Blocker | None]:
         return []
 
-    def _refuse_start(self, name: str, files: Mapping[str, str]) -> Blocker | None:
+    def _refuse_start(self, step: Step, files: Mapping[str, str]) -> Blocker | None:
         return None
 
     def _security_gates(self, name: str, server: Server) -> list[GateResult]:

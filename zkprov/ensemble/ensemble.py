@@ -24,6 +24,7 @@ from zkprov.ensemble.targets import SurveyTargets
 from zkprov.hosts.host import Host
 from zkprov.inventory.sasl_users import kerberos_of, sasl_of
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.security.tls_mode import ClientFiles
@@ -86,6 +87,8 @@ class Ensemble:
         """Is called for each task of a playbook. A run sets its own function."""
         self.connect_string = ""
         """What hooks get. A run sets it to the members that it will leave."""
+        self.serving_jvms: tuple[Survey | None, dict[str, Jvm]] = None, {}
+        """The survey for which `read_jvms` was last called, and the processes that it has read for it."""
         tls = tls or tls_of(inventory)
         sasl = sasl or sasl_of(inventory) or kerberos_of(inventory)
 

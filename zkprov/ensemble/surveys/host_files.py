@@ -48,9 +48,17 @@ def installed_on(ensemble: Ensemble, survey: Survey, host: InventoryHost) -> Ins
 
 
 def read_jvms(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> dict[str, Jvm]:
-    """Host → the Java process of its server; empty for a host out of reach. Raises like `required`."""
+    """Host → the Java process of its server; empty for a host out of reach. Raises like `required`.
+
+    A server that serves is read once for each survey. On other hosts, an installation may change the answer.
+    """
     hosts = _accessible_hosts(ensemble, names)
-    jvms = required(survey, "its Java flags", ask_hosts(survey, hosts, ensemble.machines.jvms)) | survey.expected_jvms
+    read_for, known = ensemble.serving_jvms
+    known = known if read_for is survey else {}
+    unread = [host for host in hosts if host.name not in known]
+    jvms = known | required(survey, "its Java flags", ask_hosts(survey, unread, ensemble.machines.jvms))
+    ensemble.serving_jvms = survey, {name: jvm for name, jvm in jvms.items() if survey.serves(name)}
+    jvms |= survey.expected_jvms
     return {host.name: jvms.get(host.name, Jvm()) for host in hosts}
 
 

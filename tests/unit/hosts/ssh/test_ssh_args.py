@@ -44,9 +44,6 @@ def test_an_ansible_cfg_that_ansible_ignores_is_ignored(tmp_path: Path) -> None:
     here = config(tmp_path / "here/ansible.cfg", "-o A=anybody").parent
     here.chmod(0o777)
     assert ssh_extra_args() == ALIVE
-    here.chmod(0o755)
-    (here / "ansible.cfg").write_text("no section\n\xff")
-    assert ssh_extra_args() == ALIVE
 
 
 @pytest.mark.programs

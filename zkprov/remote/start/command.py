@@ -15,7 +15,7 @@ from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
 from ..process.systemd import runs_systemd, systemctl
-from ..process.working_folder import with_full_paths, working_folder
+from ..process.working_folder import has_relative_path, with_full_paths, working_folder
 from ..shell.words import UNKNOWN, file_test
 from ..software.jar_places import RELEASE_DROP_IN, RELEASE_DROP_INS, jar_places, jars_in_folder, places_of_unit
 from ..software.releases import folder_of, is_installed, starts_current
@@ -304,12 +304,14 @@ class StartCommand:
         return b"\n\n".join([text, *(line.encode() for line in lines)])
 
     def next_settings(self) -> "Dict[str, str]":
-        settings = properties(self.next_zoo_cfg().decode("latin-1") + "\n")
-        return with_full_paths(settings, self.folder_of_paths(settings))
+        return self.as_read(properties(self.next_zoo_cfg().decode("latin-1") + "\n"))
 
     def present_settings(self) -> "Dict[str, str]":
-        settings = settings_in(self.zoo_cfg)
-        return with_full_paths(settings, self.folder_of_paths(settings))
+        return self.as_read(settings_in(self.zoo_cfg))
+
+    def as_read(self, settings: "Dict[str, str]") -> "Dict[str, str]":
+        """With the paths that ZooKeeper would use."""
+        return with_full_paths(settings, self.folder_of_paths(settings)) if has_relative_path(settings) else settings
 
     def folder_of_paths(self, settings: "Dict[str, str]") -> str:
         """Where the server's relative paths begin; empty if that is unknown."""

@@ -7,6 +7,7 @@ lists of processes and connections, which take the most time.
 from __future__ import annotations
 
 import contextlib
+import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
@@ -64,6 +65,7 @@ class SharedSockets:
         self._read_at = float("-inf")
         self._table: dict[str, list[str]] = {}
         self._table_read_at = float("-inf")
+        self._reading_table = threading.Lock()
 
     def peers(self, host: InventoryHost) -> tuple[Peer, ...]:
         """The servers that are connected to this one, or were `AGAIN_S` ago."""
@@ -76,9 +78,10 @@ class SharedSockets:
 
     def process(self, server: ServerProcess) -> ProcessFacts:
         """A socket that is younger than `AGAIN_S` may be missing."""
-        if time.monotonic() - self._table_read_at > AGAIN_S:
-            self._table = tcp_peers.socket_table()
-            self._table_read_at = time.monotonic()
+        with self._reading_table:
+            if time.monotonic() - self._table_read_at > AGAIN_S:
+                self._table = tcp_peers.socket_table()
+                self._table_read_at = time.monotonic()
         sockets = msgspec.convert(tcp_peers.sockets_of(server.pid, self._table), Sockets | None)
         return ProcessFacts(f"{server.pid}@{server.started}", bytes_read(server.pid), sockets)
 

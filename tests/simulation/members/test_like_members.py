@@ -313,7 +313,7 @@ def test_a_resumed_run_compares_it_again(step: int) -> None:
 
 @pytest.mark.parametrize("command", ["add zk4", "sync"])
 def test_the_plan_says_that_nothing_purges_on_it(command: str) -> None:
-    note = "the members have no autopurge, so zk4 keeps all snapshots"
+    note = "the members have no autopurge, so a new server keeps all snapshots"
     assert note in said(adopted_with({"autopurge.purgeInterval": None}), command)
     assert note not in said(adopted_with({"autopurge.purgeInterval": "1"}), command)
 

@@ -114,7 +114,8 @@ def runs_like_members(new: NewServer, voters: Mapping[str, Profile]) -> GateResu
     )
     warnings = [_evidence(new, unlike) for unlike in noted]
     if lacking_flags:
-        warnings.append(Evidence(new.name, f"is tuned unlike the members in {', '.join(lacking_flags)}"))
+        # without its name, a plan has this once for all new servers
+        warnings.append(Evidence("", f"a new server differs in these Java flags: {', '.join(lacking_flags)}"))
     return msgspec.structs.replace(result, is_applicable=bool(result.evidence or warnings)).with_warnings(warnings)
 
 

@@ -93,7 +93,7 @@ def _notes_on_purging(host: InventoryHost, topology: Topology) -> tuple[str, ...
     if not members or any((integer(settings.get(PURGE, "")) or 0) > 0 for settings in (*members, host.settings)):
         return ()
     remedy = f"copy the job that purges theirs, or set {PURGE} in zkprov_settings"
-    return (f"the members have no autopurge, so {host.name} keeps all snapshots: {remedy}",)
+    return (f"the members have no autopurge, so a new server keeps all snapshots: {remedy}",)
 
 
 def _has_line(zoo_cfg: Mapping[str, str], key: str, value: str) -> bool:

@@ -36,6 +36,16 @@ def creator_of(session: int) -> int:
     return session >> 56
 
 
+def from_old_servers(reading: ClientSurvey, in_doubt: Sessions, new_ids: Set[int], *, asks_brokers: bool) -> Sessions:
+    """The sessions that no new server has created, except those of brokers that say which members they know."""
+    new = {server_id % CREATORS for server_id in new_ids}
+    asked = {
+        session for system, state in reading.systems if asks_brokers and system.access for session in state.holders
+    }
+    old = {session for session in reading.sessions if session in in_doubt or creator_of(session) not in new}
+    return {session: reading.sessions[session] for session in old - asked}
+
+
 class Term(NamedTuple):
     """A time in which a server has served without an election or a restart. `seen_at`: when a survey first showed that."""
 

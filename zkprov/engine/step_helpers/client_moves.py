@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from zkprov.checks.dependents.client_names import name_clients
 from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.dependents.lost_clients import Interval
-from zkprov.checks.dependents.stranded_clients import CREATORS, RECONNECT_S, STRANDED_CLIENTS, Sessions, Try, creator_of
+from zkprov.checks.dependents.stranded_clients import RECONNECT_S, STRANDED_CLIENTS, Sessions, Try, from_old_servers
 from zkprov.checks.dependents.try_budget import TryBudget
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import Draining
@@ -177,18 +177,10 @@ class _Move:
             raise InterruptedRun("no member stays, so the clients must be moved now", remedy=remedy)
 
     def _old_sessions(self) -> Sessions:
-        """The sessions that no new server has created, except those of brokers that have said which members they know."""
         plan = self._run.whole_plan
         in_doubt = self._await_all()
-        reading = self._clients.whereabouts.reading
-        systems = reading.systems if Rule.BROKERS not in plan.options.overrides else ()
-        new_ids = {server_id % CREATORS for server_id in plan.final.ids}
-        asked = {session for dependent, state in systems if dependent.access for session in state.holders}
-        return {
-            session: on
-            for session, on in reading.sessions.items()
-            if session not in asked and (session in in_doubt or creator_of(session) not in new_ids)
-        }
+        asks_brokers = Rule.BROKERS not in plan.options.overrides
+        return from_old_servers(self._clients.whereabouts.reading, in_doubt, plan.final.ids, asks_brokers=asks_brokers)
 
     def count_closing(self, server: str) -> None:
         """Before a step that takes a vote. If that is the leader's, all servers close their connections."""

@@ -3,15 +3,18 @@
 import pytest
 from msgspec.structs import replace
 
+from tests.support.clients import state, system
 from tests.support.surveys import ZXID, disk_of, healthy
 from zkprov.checks.dependents.stranded_clients import (
     RECONNECT_S,
     Try,
     Whereabouts,
+    from_old_servers,
     terms_after,
     with_all_their_clients,
 )
 from zkprov.model.host.disk_facts import ProcessFacts
+from zkprov.model.inventory.kafka import BrokerAccess
 from zkprov.model.survey.client_look import ClientSurvey, Connected
 
 LEAVING = frozenset({"old1", "old2"})
@@ -142,6 +145,27 @@ def test_the_next_attempt_judges_the_clients_of_a_dead_server(earlier, now, not_
     recorded = after(*earlier).for_next_attempt(LEAVING, STAYING)
     whereabouts = Whereabouts.of_earlier_attempt(recorded).after(reading(now), 0, {}, {})
     assert whereabouts.without(whereabouts.replaced()).in_doubt(LEAVING, STAYING).keys() == not_moved
+
+
+@pytest.mark.parametrize(
+    ("creator", "is_in_doubt", "broker", "is_old"),
+    [
+        pytest.param(1, False, "", True, id="has followed the members"),
+        pytest.param(4, False, "", False, id="was restarted"),
+        pytest.param(44, False, "", False, id="is from server 300"),
+        pytest.param(4, True, "", True, id="is from a former server with that id"),
+        pytest.param(1, True, "asked", False, id="a broker that is asked"),
+        pytest.param(1, True, "detected", True, id="a broker that is not in the inventory"),
+        pytest.param(1, True, "overridden", True, id="a broker with an override of R13"),
+    ],
+)
+def test_the_sessions_that_stop_a_move(creator, is_in_doubt, broker, is_old):
+    session = creator << 56 | 7
+    kafka = replace(system("kafka"), access=None if broker == "detected" else BrokerAccess(("b:9092",)))
+    systems = ((kafka, state({"/brokers/ids/1": session})),) if broker else ()
+    now = replace(reading(f"{session}@old1"), systems=systems)
+    old = from_old_servers(now, now.sessions if is_in_doubt else {}, {4, 300}, asks_brokers=broker != "overridden")
+    assert bool(old) is is_old
 
 
 THREE = healthy(3)

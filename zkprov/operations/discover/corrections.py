@@ -38,6 +38,11 @@ def corrections(
         not_shared.add("user")
 
     shared: Values = {}
+    is_address_set = any("zkprov_address" in names for names in inventory.variables_of.values())
+    if not is_address_set and all(values.get("address") == name for name, values in own.items()):
+        shared["address"] = "{{ inventory_hostname }}"
+        for values in own.values():
+            del values["address"]
     for name, values in own.items():
         for field, value in tuple(values.items()):
             is_common = field not in not_shared and all(getattr(host, field) == value for host in afterwards)

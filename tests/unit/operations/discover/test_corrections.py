@@ -76,6 +76,13 @@ def test_an_untouched_inventory_gets_one_file(write, discover) -> None:
     assert (new_host.id, new_host.data_dir, new_host.unit) == (4, "/data/zk", "zk-prod")
 
 
+def test_members_that_go_by_their_names_need_no_host_vars(write, discover) -> None:
+    path = write("[zk]\n" + "".join(f"10.0.0.{n} ansible_host=192.0.2.{n}\n" for n in (1, 2, 3)))
+    running = [msgspec.structs.replace(member, name=member.reach) for member in members()]
+    ((file, variables),) = round_trip(discover, path, running).items()
+    assert (file, variables["zkprov_address"]) == ("group_vars/zk.yml", "{{ inventory_hostname }}")
+
+
 def test_the_values_for_a_program_belong_beside_it(write, discover) -> None:
     hostvars = {f"zk{n}": {"ansible_host": f"10.0.0.{n}"} for n in (1, 2, 3)}
     answer = json.dumps({"zk": list(hostvars), "_meta": {"hostvars": hostvars}})

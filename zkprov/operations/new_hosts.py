@@ -55,6 +55,7 @@ class Examination:
     def obstacles(self, live: Members, lines: Mapping[str, Server]) -> list[Blocker]:
         """Asks all at once. `lines`: new host → its server line. The hosts must have their release."""
         questions: list[Callable[[], Sequence[Blocker | None]]] = [partial(self._of_network, live, lines)]
+        questions += [partial(self._of_name, name) for name in lines if self._ensemble.inventory_host(name).is_local]
         for name in (name for name in lines if over_ssh(self._ensemble.inventory_host(name))):
             questions.append(partial(self._of_archive, name))
             if name not in self._without_access:
@@ -79,6 +80,14 @@ class Examination:
         if self._without_sudo:
             parts.append(f"the files that only root can read on {', '.join(self._without_sudo)}")
         return "not examined yet: " + "; ".join(parts) if parts else ""
+
+    def _of_name(self, name: str) -> list[Blocker]:
+        """For a host that is this machine. Other hosts resolve the names themselves."""
+        address = self._ensemble.inventory_host(name).address
+        if self._ensemble.machines.addresses([address])[address]:
+            return []
+        correct = manual_step(f"set ansible_host or zkprov_address of {name} in the inventory, or correct your DNS")
+        return [_obstacle(f"{name} has no address", f"{address} does not resolve", (correct,))]
 
     def _of_archive(self, name: str) -> list[Blocker | None]:
         return [check_new_hosts(self._ensemble, self._topology.survey, [name])]

@@ -29,6 +29,8 @@ LARGEST_BY_DEFAULT = 2 << 20
 """With the default jute.maxbuffer, ZooKeeper fails at a longer record, even if that is incomplete."""
 SNAPSHOT_END = b"\0\0\0\1/"
 CHUNK = 1 << 20
+PIECE = 1 << 16
+"""For the checks that read several hosts of one machine at once. With larger pieces, each thread keeps some MB for good."""
 SEEK_END = 2
 
 PADDING = "padding"
@@ -164,7 +166,7 @@ def filled_bytes(log: "BinaryIO") -> int:
     """The size of a log without the zeros at its end."""
     end = log.seek(0, SEEK_END)
     while end > 0:
-        begin = log.seek(max(0, end - CHUNK))
+        begin = log.seek(max(0, end - PIECE))
         piece = log.read(end - begin)
         # comparing is much faster than stripping
         if piece != bytes(len(piece)):

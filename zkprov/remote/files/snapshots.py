@@ -7,7 +7,7 @@ import struct
 import sys
 import zlib
 
-from .data_format import CHUNK, LARGEST_RECORD, SNAPSHOT_END
+from .data_format import LARGEST_RECORD, PIECE, SNAPSHOT_END
 from .jute import INCOMPLETE, LENGTH, Fields
 from .snappy import SnappyFile
 
@@ -83,7 +83,7 @@ def has_right_seal(file: "BinaryIO", name: str, most_bytes: int = sys.maxsize) -
     tail = b""
     plain = uncompressed(file, name)
     try:
-        for chunk in iter(lambda: plain.read(CHUNK), b""):
+        for chunk in iter(lambda: plain.read(PIECE), b""):
             if plain.tell() > most_bytes:
                 return None
             content = tail + chunk

@@ -231,6 +231,15 @@ def test_cached_facts_are_not_available_to_templates(write: Write, tmp_path: Pat
     assert "'ansible_fqdn' is undefined" in text and not (tmp_path / "hit").exists()
 
 
+@pytest.mark.parametrize(
+    "line", ["stdout_callback = yaml", "strategy = mitogen_linear", "callbacks_enabled = timer", "fact_caching = redis"]
+)
+def test_a_plugin_that_only_the_operator_has_is_not_needed(write: Write, line: str) -> None:
+    write(f"[defaults]\n{line}\n", "ansible.cfg")
+    inventory = read_inventory(write(of('zkprov_settings: {a: "{{ secret }}"}'), "i.yml"))
+    assert inventory.hosts[0].settings == {"a": CANARY}
+
+
 def test_no_log_and_no_callback_sees_a_value(write: Write, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The operator's own log, all that Ansible says at its loudest, and a callback that writes down whatever it is given."""
     (tmp_path / "callbacks").mkdir()

@@ -69,7 +69,7 @@ def _unnamed_group(listed: Listing, path: str, filled: tuple[str, ...]) -> str:
 def _candidates(listed: Listing, groups: Iterable[str]) -> dict[str, _Evidence]:
     """The groups with any evidence, the strongest first. Where `zkprov_ensemble` is used, only it counts."""
     claimed = {unquoted(str(values[ENSEMBLE])) for values in listed.variables.values() if values.get(ENSEMBLE)}
-    candidates = {}
+    candidates: dict[str, _Evidence] = {}
     for group in groups:
         hosts = listed.groups[group]
         evidence = _Evidence(
@@ -81,7 +81,9 @@ def _candidates(listed: Listing, groups: Iterable[str]) -> dict[str, _Evidence]:
             hosts_set_variables=sum(host in listed.setters for host in hosts) > max(1, len(hosts) / 2),
         )
         if evidence.is_claimed if claimed else any(evidence):
-            candidates[group] = evidence
+            # each part may be an ensemble, such as `prod` and `staging`
+            parts = [part for part in listed.children.get(group, ()) if len(listed.groups.get(part, ())) >= 3]
+            candidates |= dict.fromkeys([*parts, group] if len(parts) > 1 and not claimed else [group], evidence)
     return dict(sorted(candidates.items(), key=lambda candidate: candidate[1], reverse=True))
 
 

@@ -87,6 +87,12 @@ def test_suggested_commands_name_the_inventory_and_the_group(repository: Path, w
 
 
 @pytest.mark.programs
+def test_the_only_group_is_not_taken_without_evidence(repository: Path, write, failure) -> None:
+    write("[web]\nweb1\nweb2\nweb3\n", "repository/hosts.ini")
+    assert "nothing shows that web is an ensemble" in str(failure())
+
+
+@pytest.mark.programs
 def test_zkprovs_own_settings_and_a_running_lab_come_first(write, failure, monkeypatch: pytest.MonkeyPatch) -> None:
     own = write("[own]\nzk1\n", "own.ini")
     with monkeypatch.context() as patch:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
+from msgspec.structs import replace
 
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.group_choice import chosen_group
@@ -46,6 +47,10 @@ def test_a_group_without_doubt_is_taken(inventory: Listing, group: str) -> None:
         (listed("zk_a=123 zk_b=456 zookeeper=123456"), ["zookeeper", "zk_a", "zk_b"]),
         (listed("production=12345 zookeeper=123", "production"), ["production", "zookeeper"]),
         (listed("production=12345 coordination=123", "production"), ["production"]),
+        (
+            replace(listed("prod=123 staging=456 zookeeper=123456"), children={"zookeeper": ("prod", "staging")}),
+            ["prod", "staging", "zookeeper"],
+        ),
         (listed("zookeeper=123 other=456", "4"), ["zookeeper"]),
         (listed("kafka=123 solr=123", "1 2 3"), ["kafka", "solr"]),
         (listed("b=123 a=456 zookeeper=789", claims="a b"), ["b", "a"]),

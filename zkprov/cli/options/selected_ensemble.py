@@ -81,8 +81,20 @@ def _read_selected(selection: InventoryOptions, *, check_passwords: bool) -> Inv
             path, group, check_passwords=check_passwords, to_plan=_plans_change(ctx), with_ids=with_ids
         )
     if _FROM_ANSIBLE in ctx.meta:
+        if group is None:
+            _check_evidence(inventory)
         add_to_target(selecting("", inventory.ensemble))
     return inventory
+
+
+def _check_evidence(inventory: Inventory) -> None:
+    """Nobody has named this inventory or its only group, which may have any hosts. Raises `NoEnsemble`."""
+    from zkprov.inventory.variable_names import ZOOKEEPER
+
+    names = {inventory.ensemble}.union(*inventory.variables_of.values())
+    if not any(name.startswith("zkprov_") for name in names) and not ZOOKEEPER.search(inventory.ensemble):
+        remedy = f"if it has the ZooKeeper servers, add {options_text(selecting('', inventory.ensemble))}"
+        raise NoEnsemble(f"nothing shows that {inventory.ensemble} is an ensemble", place=inventory.path, remedy=remedy)
 
 
 def _read_statefulset(name: StatefulSetName, selection: InventoryOptions) -> Inventory:

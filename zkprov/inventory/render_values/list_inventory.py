@@ -92,7 +92,7 @@ class ListInventory(InventoryCLI):  # type: ignore[misc]
             names = list(entity.vars)
             try:
                 names += get_vars_from_inventory_sources(sieve, sources, [entity], "all")
-            except AnsibleError:
+            except (AnsibleError, OSError):
                 if QUESTION["is_fleet"]:
                     raise  # a whole ensemble may be missing; otherwise it may be another team's vault
             if ours := [name for name in map(str, names) if name.startswith(PREFIX) and name.isidentifier()]:

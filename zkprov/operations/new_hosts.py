@@ -117,9 +117,11 @@ class Examination:
         members = [self._ensemble.inventory.host(facts.name) for facts in self._topology.members]
         are_open = not any(host.tunnel for host in members if host)
         are_open = are_open and not any(facts.is_closed_here for facts in self._topology.members)
-        seen = self._without_silent(ask(with_client_ports=are_open))
+        every_host = [host.name for host in self._ensemble.inventory.hosts]
+        seen = self._without_silent(ask(client_ports_of=every_host if are_open else ()))
         if not are_open and preflight(seen).stops:
-            seen = self._without_silent(ask(with_client_ports=True))
+            # the members do not admit all, even if they admit the new hosts
+            seen = self._without_silent(ask(client_ports_of=lines))
         if not seen:
             return []
 

@@ -97,9 +97,10 @@ def _open_for_peers(target: Reach, closed: Sequence[Closed], seen: Sequence[Reac
 
 
 def _rich_rules(family: str, addresses: Sequence[str], ports: Sequence[int]) -> ShellCommand:
+    """A reload would drop the rules that are not permanent, which may admit a member's clients."""
     return shell_command(
-        "for a in {}; do for p in {}; do sudo firewall-cmd --permanent --add-rich-rule "
-        '"rule family={} source address=$a port port=$p protocol=tcp accept"; done; done; sudo firewall-cmd --reload',
+        "for a in {}; do for p in {}; do for o in '' --permanent; do sudo firewall-cmd $o --add-rich-rule "
+        '"rule family={} source address=$a port port=$p protocol=tcp accept"; done; done; done',
         addresses,
         list(map(str, ports)),
         family,
@@ -109,7 +110,7 @@ def _rich_rules(family: str, addresses: Sequence[str], ports: Sequence[int]) -> 
 def _open_for_clients(target: Reach, port: int, *, to_all: bool) -> Suggestion:
     if not to_all or not target.firewall:
         return manual_step(f"open TCP {port} for your clients, as on the members")
-    command = shell_command("sudo firewall-cmd --permanent --add-port {}/tcp; sudo firewall-cmd --reload", port)
+    command = shell_command("for o in '' --permanent; do sudo firewall-cmd $o --add-port {}/tcp; done", port)
     if target.firewall == "ufw":
         command = shell_command("sudo ufw allow {}/tcp", port)
     return Suggestion(command, "run it there; it admits clients from any address")

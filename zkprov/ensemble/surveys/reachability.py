@@ -28,7 +28,7 @@ def check_reachability(  # noqa: PLR0913 - two optional keywords
     joiners: Mapping[str, Server],
     *,
     without_access: Collection[str] = (),
-    with_client_ports: bool = False,
+    client_ports_of: Collection[str] = (),
 ) -> tuple[Reach, ...]:
     """What the joiners and the members report about each other's addresses; empty for joiners on this machine.
 
@@ -46,7 +46,7 @@ def check_reachability(  # noqa: PLR0913 - two optional keywords
     names = [name for name in all_names if name not in _known_only_in_containers(survey, all_names)]
 
     def end_of(name: str, server: Server) -> Reach:
-        client = _client_port(ensemble.inventory_host(name), server, names) if with_client_ports else None
+        client = _client_port(ensemble.inventory_host(name), server, names) if name in client_ports_of else None
         return Reach(
             name,
             peer_ports=_peer_ports(server, names),

@@ -83,7 +83,7 @@ def test_one_refusal_names_all_closed_ports_and_opens_those_of_servers_only_for_
 def test_the_members_are_opened_for_the_new_host() -> None:
     gate = preflight([end("zk4", (3888,)), end("zk1", firewall="firewalld"), end("zk2", firewall="firewalld")])
     rule = "rule family=ipv4 source address=10.0.0.4 port port=3888 protocol=tcp accept"
-    assert opened_by(gate) == [f"firewall-cmd --permanent --add-rich-rule {rule}", "firewall-cmd --reload"]
+    assert opened_by(gate) == [f"firewall-cmd{kept} --add-rich-rule {rule}" for kept in ("", " --permanent")]
     assert gate.next[0].purpose.startswith("zk1, zk2: ")
 
 

@@ -26,6 +26,7 @@ def test_a_server_is_added_with_what_discover_prints(
     machines = make_machines(4)
     *members, new = machines
     ROLE.found(members)
+    new.shell("mkdir -p /var/lib/zookeeper/version-2")  # an earlier deployment has left it to root
     lines = [
         f"{one.name} ansible_host={one.address} zookeeper_id={n}"
         for one, n in zip(machines, (1, 2, 3, 13), strict=True)
@@ -33,7 +34,7 @@ def test_a_server_is_added_with_what_discover_prints(
     (tmp_path / "inventory").mkdir()
     (tmp_path / "inventory/hosts").write_text("\n".join(["[apps]", "app1", "[zookeeper]", *lines]))
     (tmp_path / "ansible.cfg").write_text(
-        f"[defaults]\ninventory = inventory\nremote_user = ops\nprivate_key_file = {machines.key}\n"
+        f"[defaults]\ninventory = inventory\nstdout_callback = yaml\nremote_user = ops\nprivate_key_file = {machines.key}\n"
         f"[ssh_connection]\nssh_common_args = -o UserKnownHostsFile={machines.known_hosts}\n"
     )
     monkeypatch.chdir(tmp_path)

@@ -12,7 +12,7 @@ import pwd
 import re
 import shlex
 
-from ..files.file_changes import create_file, make_folders, move, remove_file, sync_folder
+from ..files.file_changes import create_file, make_folders, move, own_folder, remove_file, sync_folder
 from ..files.records import OURS, write
 from ..files.safe_files import is_there, read_file, read_whole
 from ..files.start_paths import UNIT_FLAGS, flags_drop_in_path
@@ -140,6 +140,7 @@ def make_server_folders(arguments: "NewServerFiles", owner: "tuple[int, int]") -
     # Bigtop's start script exits without these (ZOO_DATADIR_AUTOCREATE_DISABLE)
     for folder in (arguments["data_dir"], arguments["data_log_dir"]):
         make_folders(folder + "/version-2", 0o750, owner)
+        own_folder(folder + "/version-2", 0o750, owner)  # an earlier deployment may have left it to root
 
 
 def places_of(arguments: "NewServerFiles") -> "dict[str, str]":

@@ -87,6 +87,8 @@ class Ensemble:
         """Is called for each task of a playbook. A run sets its own function."""
         self.connect_string = ""
         """What hooks get. A run sets it to the members that it will leave."""
+        self.is_rebuilt = False
+        """Whether this command has started its first server. An addition then restores its tolerance of failures."""
         self.serving_jvms: tuple[Survey | None, dict[str, Jvm]] = None, {}
         """The survey for which `read_jvms` was last called, and the processes that it has read for it."""
         tls = tls or tls_of(inventory)

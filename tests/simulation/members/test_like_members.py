@@ -302,6 +302,16 @@ def test_a_joiner_that_runs_otherwise_than_its_files_said_gets_no_vote(
     said(scene, command)
 
 
+def test_a_small_heap_does_not_stop_a_rebuild_halfway(monkeypatch: pytest.MonkeyPatch) -> None:
+    def flags(host, files):
+        return (*flags_of_start(host, files), *["-Xmx64m"] * (host.name == "zk2"))
+
+    scene = Scene("adopted 3", "wipe zk1, zk2", "wait 30s")
+    monkeypatch.setattr(world, "flags_of_start", flags)
+    said(scene, "zkprov recover --wiped zk1=disk --wiped zk2=disk --wait")
+    assert "the heap is 64m on zk2" in said(scene, "zkprov check")
+
+
 @pytest.mark.guard
 @pytest.mark.parametrize("step", [2, 3])
 def test_a_resumed_run_compares_it_again(step: int) -> None:

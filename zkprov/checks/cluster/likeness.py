@@ -13,7 +13,7 @@ from zkprov.checks.cluster.profiles import Profile
 from zkprov.model.config.jvm_flags import is_guarding
 from zkprov.model.config.system_properties import may_differ, meaning
 from zkprov.model.disclosure import HIDDEN
-from zkprov.model.survey.listening import CLIENT, PORTS, SECURE
+from zkprov.model.survey.listening import ADMIN, CLIENT, PORTS, SECURE
 from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, OPEN, RELEASE, SETTINGS, Reach, by_tick, public_text_of
 
 DECIDE_ON_DATA = ("jute.maxbuffer", "zookeeper.extendedTypesEnabled")
@@ -71,7 +71,12 @@ def weigh(name: str, own: Profile, model: Profile) -> Weight:
 
 
 def _weigh_port(key: str, mine: Reach, theirs: Reach) -> Weight:
-    """It matters if other hosts reach a port that they should not reach, or if clients do not reach theirs."""
+    """It matters if other hosts reach a port that they should not reach, or if clients do not reach theirs.
+
+    So does a closed AdminServer: if another program has that port, ZooKeeper runs without it.
+    """
+    if mine is Reach.CLOSED and key == ADMIN:
+        return Weight.MATTERS
     if mine.width > theirs.width:
         return Weight.NONE if mine is Reach.LOOPBACK else Weight.MATTERS
     if theirs is Reach.LOOPBACK:

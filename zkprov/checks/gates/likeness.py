@@ -26,8 +26,8 @@ from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, gate_result
 from zkprov.model.disclosure import names_password
 from zkprov.model.security.login_names import is_login_setting, setting_of
 from zkprov.model.suggestion import manual_step
-from zkprov.model.survey.listening import PORTS
-from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, RELEASE, SETTINGS
+from zkprov.model.survey.listening import ADMIN, PORTS
+from zkprov.model.survey.traits import FURTHER_PORTS, HEAP, RELEASE, SETTINGS, Reach
 
 SOURCES = ("conf", "zoo.cfg", "the command line, variables, option files and sockets of Java")
 
@@ -72,7 +72,8 @@ def differences(new: NewServer, voters: Mapping[str, Profile]) -> Iterator[Unlik
     for name in sorted({name for server in (own, *voters.values()) for name in server.traits} - new.later):
         models = [voters[group[0]] for group in agreeing(name, voters)]
         is_for_gate_logins = is_login_setting(setting_of(name)) and name not in own.traits
-        if not models or not is_known(name, own) or is_for_gate_logins or (len(models) > 1 and name not in HAS_ORDER):
+        is_free = len(models) > 1 and name not in HAS_ORDER and not cannot_be_asked(name)
+        if not models or not is_known(name, own) or is_for_gate_logins or is_free:
             continue
         unlike = min((Unlike(name, model, weigh(name, own, model)) for model in models), key=lambda one: one.weight)
         if unlike.weight:
@@ -101,8 +102,9 @@ def runs_like_members(new: NewServer, voters: Mapping[str, Profile]) -> GateResu
             lacking_flags.append(name)
 
     unknown = [OutOfReach(server, f"may have more: {voter.unseen}") for server, voter in voters.items() if voter.unseen]
-    if unverified:
-        unknown.append(OutOfReach(new.name, f"must have {', '.join(unverified)} like the members, but {own.unseen}"))
+    if unverified or (new.is_running and own.unseen):
+        needed = f"must have {', '.join(unverified)} like the members" if unverified else "must run like the members"
+        unknown.append(OutOfReach(new.name, f"{needed}, but {own.unseen}"))
     result = gate_result(
         Gate.PROPERTIES,
         [_evidence(new, unlike) for unlike in failed],
@@ -144,8 +146,10 @@ def _remedy(new: NewServer, unlike: Unlike) -> str:
         return f"give {new.name} the release {shown(name, unlike.model)} in {new.place_of('zkprov_releases')}"
     if name == FURTHER_PORTS:
         return f"remove the flag that opens it on {new.name}; to allow it, name that flag in zkprov_jvm_flags"
+    if name == ADMIN and own == Reach.CLOSED:
+        return f"on {new.name}, stop the program that has the AdminServer's port, or set zkprov_admin_port (0: none)"
     if name in PORTS:
-        variable = "zkprov_admin_port (0: none) or " if name.startswith("admin") else ""
+        variable = "zkprov_admin_port (0: none) or " if name == ADMIN else ""
         return f"for {new.name}, set {variable}{PORTS[name].variable}; 0.0.0.0 allows all addresses"
     if name == HEAP:
         place = new.place_of("zkprov_heap")

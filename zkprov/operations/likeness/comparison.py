@@ -6,11 +6,11 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.profiles import Profile, of_running_voters, ports_by_settings, running_profile
-from zkprov.checks.gates.likeness import NewServer, runs_like_members
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.likeness import SOURCES, NewServer, runs_like_members
 from zkprov.checks.topology.topology import Topology, release_of
-from zkprov.checks.verdict import Evidence, GateResult, Verdict
+from zkprov.checks.verdict import Evidence, GateResult, Unanswered, Verdict, gate_result
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.server_files import with_kept_settings, with_super_user
 from zkprov.ensemble.surveys.host_files import read_jvms
@@ -79,8 +79,11 @@ class Comparison:
     def judge_running(self, line: Server) -> GateResult:
         """`line`: the server's own."""
         facts = self._topology.survey.by_name(self._host.name)
-        own = running_profile(facts, self._jvm, line) if facts else Profile({}, unseen="it was not asked")
-        written = facts.disk.value.real_settings if facts and facts.disk.value else {}
+        if facts is None or facts.disk.is_unanswered:
+            unread = Unanswered(self._host.name, "its host was not read, so it is not compared with the members")
+            return gate_result(Gate.PROPERTIES, [], [unread], passed="", sources=SOURCES)
+        own = running_profile(facts, self._jvm, line)
+        written = facts.disk.value.real_settings if facts.disk.value else {}
         gate = runs_like_members(self._new_server(own, written)._replace(is_running=True), self._voters)
         is_failed = gate.verdict is Verdict.FAIL
         return replace(gate, summary=f"{self._host.name} does not run like the members") if is_failed else gate
@@ -164,8 +167,7 @@ class Comparison:
             asked |= heap_trait([f"-Xmx{heap_of(self._jvm.memory_kb)}"])
         asked |= asked_by(host, self._jvm.memory_kb)
 
-        ledger = ledger_of(survey)
-        is_urgent = self._returns or bool(survey.expected_jvms) or (ledger is not None and ledger.founding)
+        is_urgent = self._returns or bool(survey.expected_jvms) or self._ensemble.is_rebuilt
         later = _changed_on_members(self._plan)
         is_by_restarts = self._step is not None and self._step.kind is StepKind.CREATE
         if is_by_restarts:

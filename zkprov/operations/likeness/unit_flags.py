@@ -38,7 +38,7 @@ def flags_for_unit(
     last_of = {name: flag for flag in of_member for name in flag_traits([flag])}
     # the young generation fits only the members' heap
     flags = [flag for name, flag in last_of.items() if name in names and name != "-Xmn"]
-    if any(_COLLECTOR.fullmatch(name) and name in new.profile.traits for name in names):
+    if any(map(_COLLECTOR.fullmatch, names)) and any(map(_COLLECTOR.fullmatch, new.profile.traits)):
         # Java does not start with two collectors
         flags = [flag for flag in flags if not flag.startswith("-XX:")]
     if any(flag.startswith("-XX:") for flag in flags):

@@ -202,6 +202,7 @@ def _with_allowed_period(options: Options, survey: Survey, say: Callable[[str], 
 
 def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
     """Add the voters, then the observers. Returns the last result, or the first failed one; None if no server was added."""
+    runner.ensemble.is_rebuilt = True
     result = None
     for role, names in ((Role.PARTICIPANT, joins.voters), (Role.OBSERVER, joins.observers)):
         if not names:

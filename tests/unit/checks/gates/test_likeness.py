@@ -68,6 +68,8 @@ def judged(members: str, joiner: str, variables: Mapping[str, object] | None = N
         ("192.0.2.1:2181", "", "zkprov_client_host", {"client_host": "0.0.0.0"}),
         ("", "127.0.0.1:2181", "zkprov_client_host", {"client_host": "127.0.0.1"}),
         ("", ":::8080", "zkprov_admin_address", {"admin_address": "0.0.0.0"}),
+        (":::8080", "", "zkprov_admin_port", {"admin_port": 0}),
+        ("127.0.0.1:8080", "", "zkprov_admin_port", {"admin_port": 0}),
         ("", ":::9999", "zkprov_jvm_flags", {"jvm_flags": ("-Dcom.sun.management.jmxremote.port=9999",)}),
     ],
 )  # fmt: skip
@@ -85,6 +87,8 @@ def test_a_difference_that_matters_stops_it_until_the_named_variable_allows_it(
     [
         ("", "3.8.6", {"release": "3.8.6"}),
         ("-Djute.maxbuffer=4194304", "-Djute.maxbuffer=9", {"jvm_flags": ("-Djute.maxbuffer=9",)}),
+        ("3.8.4|3.8.4|3.8.5", "3.9.3", {}),
+        ("-Djute.maxbuffer=4194304|-Djute.maxbuffer=4194304|-Djute.maxbuffer=8388608", "", {}),
         ("", "-Xmx512M", {"heap": "2g"}),
         ("-Djdk.tls.ephemeralDHKeySize=2048", "", {}),
     ],

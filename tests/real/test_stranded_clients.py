@@ -83,7 +83,7 @@ def test_clients_that_know_only_leavers_stop_the_first_removal(make_lab, tmp_pat
         zkprov("abort", "--yes").expect(0, *(f"{name} votes again" for name in names))
         assert stranded.settled() == (4, 0)
 
-        zkprov(*REMOVE, *names, "--accept", "stranded-clients").expect(0, "cut off, as accepted")
+        zkprov(*REMOVE, *names, "--accept", "stranded-clients").expect(0, "cut off, as accepted: 4 sessions")
         assert informed.settled() == (40, 0)
 
 

@@ -345,7 +345,12 @@ class CheckedStage(SimulatedStage):
     def _has_stopped_for_move(self, outcome: CommandOutcome, disconnects: Mapping[Client, int]) -> bool:
         """Whether a run that keeps no member has stopped after its additions, and has disconnected no client."""
         plan, config = self._plan, live_config(self.world)
-        if plan is None or config is None or not self.world.clients.all or plan.base.ids & plan.final.ids:
+        if (
+            plan is None
+            or config is None
+            or not self.world.clients.all
+            or plan.base.ids & plan.final.ids - {*plan.successors}
+        ):
             return False
         has_all = config.voters == plan.base.voters | plan.final.voters
         return outcome.exit_code == 7 and has_all and not self._clients.disconnected_beyond(0, disconnects)

@@ -192,6 +192,10 @@ class TestClients:
         (warning,) = scene.last.result.warnings
         assert "203.0.113.1" in warning
 
+    def test_the_acceptance_gives_up_no_client_that_reconnects(self) -> None:
+        scene = Scene("healthy 4", "client app knows zk1, zk2", f"{REMOVE} --accept stranded-clients")
+        assert scene.last.result.warnings == ()
+
     def test_stranded_clients_get_time_to_leave_the_server(self) -> None:
         scene = Scene(
             "healthy 4", "client app knows zk1", f"{REMOVE} --drain 30s", "at event draining #2: client app ends"

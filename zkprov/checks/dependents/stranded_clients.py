@@ -42,8 +42,8 @@ def from_old_servers(reading: ClientSurvey, in_doubt: Sessions, new_ids: Set[int
     asked = {
         session for system, state in reading.systems if asks_brokers and system.access for session in state.holders
     }
-    old = {session for session in reading.sessions if session in in_doubt or creator_of(session) not in new}
-    return {session: reading.sessions[session] for session in old - asked}
+    old = {session: on for session, on in reading.sessions.items() if creator_of(session) not in new}
+    return {session: on for session, on in {**in_doubt, **old}.items() if session not in asked}
 
 
 class Term(NamedTuple):

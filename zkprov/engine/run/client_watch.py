@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence, Set
+from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 import msgspec
 
+from zkprov.checks.dependents.client_names import name_clients
 from zkprov.checks.dependents.complete import gaps_in
 from zkprov.checks.dependents.lost_clients import (
     ClientLoss,
@@ -15,7 +16,15 @@ from zkprov.checks.dependents.lost_clients import (
     undecided_s,
     without_closed_sessions,
 )
-from zkprov.checks.dependents.stranded_clients import CREATORS, Term, Whereabouts, terms_after, with_all_their_clients
+from zkprov.checks.dependents.stranded_clients import (
+    CREATORS,
+    RECONNECT_S,
+    Sessions,
+    Term,
+    Whereabouts,
+    terms_after,
+    with_all_their_clients,
+)
 from zkprov.checks.dependents.try_budget import TryBudget
 from zkprov.checks.silence.unheard import silent_servers
 from zkprov.checks.topology.topology import topology_of
@@ -28,13 +37,14 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.suggestion import Verb, manual_step, step_then
-from zkprov.model.survey.client_look import ClientSurvey, LeaverClients
+from zkprov.model.survey.client_look import ClientSurvey, Connected, LeaverClients
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.removals import removals_in
 from zkprov.plan.summary.watching import unchecked_clients, unlisted_clients
 from zkprov.system.clock import Clock
+from zkprov.system.waiting import Deadline
 
 POLL_S = 0.3
 FRESH_S = 0.5
@@ -75,6 +85,7 @@ class ClientWatch:
     `fully_seen`: server → when a reading last showed it with all its clients, as the surveys before and after it prove
     `listed`: the servers that a reading has shown with some or all of their clients, also in an earlier attempt
     `asked_to_move`: see `LeaverClients`
+    `untried`: the sessions whose loss the operator has accepted
     `warnings`, `unchecked`: for the result of the run
     `evidence`: more about the losses that have stopped the run
     """
@@ -88,6 +99,7 @@ class ClientWatch:
         self.listed: set[str] = set()
         self.asked_to_move = False
         self.budget = TryBudget(len(removals_in(run.whole_plan)), len(run.whole_plan.final.ids))
+        self.untried: dict[int, Connected] = {}
         self.warnings: list[str] = []
         self.evidence: list[str] = []
         self._last_seen: set[str] = set()
@@ -176,6 +188,7 @@ class ClientWatch:
 
         Raises `InterruptedRun` if a loss stops the run.
         """
+        self._give_up_missing()
         if not self._interval.stopped and not after_restarts:
             is_fresh = self._run.clock.monotonic() - self._accepted_at <= FRESH_S
             is_needed = self.systems or stops_next
@@ -187,7 +200,7 @@ class ClientWatch:
             losses = tuple(msgspec.structs.replace(loss, is_strong=True) for loss in losses)
         for loss in losses:
             if not loss.stops:
-                self._warn(str(loss))
+                self.warn(str(loss))
         self._accept(self._interval.now)
         if stopping := [loss for loss in losses if loss.stops]:
             raise self._stop_for(stopping)
@@ -267,16 +280,24 @@ class ClientWatch:
     def note_unchecked(self, line: str) -> None:
         self._unchecked.append(line)
 
-    def give_up(self, sessions: Set[int], warning: str) -> None:
-        """Stops watching these sessions and their systems, because the operator has accepted their loss."""
-        systems = self.whereabouts.reading.systems
-        self.systems = tuple(dependent for dependent, state in systems if not state.holders.keys() & sessions)
-        self._given_up |= sessions
-        self.whereabouts = self.whereabouts.without(sessions)
-        self._accept(self.read_sessions())
-        self._warn(warning)
+    def _give_up_missing(self) -> None:
+        """Stops watching the untried sessions that do not reconnect, and their systems."""
+        deadline = Deadline(RECONNECT_S, self._run.clock)
+        while self.untried and (missing := self.untried.keys() - self.read_sessions().sessions.keys()):
+            if deadline.is_over:
+                self._give_up({session: self.untried.pop(session) for session in missing})
+                return
+            self._run.pause(POLL_S)
 
-    def _warn(self, warning: str) -> None:
+    def _give_up(self, sessions: Sessions) -> None:
+        self.warn(f"clients are cut off, as accepted: {'; '.join(name_clients(self.accepted, sessions))}")
+        systems = self.accepted.systems
+        self.systems = tuple(dependent for dependent, state in systems if state.holders.keys().isdisjoint(sessions))
+        self._given_up.update(sessions)
+        self.whereabouts = self.whereabouts.without(sessions.keys())
+        self._accept(self.read_sessions())
+
+    def warn(self, warning: str) -> None:
         self.warnings.append(warning)
         self._run.events.emit(ClientWarning(what=warning))
 

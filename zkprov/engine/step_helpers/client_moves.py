@@ -66,6 +66,7 @@ def move_clients(
         stranded = move.try_within_budget(move.await_reconnects(in_doubt))
         if stranded := move.drain(stranded, partial(move.await_reconnects, is_read=False)):
             move.stop_or_give_up(stranded)
+            break
     return True
 
 
@@ -166,15 +167,16 @@ class _Move:
         """A try cannot clear them: Curator would follow the members in memory, and fail at its next start."""
         if self._is_accepted:
             return
-        self._read_all()
-        if sessions := self.drain(self._old_sessions(), lambda _: self._old_sessions()):
+        unseen = self._read_all()
+        sessions = self.drain(self._old_sessions(), lambda _: self._old_sessions())
+        if sessions or unlisted_leavers(self._run, unseen):
             self._clients.asked_to_move = True
             self._clients.evidence += name_clients(self._clients.whereabouts.reading, sessions)
-            self._run.server_state = "the old and the new servers serve; no client was disconnected for the removal"
+            self._run.server_state = "the new servers have joined; no client was disconnected for the removal"
             hook = Verb.RESUME.suggest(playbooks=..., purpose=f"instead; lets the hook {HOOK} there move them")
             resume = Verb.RESUME.suggest(purpose="when they are moved")
             remedy = (*self._how_to_move(sessions), resume, hook, ABORT)
-            raise InterruptedRun("no member stays, so the clients must be moved now", remedy=remedy)
+            raise InterruptedRun("no old member stays, so the clients must be moved now", remedy=remedy)
 
     def _old_sessions(self) -> Sessions:
         plan = self._run.whole_plan
@@ -192,9 +194,9 @@ class _Move:
         """The sessions in doubt, once those that are reconnecting have had the time for it."""
         for _ in self._run.polls(timeout_s=RECONNECT_S, every_s=POLL_S):
             self._clients.read_sessions()
-            whereabouts = self._clients.whereabouts
+            whereabouts = self._clients.whereabouts.without(self._clients.whereabouts.replaced())
             in_doubt = whereabouts.in_doubt(self._leaving, self._staying)
-            if whereabouts.away(in_doubt) <= whereabouts.replaced():
+            if not whereabouts.away(in_doubt):
                 break
         return in_doubt
 
@@ -264,8 +266,12 @@ class _Move:
         servers = listed(sorted(self._leaving))
         names = partial(name_clients, self._clients.whereabouts.reading)
         if self._is_accepted:
-            warning = f"clients of {servers} that know no other server are cut off, as accepted"
-            self._clients.give_up(sessions.keys(), f"{warning}: {'; '.join(names(sessions))}")
+            if (
+                self._closes_ports
+            ):  # open connections may outlast their port, so nothing shows which clients are cut off
+                warning = f"clients of {servers} that know no other server are cut off, as accepted"
+                self._clients.warn(f"{warning}: {'; '.join(names(sessions))}")
+            self._clients.untried.update(sessions)
             return
 
         stranded = self._budget.spent(sessions) or sessions

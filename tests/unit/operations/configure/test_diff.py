@@ -236,6 +236,12 @@ def test_the_unit() -> None:
     assert found["Service.ProtectHome"] == "read-only" and "-Xmx77m" in found["Service.ExecStart"]
 
 
+@pytest.mark.parametrize("field", ["config_dir", "data_dir", "data_log_dir", "log_dir", "install_dir"])
+def test_the_unit_hides_no_folder_of_the_server(field: str) -> None:
+    host = InventoryHost("zk1", "zk1", **{field: "/home/ubuntu/zookeeper"})
+    assert unit_settings(unit_of(host))["Service.ProtectHome"] == "read-only"
+
+
 def test_a_unit_of_the_operator_s(tmp_path: Path) -> None:
     (tmp_path / "templates").mkdir()
     template = tmp_path / "templates" / "zookeeper.service.j2"

@@ -131,7 +131,9 @@ def _evidence(new: NewServer, unlike: Unlike) -> Evidence:
     name = unlike.name
     own, theirs = shown(name, new.profile), shown(name, unlike.model)
     if name == FURTHER_PORTS:
-        return Evidence(new.name, f"ports of Java agents and JMX, which zkprov does not copy: {own}; members: {theirs}")
+        to_copy = "; zkprov copies no agent, so install its files, and name its flag in zkprov_jvm_flags"
+        ports = f"ports of Java agents and JMX: {own}; members: {theirs}"
+        return Evidence(new.name, ports + to_copy if unlike.weight is Weight.MINOR else ports)
     if name in EQUAL:
         return Evidence(new.name, f"{name} must be the same on all servers, but is {own} (members: {theirs})")
     subject = f"{PORTS[name].name} listens on" if name in PORTS else f"{name} is"

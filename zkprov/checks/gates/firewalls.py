@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from zkprov.checks.silence.unread_hosts import for_hosts
@@ -72,6 +72,14 @@ def suggest_opening(closed: Sequence[Closed], seen: Sequence[Reach]) -> Suggesti
         if len(of_peers) < len(own) and target.client_port:
             steps[name] += (_open_for_clients(target, target.client_port[1], to_all=_do_members_admit_all(seen)),)
     return for_hosts(steps)
+
+
+def suggest_opening_untried(seen: Sequence[Reach]) -> Iterator[Suggestion]:
+    """For the new hosts that have a firewall, and whose names the others cannot resolve."""
+    unresolved = {name for reach in seen for name in reach.unresolved}
+    for new in (reach for reach in seen if reach.is_new and reach.firewall):
+        if ports := [port for name, port in (*new.peer_ports, *filter(None, [new.client_port])) if name in unresolved]:
+            yield manual_step(f"{new.host}: {new.firewall} is active, and must admit TCP {_joined(sorted(ports))}")
 
 
 def _open_for_peers(target: Reach, closed: Sequence[Closed], seen: Sequence[Reach]) -> Suggestions:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.firewalls import closed_ports, describe_closed, suggest_opening
+from zkprov.checks.gates.firewalls import closed_ports, describe_closed, suggest_opening, suggest_opening_untried
 from zkprov.checks.verdict import Evidence, GateResult, gate_result, merged, names_in, unknown_from
 from zkprov.model.cluster.server import loopback
 from zkprov.model.suggestion import manual_step
@@ -37,6 +37,7 @@ def preflight(seen: Sequence[Reach]) -> GateResult:
     if unresolved:
         places = f"your DNS, or to /etc/hosts on {names_in(unresolved)}"
         remedies.append(manual_step(f"add these names to {places}; until then, their ports cannot be tried"))
+        remedies += suggest_opening_untried(seen)
     if unusable:
         wanted = "one address on all hosts, and no loopback address"
         remedies.append(manual_step(f"give {names_in(unusable)} {wanted}: see /etc/hosts and your DNS"))

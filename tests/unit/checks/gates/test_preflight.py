@@ -10,6 +10,7 @@ from contextlib import ExitStack
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.support import surveys as facts_made
 from tests.support.fake_ensemble import fake_ensemble, inventory_of
@@ -85,6 +86,12 @@ def test_the_members_are_opened_for_the_new_host() -> None:
     rule = "rule family=ipv4 source address=10.0.0.4 port port=3888 protocol=tcp accept"
     assert opened_by(gate) == [f"firewall-cmd{kept} --add-rich-rule {rule}" for kept in ("", " --permanent")]
     assert gate.next[0].purpose.startswith("zk1, zk2: ")
+
+
+def test_a_firewall_is_named_although_its_host_does_not_resolve() -> None:
+    member = replace(end("zk1"), unresolved={"zk4": "unknown"}, ports={})
+    gate = preflight([end("zk4", firewall="ufw"), member])
+    assert gate.next[-1] == manual_step("zk4: ufw is active, and must admit TCP 2181, 2888, 3888")
 
 
 def test_without_a_known_firewall_the_step_names_ports_and_addresses() -> None:

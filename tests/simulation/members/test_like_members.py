@@ -6,7 +6,9 @@ import re
 from collections.abc import Mapping
 
 import pytest
+from msgspec.structs import replace
 
+from tests.simulation.edges import host_software
 from tests.simulation.support.scene import Scene
 from tests.simulation.world import world
 from tests.simulation.world.unit import flags_of_start, unit_path
@@ -334,6 +336,15 @@ def test_check_names_a_small_heap_unless_the_inventory_asks_for_it() -> None:
     assert "the heap is 64m on zk3, but" in said(scene, "zkprov check")
     scene.play("edit zk3 heap=64m")
     assert "the heap" not in said(scene, "zkprov check")
+
+
+def test_the_plan_names_a_java_that_zkprov_does_not_copy(monkeypatch: pytest.MonkeyPatch) -> None:
+    read = host_software.jvm
+    monkeypatch.setattr(host_software, "jvm", lambda machine: replace(read(machine), own_java="/opt/jdk/bin/java"))
+    scene = Scene("adopted 3", "spare zk4")
+    assert "the members' /opt/jdk/bin/java" in said(scene, "zkprov plan add-node zk4")
+    scene.set_variables("zk4", java="/opt/jdk/bin/java")
+    assert "host's Java" not in said(scene, "zkprov plan add-node zk4")
 
 
 def test_the_plan_names_a_file_that_zkprov_does_not_copy() -> None:

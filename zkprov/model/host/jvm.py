@@ -23,6 +23,7 @@ class Jvm(msgspec.Struct, frozen=True):
     `has_default_heap`: whether it runs with the heap that zkprov's unit would give it
     `listeners`: address and port of each socket on which it listens; empty if unknown, and in a container
     `first_random_port`: from this number on, its host gives ports to programs that ask for any
+    `own_java`: its program, unless that is the `java` of its host's PATH
     """
 
     flags: tuple[str, ...] | None = None
@@ -34,6 +35,7 @@ class Jvm(msgspec.Struct, frozen=True):
     has_default_heap: bool = False
     listeners: tuple[tuple[str, int], ...] = ()
     first_random_port: int = 0
+    own_java: str = ""
 
     def runs_with(self, flag: str) -> bool:
         """Whether the server is known to have this flag."""

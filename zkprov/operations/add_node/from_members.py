@@ -70,6 +70,9 @@ def inherit_settings_from_members(
     notes.append(_note_on_lacking(host, zoo_cfg, disks))
     notes.append(_note_on_files(name, zoo_cfg, member_settings))
     notes += _notes_on_purging(host, topology)
+    javas = {jvm.own_java for jvm in jvms.values()}
+    if javas and all(javas) and host.java == "java" and not has_own_start:
+        notes.append(f"{name} will run its host's Java; for the members' {min(javas)}, install it and set zkprov_java")
     return tuple(note for note in notes if note)
 
 

@@ -16,6 +16,7 @@ from ..process.server_processes import servers_on
 from ..secrets.disclosure import names_password, public_flag
 from ..secrets.harmless_names import PROPERTY_FLAGS
 from ..software.operator_unit import keeps_operator_unit
+from .running import other_java
 
 if TYPE_CHECKING:
     from ..requests.reads import ServerLookup
@@ -88,4 +89,4 @@ def answer(request: "ServerLookup") -> Dict[str, Any]:
         return {**describe_flags(None), **host}
     # a file that was changed since the start counts as it is now
     flags = [flag for option in started_options(server) for flag in expanded(option)]
-    return {**describe_flags(flags), **describe_sockets(server.pid), **host}
+    return {**describe_flags(flags), **describe_sockets(server.pid), **host, "own_java": other_java(server, "java")}

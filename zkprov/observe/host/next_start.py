@@ -12,7 +12,7 @@ from zkprov.model.host.start_facts import StartChange
 from zkprov.model.host.volatile import places_to_check
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import STATE_FILE
-from zkprov.observe.host.passed_trials import passed_inputs
+from zkprov.observe.host.passed_trials import passed_inputs, trusts_running
 from zkprov.remote.shell.trace import SERVER_CLASS
 from zkprov.resources import PACKAGE
 
@@ -52,6 +52,7 @@ def start_arguments(
         "is_tried": change.is_tried,
         "is_routine": change.is_routine,
         "passed": passed_inputs(host, change),
+        "trusts_running": trusts_running(host, change),
         "trial_jar": base64.b64encode(read_bytes(PACKAGE / "remote/start/trial.jar", STATE_FILE)).decode(),
     }
 

@@ -4,8 +4,8 @@ A trial also depends on what no file shows, such as a KDC or a security policy. 
 A routine look also relies on the last trial of an earlier command, which a file in the user's cache has.
 That file is empty after a failure, and after a check without a result.
 
-So a watch, and a `check` for a monitoring system, run a trial only if Java, a flag or a file has changed since the last one.
-With Kerberos, they always run one.
+So a watch, and a `check` for monitoring, run a trial only if Java, a flag or a file has changed since the server's start and
+since the last trial. With Kerberos, they always run one.
 """
 
 from __future__ import annotations
@@ -32,7 +32,12 @@ def passed_inputs(host: InventoryHost, change: StartChange) -> list[str]:
     file = _file_of(host)
     oldest = time.monotonic() - RECENT_S
     recent = [inputs for (of_host, inputs), at in list(_passed_at.items()) if of_host == file and at > oldest]
-    return [*recent, _last_result(file)] if change.is_routine else recent
+    return [*recent, _last_result(file) or ""] if change.is_routine else recent
+
+
+def trusts_running(host: InventoryHost, change: StartChange) -> bool:
+    """Whether a server that has started with the present inputs proves the next start. A failed trial has disproved that."""
+    return change.is_routine and _last_result(_file_of(host)) != ""
 
 
 def remember_trial(host: InventoryHost, change: StartChange, facts: StartFacts) -> None:
@@ -49,11 +54,11 @@ def remember_trial(host: InventoryHost, change: StartChange, facts: StartFacts) 
         file.write_text(facts.passed.inputs if facts.passed and not facts.passed.needs_kdc else "")
 
 
-def _last_result(file: Path) -> str:
+def _last_result(file: Path) -> str | None:
     try:
         return read_text(file, STATE_FILE)
     except (OSError, ValueError, TooLarge):
-        return ""
+        return None
 
 
 def _file_of(host: InventoryHost) -> Path:

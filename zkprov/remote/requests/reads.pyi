@@ -100,6 +100,7 @@ class NextStart(Unit):
     is_tried: bool
     is_routine: bool
     passed: Sequence[str]
+    trusts_running: bool
     trial_jar: str  # Base64
 
 class Logins(TypedDict):

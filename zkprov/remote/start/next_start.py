@@ -45,11 +45,19 @@ from .command import StartCommand
 from .data import read_data
 from .data_settings import read_data_settings
 from .logins import LoginFiles, account_of_user, uses_kerberos, why_unreadable
-from .options import LEFT_OUT, for_trial, limiting_options, log_places, running_options
+from .options import LEFT_OUT, for_trial, limiting_options, log_places, running_options, start_time
 from .preparation import UNLESS_PREPARED
 from .stopped_user import account_of_start
 from .trial import Trial, own_folders, sandbox_of
-from .trial_inputs import files_in, files_of_java, fingerprint, library_variables
+from .trial_inputs import (
+    any_changed,
+    files_in,
+    files_of_java,
+    fingerprint,
+    library_variables,
+    nearest_folder,
+    runs_java,
+)
 from .unit_job import job_properties, supervision_by, too_low_limits, why_no_job
 
 TYPE_CHECKING = False
@@ -175,13 +183,17 @@ class StartSurvey(StartCommand):
         return usable
 
     def judge_trial(self, trial: Trial) -> None:
-        """Runs it, unless an earlier trial has passed with the same inputs."""
+        """Runs it, unless the running server or an earlier trial had the same inputs."""
         start = trial.start
         jars = [jar for entry in start.classpath for jar in jars_of_entry(entry)]
         named, missing = self.files_named_for(start)
         read = list(dict.fromkeys([start.java_path, *jars, *named]))
         closed = [path for path in read if why_closed(path, MAY_READ, trial.account)]
         paths = [*read, *set(map(os.path.dirname, jars)), *files_of_java(start.java_path), *self.files_of_command()]
+        needs_kdc = self.logins is not None and self.logins.needs_kdc
+        if not closed and not needs_kdc and self.runs_with(start, [*paths, *map(nearest_folder, missing)]):
+            return
+
         command = (start.options, jars, start.working_folder, sorted(trial.environment.items()))
         files = (sorted(trial.files.items()), trial.folders, closed, missing, self.wanted["trial_jar"])
         inputs = fingerprint(paths, (command, files, trial.account, sandbox_of(self.settings)))
@@ -194,7 +206,7 @@ class StartSurvey(StartCommand):
         why = self.why_trial_fails(trial)
         if not why:
             inputs += UNCONFINED if self.lacked_sandbox else ""
-            self.facts["passed"] = {"inputs": inputs, "needs_kdc": self.logins is not None and self.logins.needs_kdc}
+            self.facts["passed"] = {"inputs": inputs, "needs_kdc": needs_kdc}
         elif self.may_be_cured(why, closed, missing):
             self.add_unknown("its trial fails{}: {}".format(UNLESS_PREPARED, why))
         else:
@@ -258,6 +270,21 @@ class StartSurvey(StartCommand):
             return self.option_files
         drop_ins = drop_ins_of(self.unit)
         return [*self.option_files, fragment_of(self.unit), *drop_ins, *set(map(os.path.dirname, drop_ins))]
+
+    def runs_with(self, start: "JavaStart", paths: "List[str]") -> bool:
+        """Whether the running server has started in this very way, and the caller takes that as proof."""
+        if not self.wanted["trusts_running"] or not self.server or not self.facts.get("same_jar"):
+            return False
+        if not runs_java(self.pid, start.java_path):
+            return False
+        if library_variables(start.environment) != library_variables(variables_of_process(self.pid)):
+            return False
+        words, later = for_trial(start.options, "")
+        running_words, running_later = for_trial(running_options(self.server) or [], "")
+        # the running server also has those whose values a program gives, or zkprov itself
+        has_lost_one = not self.wanted["java_command"] and running_later.keys() - properties_in(start.options).keys()
+        has_same_options = words == running_words and later.items() <= running_later.items() and not has_lost_one
+        return has_same_options and not any_changed([self.zoo_cfg, *paths], start_time(self.server))
 
     def why_trial_fails(self, trial: Trial) -> str:
         jar = base64.b64decode(self.wanted["trial_jar"])

@@ -5,6 +5,8 @@ import hashlib
 import os
 import re
 
+from ..process.proc import proc_path
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Dict, Iterable, List, Optional, Tuple
@@ -39,8 +41,24 @@ def files_in(values: "Iterable[str]", folder: str) -> "Tuple[List[str], List[str
     return files, [word for word in words if word.startswith("/") and not os.path.exists(word)]
 
 
+def nearest_folder(path: str) -> str:
+    """The folder that has changed if this absolute path was deleted."""
+    path = os.path.realpath(path)
+    while not os.path.isdir(path):
+        path = os.path.dirname(path)
+    return path
+
+
 def library_variables(environment: "Dict[str, str]") -> "Dict[str, str]":
     return {name: value for name, value in environment.items() if name.startswith(("LD_", "KRB5"))}
+
+
+def runs_java(pid: int, java: str) -> bool:
+    """The link or the variable that chooses Java may now name another one, whose files are all old."""
+    try:
+        return os.path.samefile(proc_path(pid, "exe"), java)
+    except OSError:
+        return False
 
 
 def stamp_of(path: str) -> "Optional[Tuple[int, float]]":
@@ -50,6 +68,10 @@ def stamp_of(path: str) -> "Optional[Tuple[int, float]]":
         return status.st_ino, max(status.st_ctime, os.lstat(path).st_ctime)
     except OSError:
         return None
+
+
+def any_changed(paths: "Iterable[str]", since: float) -> bool:
+    return any(stamp[1] > since for stamp in map(stamp_of, paths) if stamp)
 
 
 def fingerprint(paths: "Iterable[str]", values: object) -> str:

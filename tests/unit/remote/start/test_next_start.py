@@ -310,7 +310,21 @@ def test_no_java_starts_without_a_trial(host: Host, is_routine: bool) -> None:
 
 
 @pytest.mark.usefixtures("server_port")
-def test_a_routine_look_tries_the_same_files_once(host: Host) -> None:
+def test_only_a_routine_look_takes_the_running_server_as_proof(host: Host, monkeypatch) -> None:
+    monkeypatch.setattr(next_start, "running_options", lambda _: [])
+    monkeypatch.setattr(next_start, "runs_java", lambda *_: True)
+    monkeypatch.setattr(next_start, "variables_of_process", lambda _: {})
+    assert read(host, with_options("-Xmx1g"), is_tried=False).obstacles == () and not trials(host)
+    assert read(host, with_options(""), is_routine=True).obstacles == () and not trials(host)
+    host.write("path/java", "#!/bin/sh\necho trial fails denied by a policy")
+    denied = ["trial: denied by a policy"]
+    assert obstacles(host, read(host)) == denied
+    assert obstacles(host, read(host, is_routine=True)) == denied
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_routine_look_tries_files_that_are_newer_than_the_server_once(host: Host, monkeypatch) -> None:
+    monkeypatch.setattr("zkprov.remote.start.options.START_UNCERTAIN_S", -3600)
     host.write("keys.pem")
     host.write("zk/conf/zoo.cfg", "dataDir=ROOT/data\nssl.keyStore.location=ROOT/keys.pem\n")
     read(host, with_options(""), is_routine=True)

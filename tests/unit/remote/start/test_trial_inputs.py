@@ -1,4 +1,4 @@
-"""An earlier trial proves no start whose inputs have changed."""
+"""Neither an earlier trial nor the running server proves a start whose inputs have changed."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import pytest
 
 from tests.unit.remote.start.test_next_start import files, host, obstacles, read, server_port, trials, with_options
 from tests.unit.remote.start.test_preparation import close
+from zkprov.remote.start import next_start, trial_inputs
 
 __all__ = ["files", "host", "server_port"]
 
@@ -23,12 +24,22 @@ CHANGES = {
 
 
 @pytest.fixture(autouse=True)
-def started_with_these_files(host, files):
+def started_with_these_files(host, files, monkeypatch):
+    """A folder counts as newer than the server once it is empty, so that no test depends on the clock."""
     for name in ("logs/gc.log", "tls/keys.pem", "var/tmp/a"):
         host.write(name)
     host.write("release", "JAVA_VERSION=17")
     host.write("env", "MORE=-Da=b")
     host.start(with_options(OPTIONS + " $MORE"), "EnvironmentFile=ROOT/env")
+    options = [*OPTIONS.replace("ROOT", str(host.root)).split(), "-Da=b"]
+
+    def any_changed(paths, _):
+        return any(str(folder) in paths and not any(folder.iterdir()) for folder in host.root.glob("*/"))
+
+    monkeypatch.setattr(next_start, "any_changed", any_changed)
+    monkeypatch.setattr(next_start, "running_options", lambda _: options)
+    monkeypatch.setattr(next_start, "variables_of_process", lambda _: {})
+    monkeypatch.setattr(next_start, "runs_java", lambda *_: True, raising=False)
 
 
 @pytest.mark.parametrize(("is_routine", "is_tried"), [(True, True), (True, False), (False, True)])
@@ -42,10 +53,15 @@ def test_the_folder_of_a_gc_log_is_checked_each_time(host, is_routine, is_tried)
 @pytest.mark.parametrize("is_routine", [True, False])
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_change_causes_one_trial(host, monkeypatch, change, is_routine):
-    assert read(host, is_routine=is_routine).passed
+    assert bool(read(host, is_routine=is_routine).passed) != is_routine
     CHANGES[change](host, monkeypatch)
     assert read(host, is_routine=is_routine).passed
     assert not read(host, is_routine=is_routine).passed
+
+
+def test_a_server_that_runs_with_another_java_is_no_proof(host, monkeypatch):
+    monkeypatch.setattr(next_start, "runs_java", trial_inputs.runs_java)
+    assert read(host, is_routine=True).passed
 
 
 def test_a_new_gc_log_causes_no_trial(host):
@@ -60,11 +76,7 @@ def test_a_remembered_pass_keeps_its_notes(host):
     assert read(host).unknown == notes and len(trials(host)) == 1
 
 
-def test_a_trial_without_a_result_ends_the_trust_in_an_earlier_one(host, monkeypatch):
-    host.write("path/java", "#!/bin/sh\n[ -e ROOT/slow ] && echo trial waits ' ' || echo trial passes ' '")
-    assert read(host).passed
-    monkeypatch.setattr("zkprov.observe.host.passed_trials._passed_at", {})
-    host.write("slow")
-    assert not read(host, is_routine=True).obstacles
+def test_a_trial_without_a_result_ends_the_trust_in_the_running_server(host):
+    host.write("path/java", "#!/bin/sh\necho trial waits ' '")
     assert read(host).obstacles
     assert read(host, is_routine=True).obstacles

@@ -51,6 +51,7 @@ def test_status_does_not_claim_a_trial():
     [
         (ServerState(service=ServiceState(failure="has ended with exit code 1")), True),
         (ServerState(service=ServiceState(is_restarting=True)), True),
+        (ServerState(), True),
         (ServerState(ProcessState(7, 900.0)), True),
         (ServerState(ProcessState(7, 900.0, answers=True)), True),
         (ServerState(service=ServiceState(failure="was killed by SIGKILL", is_killed=True)), False),

@@ -143,11 +143,13 @@ class RecentCauses:
 
 
 def _with_advice_to_try(cause: Cause, answers: Answers) -> Cause:
-    """If a server fails by itself or is stuck, and logs no cause, only a trial can show one."""
+    """If a server fails or is stuck, and logs no cause, only a trial can show one."""
     state = answers.on_host
-    has_failed = cause.kind is CauseKind.CRASHED and not (state.service.is_killed or state.service.is_out_of_memory)
-    is_stuck = cause.kind in (CauseKind.HANGS, CauseKind.UNKNOWN) and cause.cure is Cure.START and state.process
-    return cause._replace(correction=(TRY_START, *cause.correction)) if has_failed or is_stuck else cause
+    is_unexplained = cause.kind in (CauseKind.CRASHED, CauseKind.HANGS, CauseKind.UNKNOWN) and cause.cure is Cure.START
+    # if zkprov itself starts Java, the log has all that a failed start has printed
+    has_ended_silently = answers.host.is_child_process and state.process is None
+    is_killed = state.service.is_killed or state.service.is_out_of_memory or has_ended_silently
+    return cause._replace(correction=(TRY_START, *cause.correction)) if is_unexplained and not is_killed else cause
 
 
 def _start_verdict(topology: Topology, name: str, answers: Answers) -> StartVerdict:

@@ -21,7 +21,7 @@ from zkprov.operations.discover.plan import (
 from zkprov.operations.discover.releases import missing_checksum, needed_releases, release_entries
 from zkprov.operations.discover.request import USUAL, unfit
 from zkprov.operations.discover.start_commands import COMMANDS
-from zkprov.operations.discover.values import Values, running_release
+from zkprov.operations.discover.values import Values, hidden_settings, running_release
 
 Variables = dict[str, Any]
 
@@ -72,7 +72,8 @@ def _usable_values(host: InventoryHost, compared: Comparison) -> Values:
     settings = {key: compared.settings[key] for key in wrong_settings(host, compared.settings, USUAL)}
     if shown := {key: value for key, value in settings.items() if public_value(key, value) == value}:
         right["settings"] = {**host.settings, **shown}
-    if kept := [key for key in settings if key not in shown and key not in (*host.settings, *host.kept_settings)]:
+    hidden = dict.fromkeys((*(key for key in settings if key not in shown), *hidden_settings([compared.member])))
+    if kept := [key for key in hidden if key not in (*host.settings, *host.kept_settings)]:
         right["kept_settings"] = (*host.kept_settings, *kept)
 
     public = replace(host, **right).public

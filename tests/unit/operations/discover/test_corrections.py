@@ -72,6 +72,7 @@ def test_an_untouched_inventory_gets_one_file(write, discover) -> None:
         True,
     )
     assert "zkprov_releases" in variables
+    assert variables["zkprov_kept_settings"] == ["ssl.keyStore.password"]
     new_host = read_inventory(path).host("zk4")
     assert (new_host.id, new_host.data_dir, new_host.unit) == (4, "/data/zk", "zk-prod")
 

@@ -263,7 +263,7 @@ def _small_id(joiner: ServerSecurity, members: Sequence[ServerSecurity]) -> Iter
     if larger and is_true(joiner.settings, SERVER):
         what = f"its id {joiner.id} is smaller than that of {labels(larger)}, so with quorum SASL it would refuse them"
         least = max(member.id or 0 for member in larger) + 1
-        yield Finding(joiner.label, what, f"set zkprov_id of {joiner.label} to {least} or more, or remove it")
+        yield Finding(joiner.label, what, f"set zkprov_id of {joiner.label} to {least} or more")
 
 
 def _with_larger_id(servers: Sequence[ServerSecurity], than: ServerSecurity) -> list[ServerSecurity]:

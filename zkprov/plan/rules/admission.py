@@ -28,6 +28,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
+from zkprov.model.security.sasl import SERVER, is_true
 from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
@@ -140,7 +141,10 @@ def _choose_id(host: InventoryHost, known: _KnownIds, topology: Topology) -> int
     former_id = _id_before_recovery(host, known)
     if former_id is not None:
         return former_id
-    seen = ids_seen(topology, host).keys()
+    seen = set(ids_seen(topology, host))
+    needs_sasl = any(is_true(facts.disk.value.effective, SERVER) for facts in topology.members if facts.disk.value)
+    if needs_sasl and max(known.live.ids) + 1 in USUAL_IDS:
+        seen.update(range(max(known.live.ids)))  # the joiner would refuse members with larger ids
     return free_id(live=known.live, ledger=known.ledger, inventory=known.inventory, taken=known.planned, seen=seen)
 
 

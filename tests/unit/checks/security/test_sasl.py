@@ -101,7 +101,7 @@ def test_a_small_id_would_not_be_called_back() -> None:
     topology = made.topology
     told = joiner_sasl(topology, host(3, quorum_sasl=True), server(3))
     assert told.stops and "its id 3 is smaller than that of zk4, zk5" in told.summary
-    assert remedy_text(told.next) == "set zkprov_id of zk3 to 6 or more, or remove it"
+    assert remedy_text(told.next) == "set zkprov_id of zk3 to 6 or more"
     assert not joiner_sasl(topology, host(6, quorum_sasl=True), server(6)).stops
     assert not joiner_sasl(healthy(5).topology, host(3), server(3)).stops, "without SASL ids may be any"
 

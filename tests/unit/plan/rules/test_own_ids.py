@@ -6,12 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from tests.support.plans import PROVENANCE
-from tests.support.surveys import healthy, host, inventory
+from tests.support.surveys import disk_of, ensemble, healthy, host, inventory, members
 from tests.unit.plan.rules.test_admission import given_id, refused
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.verdict import Purpose
 from zkprov.inventory.own_ids import possible_ids
 from zkprov.model.cluster.server import Role
+from zkprov.model.security.sasl import SERVER
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan
 
@@ -53,3 +54,14 @@ def test_zkprov_id_wins() -> None:
 def test_the_id_of_a_member_is_refused_with_its_variable() -> None:
     told = refused(add({"zookeeper_id": (1, 2, 3, 3)}))
     assert "id 3 of zk4 is already used" in told and "from zookeeper_id" in told
+
+
+@pytest.mark.parametrize(("needs_sasl", "expected"), [("false", 1), ("true", 14)])
+def test_with_quorum_sasl_a_free_id_is_above_those_of_the_members(needs_sasl: str, expected: int) -> None:
+    live = members((11, 12, 13))
+    disk = disk_of(11, live, settings={**disk_of(11, live).settings, SERVER: needs_sasl})
+    made = ensemble(live, 13).having(11, disk=disk).spare("zk4")
+    new = host(4, id=None)
+    request = AddRequest(PROVENANCE, Options(role=Role.OBSERVER), (new,))
+    listed = replace(inventory(0), hosts=(*map(host, live.ids), new))
+    assert given_id(plan_add(made.health(Purpose.CHANGE), listed, request)) == expected

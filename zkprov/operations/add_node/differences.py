@@ -14,6 +14,7 @@ from zkprov.model.config.zoo_cfg import OF_VOTERS
 from zkprov.model.disclosure import public_flag, public_value
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.operations.add_node.member_defaults import heap_of_member
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, flags_in
 from zkprov.plan.difference import Difference
 
@@ -56,7 +57,8 @@ def _of_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> Iterator[Diffe
         if jvm.flags is not None
     ]
     common = common_settings([flags_in("\n".join(map(public_flag, flags))) for flags in running])
-    heap = (f"-Xmx{host.heap}",) if host.heap else ()
+    is_usual = not host.heap or any(heap_of_member(jvm, host) == host.heap for jvm in member_jvms)
+    heap = () if is_usual else (f"-Xmx{host.heap}",)
     for flag in (*heap, *host.jvm_flags):
         if not running or not is_for_any_start(flag) or any(jvm.runs_with(flag) for jvm in member_jvms):
             continue

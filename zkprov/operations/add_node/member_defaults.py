@@ -193,7 +193,7 @@ def _offered_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> list[str]
 
 def heap_to_take(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) -> str:
     """The heap of most members; empty if the inventory decides, or if it needs more than three quarters of the host's memory."""
-    heaps = [_heap_of(jvm, host) for jvm in member_jvms if jvm.flags is not None]
+    heaps = [heap_of_member(jvm, host) for jvm in member_jvms if jvm.flags is not None]
     if host.heap or names_largest_heap(host.jvm_flags) or not heaps:
         return ""
     heap = mode(heaps)
@@ -203,7 +203,7 @@ def heap_to_take(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) 
     return heap if fits and max(initial_sizes, default=0) <= size else ""
 
 
-def _heap_of(member: Jvm, host: InventoryHost) -> str:
+def heap_of_member(member: Jvm, host: InventoryHost) -> str:
     """Empty if the member has the default that the host would get too: that of zkprov's unit, or else Java's."""
     flags = member.flags or ()
     if named := [flag.removeprefix(_MAX_HEAP) for flag in flags if flag.startswith(_MAX_HEAP)]:

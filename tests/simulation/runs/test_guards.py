@@ -313,7 +313,7 @@ def test_an_undo_whose_start_fails_leaves_the_run_unfinished() -> None:
 def test_no_member_is_restarted_for_a_new_container_with_another_release() -> None:
     scene = Scene(*GROWING, checked=False)
     scene.play("add zk4", at={"after restart zk4": lambda: setattr(scene["zk4"].server, "release", "3.8.6")})
-    assert scene.summary == "failed at step 1: release; undone; members {1,2,3}"
+    assert scene.summary == "failed at step 1: properties; undone; members {1,2,3}"
 
 
 def test_a_new_member_whose_compose_file_has_gone_is_not_started(monkeypatch: pytest.MonkeyPatch) -> None:

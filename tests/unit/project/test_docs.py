@@ -129,6 +129,7 @@ def test_no_variable_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_no_page_names_an_unknown_variable() -> None:
     more = {"zkprov_start", "zkprov_phase", "zkprov_backup_name", "zkprov_host"}  # of plays, and of names cut short
     more.add("zkprov_connect_string")
+    more |= {module.stem for module in (ROOT / "playbooks/library").glob("*.py")}
     playbooks = (ROOT / "playbooks/roles/zkprov/defaults/main.yml").read_text()
     figures = metrics(status_document(healthy(3).health()), 0.0, selection="-E main").decode()
     more |= set(re.findall(r"^# TYPE (\w+)", figures, re.MULTILINE))
@@ -136,7 +137,7 @@ def test_no_page_names_an_unknown_variable() -> None:
     for path in written_pages():
         named = set(re.findall(r"\bzkprov_[a-z0-9_]*[a-z0-9]\b", path.read_text()))
         if path.name == "upgrading.md":
-            named -= {"zkprov_label", "zkprov_service"}  # it names the replacements of deleted names
+            named -= {"zkprov_label"}  # it names the replacements of deleted names
         assert named <= known, (path.name, named - known)
 
 

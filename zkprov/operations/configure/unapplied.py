@@ -13,7 +13,6 @@ from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import InventoryHost, variable_of
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.configure.diff import FLAGS, UNIT, ZOO_CFG, WantedFiles
-from zkprov.remote.files.start_paths import flags_drop_in_path
 
 GENERATED_UNITS = "/run/systemd/generator"
 
@@ -87,8 +86,8 @@ def _place_of_start(host: InventoryHost, there: Installed, *, writes_unit: bool)
         return "zkprov_start_command, or a file that it reads, such as java.env"
     if writes_unit:
         return " or ".join(unit.manual_drop_ins)
-    if flags_drop_in_path(host.unit) in unit.drop_ins:
-        return f"{flags_drop_in_path(host.unit)}, whose flags replace those of the unit and its script"
+    if with_flags := [path for path in unit.drop_ins if path.endswith("/zookeeper-java.conf")]:
+        return f"{with_flags[0]}, whose flags replace those of the unit and its script"
     if unit.path.startswith(GENERATED_UNITS):
         return f"the variables of its init script, such as JAVA_OPTS in /etc/default/{host.unit}"
     return f"{unit.path}, or a file that it reads, such as java.env"

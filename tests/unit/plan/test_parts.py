@@ -29,7 +29,7 @@ def flaw_of(plan):
 
 def test_the_parts_have_all_steps_with_their_numbers():
     parts = list(each_part(sync()))
-    assert [part.kind for part in parts] == ["restart", "set-address", "upgrade", "add", "sync", "remove"]
+    assert [part.kind for part in parts] == ["restart", "set-address", "upgrade", "add", "remove"]
     assert tuple(step for part in parts for step in part.steps) == sync().steps
     for step in sync().steps:
         assert part_at(sync(), step.number).step_numbered(step.number) == step
@@ -37,11 +37,11 @@ def test_the_parts_have_all_steps_with_their_numbers():
 
 def test_a_part_names_only_its_own_servers():
     hosts = [sorted(part.hosts) for part in each_part(sync())]
-    assert hosts == [["zk3"], [], ["zk1", "zk2", "zk3"], ["zk4"], [], ["zk1"]]
+    assert hosts == [["zk3"], [], ["zk1", "zk2", "zk3"], ["zk4"], ["zk1"]]
 
 
 def test_a_part_has_the_lines_and_releases_of_its_time():
-    hand_over, _, upgrade, addition, _, removal = each_part(sync())
+    hand_over, _, upgrade, addition, removal = each_part(sync())
     assert hand_over.server(3).address.quorum_port == 2888
     assert upgrade.server(3).address.quorum_port == 2999
     assert set(upgrade.releases.values()) == {"3.8.6"}

@@ -185,25 +185,16 @@ class Whereabouts(msgspec.Struct, frozen=True):
         others = {session: on for session, on in self.reading.sessions.items() if on.kind in kinds}
         return {session: msgspec.structs.replace(on, server=NO_SERVER) for session, on in others.items()} | in_doubt
 
+    def not_moved(self, sessions: Sessions, in_doubt: Sessions, *, since: float, have_expired: bool) -> Sessions:
+        """The clients of `sessions` that came back after a try, also with a new session, and those that have no server.
 
-class Try(NamedTuple):
-    """One try to move `sessions` from the servers `leaving` to those of `staying`. `began_at`: their last reading before it."""
-
-    sessions: Sessions
-    leaving: Set[str]
-    staying: Set[str]
-    began_at: float
-
-    def not_moved(self, whereabouts: Whereabouts, *, have_expired: bool) -> dict[int, Connected]:
-        """The clients that came back, also with a new session, and those that have no server.
-
-        `whereabouts`: after the try, without the sessions that have a successor
+        The sessions that have a successor must have been left out, also of those that are still `in_doubt`.
+        `since`: the last reading before the try
         `have_expired`: whether sessions have expired since the first try. Otherwise clients have closed those that ended.
         """
-        in_doubt = whereabouts.in_doubt(self.leaving, self.staying)
-        returned = {session: connection for session, connection in in_doubt.items() if session in self.sessions}
-        ended = {session: was for session, was in self.sessions.items() if session not in whereabouts.sightings}
-        new = {session: seen for session, seen in whereabouts.sightings.items() if seen.first_s > self.began_at}
+        returned = {session: connection for session, connection in in_doubt.items() if session in sessions}
+        ended = {session: was for session, was in sessions.items() if session not in self.sightings}
+        new = {session: seen for session, seen in self.sightings.items() if seen.first_s > since}
 
         unaccounted = Counter(was.kind for was in ended.values())
         unaccounted -= Counter(seen.connection.kind for session, seen in new.items() if session not in in_doubt)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from zkprov.checks.dependents.client_names import name_clients
 from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.dependents.lost_clients import Interval
-from zkprov.checks.dependents.stranded_clients import RECONNECT_S, STRANDED_CLIENTS, Sessions, Try, from_old_servers
+from zkprov.checks.dependents.stranded_clients import RECONNECT_S, STRANDED_CLIENTS, Sessions, from_old_servers
 from zkprov.checks.dependents.try_budget import TryBudget
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import Draining
@@ -220,7 +220,7 @@ class _Move:
         """
         run = self._run
         clients = self._clients
-        attempt = Try(sessions, self._leaving, self._staying, clients.whereabouts.read_at)
+        began_at = clients.whereabouts.read_at
         limit = time_limit(run)
         meter = run.meters.start(f"waiting for the clients of {listed(sorted(self._leaving))}", limit_s=limit.seconds)
         replaceable = Deadline(RECONNECT_S, run.clock)
@@ -232,17 +232,18 @@ class _Move:
             whereabouts = clients.whereabouts
             replaced = whereabouts.replaced() if replaceable.is_over else set()
             if whereabouts.away(sessions) <= replaced or limit.is_over:
-                return self._judge(attempt)
+                return self._judge(sessions, began_at)
             meter.report("waiting for clients to reconnect")
             run.raise_if_interrupted()
             run.pause(POLL_S)
 
-    def _judge(self, attempt: Try) -> Sessions:
+    def _judge(self, sessions: Sessions, began_at: float) -> Sessions:
         whereabouts = self._clients.whereabouts
         before = self._before_tries
         have_expired = before is not None and bool(Interval(before, whereabouts.reading).expired)
         whereabouts = whereabouts.without(whereabouts.replaced())
-        stranded = attempt.not_moved(whereabouts, have_expired=have_expired)
+        in_doubt = whereabouts.in_doubt(self._leaving, self._staying)
+        stranded = whereabouts.not_moved(sessions, in_doubt, since=began_at, have_expired=have_expired)
         if not stranded:  # otherwise a successor could stand for a second session later
             self._clients.whereabouts = whereabouts
         return stranded

@@ -7,7 +7,6 @@ from tests.support.clients import state, system
 from tests.support.surveys import ZXID, disk_of, healthy
 from zkprov.checks.dependents.stranded_clients import (
     RECONNECT_S,
-    Try,
     Whereabouts,
     from_old_servers,
     terms_after,
@@ -85,10 +84,11 @@ def test_only_a_server_that_stays_clears_a_session(readings, in_doubt):
     ],
 )
 def test_the_clients_that_have_not_moved(before, later, have_expired, not_moved):
-    attempt = Try(reading(before).sessions, LEAVING, STAYING, began_at=0)
+    sessions = reading(before).sessions
     whereabouts = after(before, later)
-    whereabouts = whereabouts.without(whereabouts.away(attempt.sessions))
-    assert attempt.not_moved(whereabouts, have_expired=have_expired).keys() == not_moved
+    whereabouts = whereabouts.without(whereabouts.away(sessions))
+    in_doubt = whereabouts.in_doubt(LEAVING, STAYING)
+    assert whereabouts.not_moved(sessions, in_doubt, since=0, have_expired=have_expired).keys() == not_moved
 
 
 def test_a_session_is_awaited_for_its_timeout_from_when_it_is_first_missed():

@@ -123,7 +123,7 @@ class _Move:
     def read_sessions(self) -> Sessions:
         """The sessions that may be stranded."""
         unseen = self._read_all()
-        if not self._is_accepted and (unlisted := unlisted_leavers(self._run, unseen)):
+        if not self._is_accepted and unlisted_leavers(self._run, unseen):
             self._demote_if_down()
             if unlisted := unlisted_leavers(self._run, self._read_all()):
                 raise _cannot_list(listed(unlisted), "it does not serve")
@@ -267,9 +267,8 @@ class _Move:
         servers = listed(sorted(self._leaving))
         names = partial(name_clients, self._clients.whereabouts.reading)
         if self._is_accepted:
-            if (
-                self._closes_ports
-            ):  # open connections may outlast their port, so nothing shows which clients are cut off
+            # open connections may outlast their port, so nothing shows which clients are cut off
+            if self._closes_ports:
                 warning = f"clients of {servers} that know no other server are cut off, as accepted"
                 self._clients.warn(f"{warning}: {'; '.join(names(sessions))}")
             self._clients.untried.update(sessions)
@@ -306,7 +305,7 @@ class _Move:
         return ",".join(str(endpoint) for endpoint in dict.fromkeys(endpoints) if endpoint)
 
     def _why_stranded(self, sessions: Sessions) -> str:
-        if down := _servers_of(sessions).intersection(self._down):
+        if down := {connection.server for connection in sessions.values()}.intersection(self._down):
             return f"they may know only {listed(sorted(down))}, which does not serve"
         if sessions.keys().isdisjoint(self._clients.whereabouts.reading.sessions):
             return "they are connected to no server"
@@ -318,7 +317,3 @@ class _Move:
 
 def _cannot_list(servers: str, why: str) -> InterruptedRun:
     return InterruptedRun(f"cannot list the clients of {servers} ({why})", remedy=WAYS_ON)
-
-
-def _servers_of(sessions: Sessions) -> set[str]:
-    return {connection.server for connection in sessions.values()}

@@ -71,26 +71,22 @@ def plan_removal_of_stopped(draft: SyncDraft, comparison: Comparison) -> Blocker
     """Removes the absent members that are down. They come first: with them, a joiner could cost the quorum (R4)."""
     down = in_removal_order(draft.named(member) for member in comparison.leaving if not member.serves)
     never_stopped = [member_named(draft.health.topology, name) for name in comparison.never_stopped]
-    _wait_until_votes_may_go(draft, down)
-    return _remove(draft, [*never_stopped, *down])
+    return _remove(draft, [*never_stopped, *down], losing=down)
 
 
 def plan_shrinking(draft: SyncDraft, comparison: Comparison) -> Blocker | None:
     """Removes the absent members that serve, and takes the votes of those that must observe."""
     leaving = in_removal_order(draft.named(member) for member in comparison.leaving if member.serves)
     demoted = comparison.becoming(Role.OBSERVER)
-    _wait_until_votes_may_go(draft, [*leaving, *in_removal_order(map(draft.named, demoted))])
-    if refusal := _remove(draft, leaving):
+    if refusal := _remove(draft, leaving, losing=[*leaving, *in_removal_order(map(draft.named, demoted))]):
         return refusal
     return _change_roles(draft, in_removal_order(map(draft.named, demoted)), Role.OBSERVER)
 
 
-def _wait_until_votes_may_go(draft: SyncDraft, losing: Sequence[NamedServer]) -> None:
+def _remove(draft: SyncDraft, servers: Sequence[NamedServer], *, losing: Sequence[NamedServer]) -> Blocker | None:
+    """`losing`: all servers that lose their votes after the wait for newcomers, in that order."""
     with draft.part(PlanKind.SYNC):
         wait_until_votes_may_go(draft, losing)
-
-
-def _remove(draft: SyncDraft, servers: Sequence[NamedServer]) -> Blocker | None:
     with draft.part(PlanKind.REMOVE):
         return append_removals(draft, servers) if servers else None
 

@@ -307,8 +307,8 @@ class _Move:
     def _why_stranded(self, sessions: Sessions) -> str:
         if down := {connection.server for connection in sessions.values()}.intersection(self._down):
             return f"they may know only {listed(sorted(down))}, which does not serve"
-        if sessions.keys().isdisjoint(self._clients.whereabouts.reading.sessions):
-            return "they are connected to no server"
+        if missing := sessions.keys() - self._clients.whereabouts.reading.sessions.keys():
+            return f"{'they' if len(missing) == len(sessions) else 'some'} are connected to no server"
         if not (closings := max(self._budget.closings[session] for session in sessions)):
             return "zkprov cannot close their connections, to see whether they know another server"
         times = "once" if closings == 1 else f"{closings} times"

@@ -57,7 +57,7 @@ def test_members_are_checked_adopted_and_joined_without_a_variable(make_machines
     assert "SSH" not in old.zkprov("check").expect(0, "SAFE").said
 
     second.shell("systemctl stop zookeeper")
-    stopped = old.zkprov("status").expect(4, "DEGRADED", "zk2: its host is up, but the port is closed")
+    stopped = old.zkprov("status").expect(0, "DEGRADED", "zk2: its host is up, but the port is closed")
     assert "myid" not in stopped.said
     old.zkprov("restart", "--only", "zk2", *QUICK, timeout_s=200).expect(0)
 

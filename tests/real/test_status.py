@@ -12,6 +12,7 @@ import pytest
 from tests.real.driver import Zkprov, client, mode, wait_for, word
 from tests.support.alerts import firing
 from tests.support.pace import patient
+from tests.support.runner import ROOT
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 from zkprov.stored.advice import read_with_advice
@@ -51,16 +52,12 @@ def test_status_agrees_with_the_servers(three: Zkprov) -> None:
 
 
 def test_the_json_output_fits_its_schema(three: Zkprov) -> None:
-    import msgspec
-
     from zkprov.reports.status.document import StatusDocument
 
     done = three("check", "--output", "json").expect(0)
     assert read_with_advice(done.out, StatusDocument).ensemble.name == "kafka"
-    assert (
-        json.loads(done.out).keys()
-        == msgspec.json.schema(StatusDocument)["$defs"]["StatusDocument"]["properties"].keys()
-    )
+    schema = json.loads((ROOT / "docs/schema/status.json").read_text())
+    assert json.loads(done.out).keys() == schema["$defs"]["StatusDocument"]["properties"].keys()
 
 
 def test_the_text_fits_a_narrow_screen_and_has_no_colour(three: Zkprov) -> None:

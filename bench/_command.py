@@ -56,7 +56,7 @@ def change(lab: Lab, *arguments: str) -> Change:
             print(f"FALSE STOP: zkprov {' '.join(arguments)} ended with {done.returncode}:", flush=True)
             print(output.read_text(), flush=True)
         told = [json.loads(line) for line in events.read_text().splitlines()] if events.exists() else []
-        memory_mb = _peak_mb(status.read_text())
+        memory_mb = _peak_mb(status.read_text()) if status.exists() else 0  # a run that stops exits at once
 
     times = [datetime.fromisoformat(event["time"]).timestamp() for event in told]
     run = times[-1] - times[0] if times else 0.0

@@ -43,6 +43,7 @@ def installed(home, up):
 @pytest.mark.parametrize(
     ("folder", "up", "runs"), [(".", "", True), (".", "./", True), ("bin", "../", True), (".", "", False)]
 )
+@pytest.mark.programs
 def test_data_and_members_are_found_in_one_round(tmp_path, folder, up, runs):
     host = installed(tmp_path, up)
     here = Here()
@@ -54,6 +55,7 @@ def test_data_and_members_are_found_in_one_round(tmp_path, folder, up, runs):
     assert saved == [host.zoo_cfg, disk.start_config.source] == [host.zoo_cfg, f"{tmp_path}/conf/{DYNAMIC}"]
 
 
+@pytest.mark.programs
 def test_a_server_in_another_folder_has_other_data_than_the_inventory_says(tmp_path):
     host = installed(tmp_path, "")
     with server_in(tmp_path / "bin", host.zoo_cfg):

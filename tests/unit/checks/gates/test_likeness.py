@@ -144,3 +144,14 @@ def test_the_unit_of_the_operator_gets_what_it_lacks_and_can_start_with(members:
     jvm = Jvm(tuple(suitable(members.split())))
     new = NewServer("zk4", profile(unit.split()))
     assert flags_for_unit(new, {"zk1": profile(members.split())}, [jvm], MEMORY_KB) == tuple(added.split())
+
+
+def test_a_unit_with_a_collector_that_the_inventory_allows_gets_no_second_one() -> None:
+    asked = asked_by(replace(host(4), jvm_flags=("-XX:+UseZGC",)), MEMORY_KB)
+    new = NewServer("zk4", profile(["-XX:+UseZGC"]), asked)
+    assert not flags_for_unit(new, {"zk1": profile(["-XX:+UseG1GC"])}, [Jvm(("-XX:+UseG1GC",))], MEMORY_KB)
+
+
+def test_a_running_joiner_whose_flags_are_not_seen_does_not_pass() -> None:
+    own = profile(())._replace(unseen="its process is not visible")
+    assert runs_like_members(NewServer("zk4", own, is_running=True), {"zk1": profile(())}).verdict is Verdict.UNKNOWN

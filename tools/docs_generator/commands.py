@@ -11,6 +11,7 @@ from pathlib import Path
 from tools.docs_generator import man_page
 from zkprov.cli import SECTIONS
 from zkprov.cli.help.layout import KEEPS_LINES
+from zkprov.cli.help.pages import CONTENTS, page_of
 
 RULES = Path(__file__).resolve().parents[2] / "docs/reference/rules.md"
 SHARED_FROM = 6
@@ -73,7 +74,9 @@ def _overview(root: man_page.Command) -> str:
         "",
     ]
     lines += [
-        "## Options of all commands",
+        "## Options before the command",
+        "",
+        "These options stand between `zkprov` and the command. After the command, only those work that its page lists.",
         "",
         *_options(root.options),
         *_shared_section(),
@@ -100,6 +103,10 @@ def _section(command: man_page.Command) -> Iterator[str]:
     if shared := [f"`{_long_name(option)}`" for option in command.options if option in shared_options()]:
         yield from (f"**[Shared options](index.md#shared-options):** {', '.join(shared)}", "")
     yield from ("**Examples**", "", *_examples(command))
+    page = page_of(command.path)
+    # not by its title, so that a new title leaves these pages valid
+    if page not in (CONTENTS, page_of(command.path[:-1])):
+        yield from (f"The manual explains the task in [{page}](../{page}.md).", "")
 
 
 def _examples(command: man_page.Command) -> Iterator[str]:
@@ -129,7 +136,12 @@ def _options(options: tuple[Option, ...]) -> Iterator[str]:
 def _inline_markdown(text: str) -> str:
     """The text on one line. Outside backticks, Markdown is escaped and each rule links to docs/reference/rules.md."""
     parts = re.split(r"(`[^`]+`)", " ".join(text.split()))
-    return "".join(part if part.startswith("`") else _link_rules(_escape_markdown(part)) for part in parts)
+    return "".join(part if part.startswith("`") else _plain_markdown(part) for part in parts)
+
+
+def _plain_markdown(text: str) -> str:
+    """Text outside backticks. The name of an option becomes code, which is not broken at its hyphens."""
+    return re.sub(r"(?<![\w-])--[a-z][a-z-]*", r"`\g<0>`", _link_rules(_escape_markdown(text)))
 
 
 def _link_rules(text: str) -> str:

@@ -7,10 +7,11 @@ from typing import NamedTuple
 
 import click
 
-from zkprov.cli import COMMANDS, zkprov
+from zkprov.cli import zkprov
 from zkprov.cli.help.examples import examples_of
 from zkprov.cli.help.layout import KEEPS_LINES, paragraphs
-from zkprov.cli.help.options import OptionGroup, option_groups
+from zkprov.cli.help.options import OptionGroup, command_groups, option_groups
+from zkprov.cli.help.pages import page_of
 
 
 class Command(NamedTuple):
@@ -43,11 +44,7 @@ def commands() -> Iterator[Command]:
 
 
 def _commands(command: click.Command, context: click.Context, path: tuple[str, ...]) -> Iterator[Command]:
-    subcommands = _visible_subcommands(command, context)
-    if path:
-        summaries = tuple((name, below.get_short_help_str(200)) for name, below in subcommands.items())
-    else:
-        summaries = tuple((name, COMMANDS[name][1]) for name in subcommands)
+    summaries = tuple(row for group in command_groups(context) for row in group.options)
     yield Command(
         path=path,
         usage=" ".join((context.command_path, *command.collect_usage_pieces(context))),
@@ -56,15 +53,10 @@ def _commands(command: click.Command, context: click.Context, path: tuple[str, .
         commands=summaries,
         examples=examples_of(path),
     )
-    for name, below in subcommands.items():
-        yield from _commands(below, click.Context(below, parent=context, info_name=name), (*path, name))
-
-
-def _visible_subcommands(command: click.Command, context: click.Context) -> dict[str, click.Command]:
-    if not isinstance(command, click.Group):
-        return {}
-    subcommands = {name: command.get_command(context, name) for name in command.list_commands(context)}
-    return {name: below for name, below in subcommands.items() if below and not below.hidden}
+    for name, _ in summaries:
+        assert isinstance(command, click.Group)  # noqa: S101 — only a group has summaries
+        if below := command.get_command(context, name):
+            yield from _commands(below, click.Context(below, parent=context, info_name=name), (*path, name))
 
 
 def man_page(version: str) -> str:
@@ -98,6 +90,7 @@ def _section_of(command: Command) -> Iterator[str]:
         yield from _heading(group.heading)
         yield from _options(group.options)
     yield from _examples(command)
+    yield from (".PP", _line(f"In the manual: zkprov help {page_of(command.path)}"))
 
 
 def _paragraphs(text: tuple[str, ...]) -> Iterator[str]:

@@ -28,10 +28,23 @@ from zkprov.model.errors import ZkprovError
 from zkprov.reports.terminal import guarded
 from zkprov.terminal.closed_pipe import survive_closed_pipes
 
+EVERY_DAY = "Every day"
 LOOKING = "Look, and change nothing"
 SECTIONS = {
-    LOOKING: {
+    EVERY_DAY: {
         "status": ("zkprov.cli.inspect.status:status", "Show all servers, the leader and an overall verdict."),
+        "restart": (
+            "zkprov.cli.change.restart:restart",
+            "Rolling restart: apply settings, rotate certificates, patch.",
+        ),
+        "upgrade": ("zkprov.cli.change.upgrade:upgrade", "Rolling upgrade of ZooKeeper, one member at a time."),
+        "add-node": ("zkprov.cli.change.add_node:add_node", "Add servers by dynamic reconfig, one at a time."),
+        "remove-node": ("zkprov.cli.change.remove_node:remove_node", "Remove (decommission) servers, one at a time."),
+        "replace-node": ("zkprov.cli.change.replace_node:replace_node", "Replace a server, or its disk."),
+        "sync": ("zkprov.cli.change.sync:sync", "Make the ensemble match the inventory, or find drift."),
+        "backup": ("zkprov.cli.repair.backup:backup", "Create, list, verify, fetch or restore backups."),
+    },
+    LOOKING: {
         "check": ("zkprov.cli.inspect.status:check", "Run all health checks once."),
         "prove": ("zkprov.cli.inspect.prove:prove", "Check whether two leaders could be elected."),
         "ok-to-stop": ("zkprov.cli.inspect.ok_to:ok_to_stop", "Check whether servers can be stopped together."),
@@ -40,24 +53,17 @@ SECTIONS = {
         "discover": ("zkprov.cli.inspect.discover:discover", "Write an inventory of running servers, or check one."),
         "render": ("zkprov.cli.inspect.render:render", "Preview a host's configuration files."),
     },
-    "Change an ensemble": {
-        "sync": ("zkprov.cli.change.sync:sync", "Make the ensemble match the inventory."),
+    "Other changes": {
         "bootstrap": ("zkprov.cli.change.bootstrap:bootstrap", "Create an ensemble on empty hosts."),
         "adopt": ("zkprov.cli.change.adopt:adopt", "Prepare an existing ensemble for changes by zkprov."),
-        "add-node": ("zkprov.cli.change.add_node:add_node", "Add servers, one at a time."),
-        "remove-node": ("zkprov.cli.change.remove_node:remove_node", "Remove servers, one at a time."),
-        "replace-node": ("zkprov.cli.change.replace_node:replace_node", "Replace a server, or its disk."),
         "set-role": ("zkprov.cli.change.set_role:set_role", "Make a member a voter or an observer."),
         "set-address": ("zkprov.cli.change.set_address:set_address", "Change a member's ports or host name."),
-        "restart": ("zkprov.cli.change.restart:restart", "Restart members one at a time, the leader last."),
-        "upgrade": ("zkprov.cli.change.upgrade:upgrade", "Upgrade ZooKeeper, one member at a time."),
-        "downgrade": ("zkprov.cli.change.upgrade:downgrade", "Return to an older ZooKeeper release, one step back."),
+        "downgrade": ("zkprov.cli.change.upgrade:downgrade", "Roll back to an older ZooKeeper release, one step."),
         "leave": ("zkprov.cli.change.leave:leave", "Stop using zkprov; the servers keep running."),
     },
     "Repair an ensemble": {
-        "heal": ("zkprov.cli.repair.heal:heal", "Repair a split: keep one side, fence the others."),
-        "recover": ("zkprov.cli.repair.recover:recover", "Rebuild an ensemble that lost its quorum for good."),
-        "backup": ("zkprov.cli.repair.backup:backup", "Create, list, verify, fetch or restore backups."),
+        "heal": ("zkprov.cli.repair.heal:heal", "Repair a split-brain: keep one side, fence the others."),
+        "recover": ("zkprov.cli.repair.recover:recover", "Disaster recovery: rebuild after the quorum is lost."),
         "salvage": ("zkprov.cli.repair.salvage:salvage", "Find and replay writes that only the losing side has."),
     },
     "Plan and control runs": {
@@ -80,7 +86,7 @@ SECTIONS = {
         "grant": ("zkprov.cli.change.grant:grant", "Allow a user other than the super user to change members."),
         "config": ("zkprov.cli.config:config", "Check the configuration file, and show its defaults."),
         "completion": ("zkprov.cli.options.completion:completion", "Print the shell completion script."),
-        "help": ("zkprov.cli.about:help_", "Show the help of a command, or a page of the manual."),
+        "help": ("zkprov.cli.about:help_", "Explain a command, or read or search the manual."),
         "version": ("zkprov.cli.about:version", "Show the version of zkprov."),
     },
 }
@@ -108,20 +114,15 @@ SHORT_NAMES = {command: kinds[0] for command, kinds in CHANGES.items()}
 """`add-node` → `add`. The short name also works in runbooks, and for `history --kind`. It may be the name itself."""
 
 
-ABOUT = """Change Apache ZooKeeper ensembles safely: add, remove, restart, upgrade.
+ABOUT = """Change Apache ZooKeeper ensembles safely, without a split-brain.
 
-zkprov changes one server at a time. Before each step it checks that the ensemble has a quorum and exactly one leader. It
-refuses a change that could let a second leader be elected.
-
-\b
-Try it on this machine:  zkprov lab demo
-Look at your ensemble:   zkprov status --connect HOST:2181
-Help for a command:      zkprov help COMMAND
-The manual:              zkprov help manual
+zkprov changes one server at a time. Before each step it checks that the ensemble has a quorum and exactly one leader.
 """
 
-EXIT_CODES = """A DURATION is written as 30s, 15m, 1h or 7d. Names such as R2 are safety rules: see
-`zkprov help reference/rules`.
+EXIT_CODES = """These options stand before the command. `zkprov COMMAND -h` explains a command on one screen, and
+`zkprov help WORD…` searches the manual.
+
+A DURATION is written as 30s, 15m, 1h or 7d. Names such as R2 are safety rules: see `zkprov help reference/rules`.
 
 \b
 Exit codes:
@@ -135,16 +136,21 @@ GC_THRESHOLD = 100_000
 """How many new objects start a garbage collection; Python's default is 700."""
 
 ASKS_FOR_HELP = "zkprov.asks_for_help"
+ASKS_FOR_ONE_SCREEN = "zkprov.asks_for_one_screen"
 
 
-def _similar_commands(name: str) -> list[str]:
-    """The commands that begin with `name`, otherwise the one with the most similar name."""
+def command_hint(name: str, likeness: float = 0.6) -> str:
+    """What to type in place of a command that does not exist, after its separator; empty if nothing is near.
+
+    `likeness`, from 0 to 1: how similar the name of another command must be.
+    """
     from difflib import get_close_matches
 
-    completions = [command for command in COMMANDS if command.startswith(name)]
-    if completions and len(name) > 2:
-        return completions
-    return get_close_matches(name, COMMANDS, 1)
+    if hint := in_place_of_command(name):
+        return f"\n{hint}"
+    completions = [command for command in COMMANDS if command.startswith(name) and len(name) > 2]
+    similar = completions or get_close_matches(name, COMMANDS, 1, likeness)
+    return f" Did you mean {' or '.join(similar)}?" if similar else ""
 
 
 class LazyGroup(click.Group):
@@ -157,6 +163,7 @@ class LazyGroup(click.Group):
         if not ctx.resilient_parsing:
             refuse_slips(ctx, args)
         ctx.meta[ASKS_FOR_HELP] = any(word in ctx.help_option_names for word in args)
+        ctx.meta[ASKS_FOR_ONE_SCREEN] = not args or "-h" in args
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
@@ -184,22 +191,11 @@ class LazyGroup(click.Group):
         """Raises `UsageError` with the nearest names: click itself compares imported commands only."""
         name = args[0]
         if name not in COMMANDS and not name.startswith("-") and not ctx.resilient_parsing:
-            message = f"There is no command {name!r}."
-            if hint := in_place_of_command(name):
-                message += f"\n{hint}"
-            elif similar := " or ".join(_similar_commands(name)):
-                message += f" Did you mean {similar}?"
-            raise click.UsageError(message, ctx)
+            raise click.UsageError(f"There is no command {name!r}.{command_hint(name)}", ctx)
         found, command, words = super().resolve_command(ctx, args)
         if command is not None and not ctx.resilient_parsing and not ctx.meta.get(ASKS_FOR_HELP):
             words = with_connect_option(ctx, command, words)
         return found, command, words
-
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        width = max(map(len, COMMANDS))
-        for heading, commands in SECTIONS.items():
-            with formatter.section(heading):
-                formatter.write_dl([(name.ljust(width), text) for name, (_, text) in commands.items()])
 
 
 @click.group(

@@ -9,7 +9,7 @@ from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.support.scene import Scene
 from tests.simulation.world.server_files import propose_config
 from tests.support.advice import pasted_words
-from zkprov.cli import SECTIONS
+from zkprov.cli import CHANGES as COMMANDS_WITH_PLANS
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Verb
 
@@ -46,7 +46,7 @@ INTERRUPTED = {
 
 
 def test_the_table_has_every_change():
-    assert {line.split()[0] for line in CHANGES} >= SECTIONS["Change an ensemble"].keys()
+    assert {line.split()[0] for line in CHANGES} >= {*COMMANDS_WITH_PLANS, "bootstrap"}
 
 
 @pytest.mark.parametrize("operator", ["", "elsewhere "])

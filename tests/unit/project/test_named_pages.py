@@ -54,7 +54,11 @@ def test_each_suggested_help_command_works() -> None:
     files = [*ROOT.glob("zkprov/**/*.py"), *ROOT.glob("docs/**/*.md"), ROOT / "README.md"]
     named = {words for path in files for words in HELP_COMMAND.findall(path.read_text())}
     assert len(named) > 15
-    assert [words for words in named if CliRunner().invoke(zkprov, ["help", *words.split()]).exit_code] == []
+    results = {words: CliRunner().invoke(zkprov, ["help", *words.split()]) for words in named}
+    assert [words for words, result in results.items() if result.exit_code] == []
+    # a search must not hide that a page or a section is gone; the pages may show a search as an example
+    in_messages = {words for path in ROOT.glob("zkprov/**/*.py") for words in HELP_COMMAND.findall(path.read_text())}
+    assert {words for words in in_messages if not results[words].output.startswith(("#", "Usage:"))} <= {"manual"}
 
 
 @pytest.mark.slow

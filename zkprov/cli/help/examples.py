@@ -17,12 +17,12 @@ def examples_of(path: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
 
 EXAMPLES = {
     "zkprov": {
-        "Look at an ensemble of an inventory.":
-            "zkprov -i hosts.yml -E zk_prod status",
+        "Look at your ensemble through one of its servers.":
+            "zkprov status --connect zk1:2181",
+        "Try zkprov on this machine.":
+            "zkprov lab demo",
         "Show how a server would be added, and change nothing.":
-            "zkprov -i hosts.yml plan add-node zk4",
-        "Look at an ensemble on Kubernetes.":
-            "zkprov --statefulset kafka/zk status",
+            "zkprov -i hosts.yml add-node zk4 --dry-run",
     },
     "zkprov config": {
         "Show which configuration file is in use, and its values.":
@@ -39,7 +39,7 @@ EXAMPLES = {
             "zkprov status -i hosts.yml --all",
     },
     "zkprov check": {
-        "Show the result of every check, and compare the data below /kafka on all members.":
+        "Run all checks, and compare the data below /kafka on all members.":
             "zkprov check -i hosts.yml --trees --subtree /kafka",
         "Run as a plugin of Nagios or Icinga.":
             "zkprov check --connect zk1:2181 --output nagios",
@@ -587,6 +587,8 @@ EXAMPLES = {
     "zkprov help": {
         "Explain a command.":
             "zkprov help add-node",
+        "Search the manual.":
+            "zkprov help rotate certificates",
         "Show a section of a page. Its first words are enough.":
             "zkprov help reference/rules R2",
     },

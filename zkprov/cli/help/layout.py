@@ -1,16 +1,19 @@
-"""Writes the help of a command: its usage and description, its options under headings, then examples."""
+"""Writes the help of a command: its usage and description, its options under headings, then examples and its page."""
 
 from __future__ import annotations
 
 import inspect
 import re
+import shutil
 import textwrap
 
 import click
 
+from zkprov.cli import ASKS_FOR_ONE_SCREEN
 from zkprov.cli.common.arguments import command_path
 from zkprov.cli.help.examples import examples_of
-from zkprov.cli.help.options import OptionGroup, option_groups
+from zkprov.cli.help.options import OptionGroup, command_groups, option_groups, own_options
+from zkprov.cli.help.pages import page_of
 
 KEEPS_LINES = "\b"
 """Click's mark at the start of a paragraph that must not be wrapped."""
@@ -22,25 +25,53 @@ TEXT_COLUMN = 30
 PHRASE = re.compile(r"`[^`]+`\S*|\[[^\]]{1,200}\]\S*")
 """What stays on one line if it fits: a command in backticks, or a note such as [default: 30s]."""
 NO_BREAK = "\N{NO-BREAK SPACE}"
+SHORT_NAME = re.compile(r"^-\w, ")
+
+SCREEN_LINES = 24
+"""The height of a screen if the terminal is lower, or if there is none."""
+SIZES = ((None, 3), (2, 3), (2, 2), (1, 2), (1, 1))
+"""The numbers of paragraphs and of examples that `-h` tries, until the text fits. None means all."""
 
 
 def help_text(ctx: click.Context) -> str:
     """The help of the context's command, for the width of the terminal."""
-    command = ctx.command
-    formatter = ctx.make_formatter()
-    width = formatter.width
-    groups = option_groups(ctx)
-    column = _text_column(groups)
-
+    width = ctx.make_formatter().width
+    if ctx.meta.get(ASKS_FOR_ONE_SCREEN):
+        return _one_screen(ctx, width)
     parts = [ctx.get_usage()]
-    parts += [_paragraph(text, width) for text in paragraphs(command.help)]
-    if isinstance(command, click.Group):
-        command.format_commands(ctx, formatter)
-        parts.append(formatter.getvalue().strip("\n"))
-    parts += [_options(group, column, width) for group in groups]
-    parts += [_paragraph(text, width, indent="") for text in paragraphs(command.epilog)]
-    parts.append(_examples(ctx, width))
-    return "\n\n".join(filter(None, parts))
+    parts += [_paragraph(text, width) for text in paragraphs(ctx.command.help)]
+    parts += [*_tables(command_groups(ctx), width), *_tables(option_groups(ctx), width)]
+    parts += [_paragraph(text, width, indent="") for text in paragraphs(ctx.command.epilog)]
+    parts.append("Examples:\n" + "\n\n".join(_examples(ctx, width)))
+    parts.append(f"In the manual: zkprov help {page_of(command_path(ctx))}")
+    return "\n\n".join(parts)
+
+
+def _one_screen(ctx: click.Context, width: int) -> str:
+    """The help of `-h`: as much as fits above the next prompt. A list that is too long has only its names."""
+    height = max(shutil.get_terminal_size().lines, SCREEN_LINES)
+    is_overview = ctx.parent is None
+    groups = command_groups(ctx)[:1] if is_overview else (*command_groups(ctx), own_options(ctx))
+    groups = tuple(group for group in groups if group.options)
+    description = [_paragraph(text, width) for text in paragraphs(ctx.command.help)]
+    examples = _examples(ctx, width)
+    manual = f"`zkprov help {page_of(command_path(ctx))}`"
+    more = f"See also `{ctx.command_path} --help` and {manual}."
+    if is_overview:
+        more = f"`zkprov --help` lists all commands, and {manual} all pages."
+
+    for lists in (_tables(groups, width), [_names(group, width) for group in groups]):
+        for paragraph_count, example_count in SIZES:
+            parts = [
+                ctx.get_usage() + "\n" + "\n\n".join(description[:paragraph_count]),
+                *lists,
+                "\n".join(["Examples:", *examples[:example_count]]),
+                wrapped(more, width, "", ""),
+            ]
+            text = "\n\n".join(parts)
+            if len(text.splitlines()) < height:
+                return text
+    return text
 
 
 def paragraphs(text: str | None) -> tuple[str, ...]:
@@ -51,6 +82,15 @@ def _paragraph(text: str, width: int, indent: str = INDENT) -> str:
     if text.startswith(KEEPS_LINES):
         return textwrap.indent(text.partition("\n")[2], indent)
     return wrapped(text, width, indent, indent)
+
+
+def _tables(groups: tuple[OptionGroup, ...], width: int) -> list[str]:
+    return [_options(group, _text_column(groups), width) for group in groups]
+
+
+def _names(group: OptionGroup, width: int) -> str:
+    names = ", ".join(SHORT_NAME.sub("", written).split()[0] for written, _ in group.options)
+    return f"{group.heading}:\n{wrapped(names, width, INDENT, INDENT)}"
 
 
 def _text_column(groups: tuple[OptionGroup, ...]) -> int:
@@ -73,12 +113,11 @@ def _options(group: OptionGroup, column: int, width: int) -> str:
     return "\n".join(lines)
 
 
-def _examples(ctx: click.Context, width: int) -> str:
+def _examples(ctx: click.Context, width: int) -> list[str]:
     """Each example is a shell comment and a command, so that both can be pasted. A command is never wrapped."""
     comment = f"{INDENT}# "
     examples = examples_of(command_path(ctx))
-    blocks = [f"{wrapped(purpose, width, comment, comment)}\n{INDENT}{line}" for purpose, line in examples]
-    return "Examples:\n" + "\n\n".join(blocks) if blocks else ""
+    return [f"{wrapped(purpose, width, comment, comment)}\n{INDENT}{line}" for purpose, line in examples]
 
 
 def wrapped(text: str, width: int, first: str, others: str) -> str:

@@ -1,4 +1,4 @@
-"""Shows the pages of the manual on a terminal. A page is named by its path in docs/, such as `repair/runs`."""
+"""Shows the pages of the manual on a terminal, and lists them."""
 
 from __future__ import annotations
 
@@ -9,23 +9,29 @@ from collections.abc import Iterator
 import click
 
 from zkprov.cli.help.layout import wrapped
-from zkprov.resources import resource_folder, resource_text
+from zkprov.cli.help.pages import listed_pages
+from zkprov.resources import resource_text
 
 _BLOCK = re.compile(
     r"^ *```.*?^ *```$|^#[^\n]*|[^\n]+(?:\n(?! *(?:```|[-*] |\d+\. ))[^\n]+)*", re.DOTALL | re.MULTILINE
 )
 """A block of code, a heading, or a paragraph. A table is one paragraph, and so is each item of a list."""
 _ONLY_FOR_BROWSERS = re.compile(r"^<!--.*?-->$|!\[[^\]]*\]\([^)]*\)|<a id=[^>]*></a>", re.DOTALL | re.MULTILINE)
-_LINK = re.compile(r"\[([^\]]+)\]\(([^)#\s]*)#?([^)\s]*)\)")
+LINK = re.compile(r"\[([^\]]+)\]\(([^)#\s]*)#?([^)\s]*)\)")
 _ITEM = re.compile(r" *(?:[-*] |\d+\. )?")
 
 
-def page_named(word: str) -> str | None:
-    """The page `repair/runs`, also for `runs` and `docs/repair/runs.md`. `manual` is the table of contents."""
-    folder = resource_folder("docs")
-    pages = sorted(path.relative_to(folder).with_suffix("").as_posix() for path in folder.rglob("*.md"))
-    name = "index" if word == "manual" else word.removeprefix("docs/").removesuffix(".md")
-    return name if name in pages else next((page for page in pages if page.endswith(f"/{name}")), None)
+def contents(width: int) -> str:
+    """One line for each page, with its title."""
+    pages = listed_pages()
+    column = max(map(len, pages)) + 2
+    lines = [wrapped(blocks_of(page)[0].lstrip("# "), width, page.ljust(column), " " * column) for page in pages]
+    return "\n".join([*lines, "", "Read a page with `zkprov help PAGE`, or search with `zkprov help WORD…`."])
+
+
+def blocks_of(page: str) -> list[str]:
+    """The headings, paragraphs and blocks of code. The first is the title."""
+    return _BLOCK.findall(_ONLY_FOR_BROWSERS.sub("", resource_text("docs", f"{page}.md")))
 
 
 def anchor(heading: str) -> str:
@@ -35,7 +41,7 @@ def anchor(heading: str) -> str:
 
 def page_text(page: str, section: str, width: int) -> str:
     """The page, or its section with this name or these first words. Raises `UsageError` if there is no such section."""
-    blocks = _BLOCK.findall(_ONLY_FOR_BROWSERS.sub("", resource_text("docs", f"{page}.md")))
+    blocks = blocks_of(page)
     if section:
         blocks = _section(blocks, page, anchor(section))
     return "\n\n".join("\n".join(_lines(block, page, width)) for block in blocks)
@@ -59,7 +65,7 @@ def _lines(block: str, page: str, width: int) -> Iterator[str]:
     if block.lstrip().startswith("```"):
         yield from (f"    {line}".rstrip() for line in block.splitlines()[1:-1])
         return
-    text = _LINK.sub(lambda link: f"{link[1]} ({_target(page, link[2], link[3])})", block)
+    text = LINK.sub(lambda link: f"{link[1]} ({_target(page, link[2], link[3])})", block)
     text = re.sub(r"^> ?|\*\*|\\(?=[_*<\[])", "", text, flags=re.MULTILINE)
     if not text.startswith("|"):
         start = _ITEM.findall(text)[0]

@@ -1,4 +1,4 @@
-"""Sorts the options of a command under headings, for its help, the manual page and the documentation."""
+"""Sorts the options and the subcommands of a command under headings, for its help, the manual page and the documentation."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ import copy
 from typing import NamedTuple
 
 import click
+
+from zkprov.cli import SECTIONS
 
 OWN = "Options"
 """The first heading. It has every option that `HEADINGS` does not name."""
@@ -69,14 +71,45 @@ class OptionGroup(NamedTuple):
 
 def option_groups(ctx: click.Context) -> tuple[OptionGroup, ...]:
     """The visible options of the command, its own first. A heading that would have only one option is left out."""
-    options = [param for param in ctx.command.get_params(ctx) if isinstance(param, click.Option) and not param.hidden]
-    options.sort(key=_position)
-    headings = [_HEADING_OF.get(parameter_name(option), OWN) for option in options]
+    options = _visible_options(ctx)
+    headings = [_heading_of(option) for option in options]
     groups: dict[str, list[tuple[str, str]]] = {heading: [] for heading in HEADINGS}
     for option, heading in zip(options, headings, strict=True):
         needs_heading = len(options) > FEW and headings.count(heading) > 1
         groups[heading if needs_heading else OWN].append(_described(option, ctx))
     return tuple(OptionGroup(heading, tuple(rows)) for heading, rows in groups.items() if rows)
+
+
+def own_options(ctx: click.Context) -> OptionGroup:
+    """The visible options without those that many commands share. A required option counts as the command's own."""
+    options = [option for option in _visible_options(ctx) if option.required or _heading_of(option) == OWN]
+    return OptionGroup(OWN, tuple(_described(option, ctx) for option in options))
+
+
+def command_groups(ctx: click.Context) -> tuple[OptionGroup, ...]:
+    """The visible commands below the context's command, each with its summary. The overview imports none of them."""
+    group = ctx.command
+    if not isinstance(group, click.Group):
+        return ()
+    if ctx.parent is None and group.name == "zkprov":
+        return tuple(
+            OptionGroup(heading, tuple((name, text) for name, (_, text) in section.items()))
+            for heading, section in SECTIONS.items()
+        )
+    below = {name: group.get_command(ctx, name) for name in group.list_commands(ctx)}
+    rows = [
+        (name, command.get_short_help_str(200)) for name, command in below.items() if command and not command.hidden
+    ]
+    return (OptionGroup("Commands", tuple(rows)),)
+
+
+def _visible_options(ctx: click.Context) -> list[click.Option]:
+    options = [param for param in ctx.command.get_params(ctx) if isinstance(param, click.Option) and not param.hidden]
+    return sorted(options, key=_position)
+
+
+def _heading_of(option: click.Option) -> str:
+    return _HEADING_OF.get(parameter_name(option), OWN)
 
 
 def parameter_name(option: click.Option) -> str:

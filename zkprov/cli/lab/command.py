@@ -42,7 +42,8 @@ class _LabGroup(click.Group):
 def lab() -> None:
     """Run a test ensemble on this machine.
 
-    A lab has real ZooKeeper servers. It needs no root and no installed Java. The first start downloads Java and ZooKeeper.
+    A lab has real ZooKeeper servers. It needs no root. Java comes with zkprov's extra `lab`, and the first start downloads
+    ZooKeeper.
 
     Start with `zkprov lab demo`, or with `zkprov lab up`. While one lab runs, other commands use it if you name no inventory.
     Several labs form a fleet: select one with -E NAME, or all with --all.
@@ -95,6 +96,14 @@ def up(args: LabUpArguments) -> None:
 
     To rehearse a change on a busy ensemble, add --znodes and --load. The heap and the time limits of all servers then
     suit the data. `zkprov lab load` reports lost writes and the longest write pause.
+
+    For the size of your own ensemble, read `mntr` on its leader:
+
+    \b
+    --znodes      zk_znode_count
+    --znode-size  zk_approximate_data_size, divided by zk_znode_count
+    --load        the growth of zk_proposal_count in a second
+    --sessions    zk_global_sessions
 
     A lab can have 5,000,000 znodes, 500,000 bytes in a znode, 5,000 writes a second and 2,000 sessions, if it fits into
     this machine. Each server gets a heap of 128 MB, plus 1 kB and twice the data for each znode. Each session sends one

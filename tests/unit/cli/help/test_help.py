@@ -7,6 +7,7 @@ import shlex
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import click
 import pytest
@@ -14,17 +15,19 @@ from click.testing import CliRunner
 
 from tools.docs_generator import man_page
 from tools.docs_generator.commands import pages, shared_options
+from tools.docs_generator.navigation import on_config, on_page_content
 from zkprov.cli import zkprov
 from zkprov.cli.help.examples import ANY_SCENARIO, EXAMPLES
-from zkprov.cli.help.options import HEADINGS, parameter_name
+from zkprov.cli.help.options import HEADINGS, OWN, parameter_name
+from zkprov.cli.help.pages import COMMANDS_OF_PAGE, CONTENTS, listed_pages, page_of
 from zkprov.cli.options.shared import prepare
 
 COMMANDS = list(man_page.commands())
 every_command = pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)
 
 
-def help_of(*path: str) -> str:
-    done = CliRunner().invoke(zkprov, [*path, "--help"], prog_name="zkprov", terminal_width=78)
+def help_of(*path: str, option: str = "--help", lines: int = 24) -> str:
+    done = CliRunner(env={"LINES": str(lines)}).invoke(zkprov, [*path, option], prog_name="zkprov", terminal_width=78)
     assert done.exit_code == 0, done.output
     return done.output
 
@@ -95,12 +98,90 @@ def test_no_example_belongs_to_a_command_that_is_gone() -> None:
 
 
 @every_command
-def test_help_fits_80_columns_and_ends_with_the_examples(command: man_page.Command) -> None:
+def test_help_fits_80_columns_and_ends_with_the_examples_and_the_page(command: man_page.Command) -> None:
     text = help_of(*command.path)
     to_copy = [f"  {line}" for _, line in command.examples]
     assert not [line for line in text.splitlines() if len(line) > 80 and line not in to_copy]
-    examples = text.partition("\nExamples:\n")[2].splitlines()
+    *examples, last = text.partition("\nExamples:\n")[2].splitlines()
+    assert last == f"In the manual: zkprov help {page_of(command.path)}"
     assert [line for line in examples if line and not line.startswith("  # ")] == to_copy
+
+
+@every_command
+def test_short_help_fits_one_screen(command: man_page.Command) -> None:
+    text = help_of(*command.path, option="-h")
+    assert sum(max(1, -(-len(line) // 80)) for line in text.splitlines()) <= 23, "the prompt needs the last line"
+    words = " ".join(text.split())
+    assert " ".join(command.text[0].split()) in words
+    assert f"  {command.examples[0][1]}\n" in text
+    assert f"`{command.name} --help`" in words and f"`zkprov help {page_of(command.path)}`" in words
+    assert ":\n\n" not in text or all(" ".join(part.strip("\b").split()) in words for part in command.text)
+    if command.path:
+        own = {*own_options(command.path), *(name for name, _ in command.commands)}
+        assert own <= set(re.findall(r"[\w-]+", text.partition("\nExamples:")[0]))
+        assert "--verbose" not in text
+
+
+def own_options(path: tuple[str, ...]) -> list[str]:
+    shared = {name for heading, names in HEADINGS.items() if heading != OWN for name in names}
+    options = [option for option in options_of(path) if not option.hidden]
+    return [option.opts[-1] for option in options if option.required or parameter_name(option) not in shared]
+
+
+def options_of(path: tuple[str, ...]) -> list[click.Option]:
+    found: click.Command | None = zkprov
+    for word in path:
+        assert isinstance(found, click.Group)
+        found = found.get_command(click.Context(found), word)
+    assert found
+    return [param for param in found.get_params(click.Context(found)) if isinstance(param, click.Option)]
+
+
+@every_command
+def test_short_help_uses_a_high_terminal(command: man_page.Command) -> None:
+    text = help_of(*command.path, option="-h", lines=70)
+    assert all(" ".join(part.strip("\b").split()) in " ".join(text.split()) for part in command.text)
+    assert all(line in text for _, line in command.examples)
+
+
+def test_short_help_explains_the_options_of_all_but_two_commands() -> None:
+    only_names = re.compile(r"^  --[\w-]+, --", re.MULTILINE)
+    found = [command.name for command in COMMANDS if only_names.search(help_of(*command.path, option="-h"))]
+    assert found == ["zkprov lab break", "zkprov lab up"]
+
+
+@pytest.mark.parametrize("words", [[], ["-h"], ["--help"]], ids=str)
+def test_the_overview_begins_with_the_commands_of_every_day(words: list[str]) -> None:
+    first_screen = "\n".join(CliRunner().invoke(zkprov, words, prog_name="zkprov").output.splitlines()[:23])
+    daily = ["status", "restart", "upgrade", "add-node", "remove-node", "replace-node", "sync", "backup"]
+    assert re.findall(r"^  ([a-z-]+)  ", first_screen, re.MULTILINE)[:8] == daily
+    for searched in ("split-brain", "rolling restart", "rolling upgrade", "dynamic reconfig", "rotate", "decommission"):
+        assert searched in first_screen.lower()
+
+
+def test_each_command_has_a_page_that_exists() -> None:
+    assert COMMANDS_OF_PAGE.keys() <= set(listed_pages())
+    named = [f"zkprov {name}" for names in COMMANDS_OF_PAGE.values() for name in names]
+    assert len(named) == len(set(named)) and set(named) <= {command.name for command in COMMANDS}
+    assert [command.name for command in COMMANDS if page_of(command.path) == CONTENTS] == ["zkprov", "zkprov help"]
+
+
+def test_the_sidebar_groups_the_commands_like_the_overview() -> None:
+    (entry,) = on_config(SimpleNamespace(nav=[{"Commands": "commands/"}])).nav
+    _, *groups = entry["Commands"]
+    in_sidebar = [
+        (heading, [name for page in below for name in page]) for one in groups for heading, below in one.items()
+    ]
+    in_help = re.findall(r"^(\w.*):\n((?:  .*\n)+)", help_of().partition("\nOptions:")[0], re.MULTILINE)
+    assert in_sidebar == [(heading, re.findall(r"^  (\S+)", rows, re.MULTILINE)) for heading, rows in in_help]
+
+
+def test_the_site_keeps_names_in_one_piece() -> None:
+    block = "<pre><span></span><code>--wait</code></pre>"
+    marked = on_page_content(f"<code>--samples N</code>{block}")
+    assert marked == f'<code><span class="name">--samples</span> N</code>{block}'
+    outside_code = re.sub(r"```.*?```|`[^`]+`", "", "".join(pages().values()), flags=re.DOTALL)
+    assert not re.findall(r"--[a-z]+", outside_code)
 
 
 @every_command
@@ -139,15 +220,7 @@ def test_a_new_option_is_listed_first_without_further_edits() -> None:
 
 
 def test_headings_name_only_options_that_exist() -> None:
-    existing = set()
-    for command in COMMANDS:
-        found: click.Command | None = zkprov
-        for word in command.path:
-            assert isinstance(found, click.Group)
-            found = found.get_command(click.Context(found), word)
-        assert found
-        params = found.get_params(click.Context(found))
-        existing |= {parameter_name(param) for param in params if isinstance(param, click.Option)}
+    existing = {parameter_name(option) for command in COMMANDS for option in options_of(command.path)}
     assert {name for names in HEADINGS.values() for name in names} <= existing
 
 

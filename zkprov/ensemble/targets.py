@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from msgspec.structs import replace
+
 from zkprov.checks.topology.identities import with_identities
 from zkprov.checks.topology.topology import Topology
 from zkprov.connect.tunnels import Tunnels
@@ -66,7 +68,8 @@ class SurveyTargets:
 
     def identify(self, survey: Survey) -> Survey:
         """The survey of these targets, in which hosts are matched with the members that do not answer."""
-        return with_identities(survey, [self._hosts.located(host) for host in self._hosts.inventory.hosts])
+        hosts = [self._hosts.located(host) for host in self._hosts.inventory.hosts]
+        return with_identities(replace(survey, zones={host.name: host.zone for host in hosts if host.zone}), hosts)
 
     def _of_host(self, host: InventoryHost, read_disk: DiskReader) -> Target:
         if host.found_beside:

@@ -86,6 +86,11 @@ NEW_SERVER = (
         default="`present`",
     ),
     Variable(
+        "zkprov_zone",
+        kinds.ZONE,
+        "Hosts in one zone, such as an availability zone or a rack, can fail together. Letter case does not matter.",
+    ),
+    Variable(
         "zkprov_quorum_group",
         kinds.GROUP_OR_WEIGHT,
         "The server votes in this group. If the ensemble has [groups](settings.md#groups-and-weights), a new voter needs this variable.",

@@ -26,12 +26,14 @@ class PodServer(NamedTuple):
 
     `configurations`: the one that it acts under first
     `folders`: the paths of zoo.cfg, of dataDir and of dataLogDir; each is empty if unknown
+    `node`: empty until the pod is scheduled
     """
 
     my_id: int | None = None
     configurations: tuple[Members, ...] = ()
     settings: Mapping[str, str] = {}
     folders: tuple[str, str, str] = ("", "", "")
+    node: str = ""
 
 
 class PodLogin(NamedTuple):
@@ -145,6 +147,7 @@ class _Pods:
             admin_address=None,
             config_file=zoo_cfg,
             is_absent=statefulset.ordinal_of(pod) not in statefulset.ordinals,
+            zone=server.node and f"node/{server.node}",
         )
         in_line = own_line.client.port if own_line and own_line.client else None
         return msgspec.structs.replace(

@@ -63,6 +63,7 @@ from zkprov.plan.rules.server_lines import refuse_last_known_server
 from zkprov.plan.rules.server_settings import with_server_settings
 from zkprov.plan.rules.start_checks import PlannedStart, with_start_checks
 from zkprov.plan.rules.weaker_security import refuse_weakening
+from zkprov.plan.rules.zones import check_zones, zones_in
 from zkprov.plan.step_kinds import INSTALLING, RECONFIGURING, StepKind
 from zkprov.plan.summary.complete import with_summary
 from zkprov.plan.summary.duration import Experience
@@ -86,6 +87,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
     )
     return refusal or _in_turn(
         plan,
+        partial(check_zones, topology, command),
         partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation, traits=traits_of(plan)),
@@ -211,7 +213,7 @@ def annotate_plan(
     plan = msgspec.structs.replace(plan, differences=(*plan.differences, *of_joiners))
     plan = with_setting_warnings(plan, ensemble.inventory)
     over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
-    plan = with_summary(plan, _present_in(observation.survey, plan), Experience(measured or {}, over_ssh=over_ssh))
+    plan = with_summary(plan, _present_in(observation.topology, plan), Experience(measured or {}, over_ssh=over_ssh))
     return check_hooks(playbooks, plan, ensemble) if playbooks else plan
 
 
@@ -275,10 +277,11 @@ def _losses_in_heal(ensemble: Ensemble, topology: Topology, plan: Plan) -> list[
     return weakening_warnings(changes)
 
 
-def _present_in(survey: Survey, plan: Plan) -> Present:
+def _present_in(topology: Topology, plan: Plan) -> Present:
     """In a split, a member that serves may do so on another side. So only the plan counts there."""
     if plan.split is not None:
         return Present()
+    survey = topology.survey
     settings = {}
     serving = set()
     for server_id, name in plan.names.items():
@@ -287,7 +290,7 @@ def _present_in(survey: Survey, plan: Plan) -> Present:
             serving.add(server_id)
         if disk := survey.disk(name):
             settings[server_id] = disk.settings
-    return Present(settings, serving, lacks_ledger=ledger_of(survey) is None)
+    return Present(settings, serving, lacks_ledger=ledger_of(survey) is None, zones=zones_in(plan, topology))
 
 
 def _joiners_without_unit(ensemble: Ensemble, survey: Survey, plan: Plan) -> set[str]:

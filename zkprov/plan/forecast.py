@@ -14,6 +14,7 @@ class Forecast(msgspec.Struct, frozen=True):
     `tolerates`: how many voters may fail at the weakest moment; -1 if there is no quorum then
     `weakest_steps`: the numbers of the steps that have such a moment
     `tolerates_before`: how many voters may fail before the first step; null for a new ensemble
+    `zone_steps`: the steps during which the loss of one of `zones` stops writes; none if the configuration allows that already
     """
 
     duration_s: float
@@ -22,3 +23,5 @@ class Forecast(msgspec.Struct, frozen=True):
     tolerates: int
     weakest_steps: tuple[int, ...]
     tolerates_before: int | None
+    zone_steps: tuple[int, ...] = ()
+    zones: tuple[str, ...] = ()

@@ -77,6 +77,12 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
         return {self.member_id(facts) for facts in self.members if facts.serving}
 
     @property
+    def zones(self) -> dict[int, str]:
+        """Id → zone, for the members whose hosts have one."""
+        of_hosts = self.survey.zones
+        return {self.member_id(facts): of_hosts[facts.name] for facts in self.members if facts.name in of_hosts}
+
+    @property
     def unasked(self) -> tuple[ServerFacts, ...]:
         """The members that were not asked. They may well serve.
 

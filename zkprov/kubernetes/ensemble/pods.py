@@ -155,6 +155,8 @@ class Pods:
         self._names |= dict.fromkeys((*state.wanted, *state.pods))
         with self._as_bad_input():
             servers = {name: self._server_of(name, state) for name in self._names}
+        for name, existing in state.pods.items():
+            servers[name] = servers[name]._replace(node=existing.pod.spec.node_name)
         inventory = statefulset_inventory(self.access.name, state.statefulsets, servers, self.cluster_domain)
         self._names |= dict.fromkeys(host.name for host in inventory.hosts)
         return with_login(inventory, self.login, servers.values())

@@ -628,6 +628,7 @@ class Survey(msgspec.Struct, frozen=True):
     `served_members`: the configurations of its runs that had a leader, the latest first; read only if no server serves.
     `signs_of_life`: name → why an unread server may be running. None unless the election ports were tried (`with_signs_of_life`).
     `expected_jvms`: only in the survey that a rebuild expects: name → the Java process that its server will have.
+    `zones`: name → zone, for the hosts of the inventory that have one.
     """
 
     ensemble: str
@@ -642,6 +643,7 @@ class Survey(msgspec.Struct, frozen=True):
     served_members: tuple[Members, ...] = ()
     signs_of_life: dict[str, str] | None = None
     expected_jvms: dict[str, Jvm] = {}
+    zones: dict[str, str] = {}
 
     @property
     def from_connect(self) -> tuple[ServerFacts, ...]:

@@ -9,12 +9,13 @@ the new list counts. The pause for an election does not count as a stop of write
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Iterator, Set
 from typing import NamedTuple
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.cluster.server import Role
+from zkprov.model.cluster.zones import Zones, zone_loss
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -47,15 +48,10 @@ class WeakestMoment(NamedTuple):
 def weakest_moment(plan: Plan, serving: Set[int] = frozenset()) -> WeakestMoment:
     """`serving`: members that serve, even if the plan treats them as down."""
     other = plan.other_members
-    ids = plan.base.ids | other.ids if other else plan.base.ids
-    in_sync = (ids - _down_at_first(plan)) | serving
-    tolerates_before = _tolerated(plan.base, in_sync) if plan.base.voters else None
+    tolerates_before = _tolerated(plan.base, _in_sync_at_first(plan, serving)) if plan.base.voters else None
 
     during = {}
-    for step in plan.steps:
-        if step.kind is StepKind.STOP:
-            in_sync -= {member.server.id for member in plan.restarted if member.host in step.hosts}
-        in_sync_after = _in_sync_after(step, in_sync)
+    for step, in_sync, in_sync_after in _steps_with_servers(plan, serving):
         # the planner may know of more voters that are not in sync
         unaccounted = max(0, _tolerated(step.after, in_sync_after) - step.spare_after)
         tolerates = max(NO_QUORUM, _tolerated_during(step, in_sync) - unaccounted)
@@ -67,18 +63,43 @@ def weakest_moment(plan: Plan, serving: Set[int] = frozenset()) -> WeakestMoment
         during[step.number] = tolerates
         if step.number == plan.first_number and tolerates_before is not None:
             tolerates_before = max(NO_QUORUM, tolerates_before - unaccounted)
-        in_sync = in_sync_after
 
     least = min(during.values(), default=tolerates_before or 0)
     steps = tuple(number for number, tolerates in during.items() if tolerates == least)
     return WeakestMoment(least, steps, tolerates_before)
 
 
-def _down_at_first(plan: Plan) -> set[int]:
+def critical_zones(plan: Plan, zones: Zones, serving: Set[int] = frozenset()) -> dict[int, set[str]]:
+    """Step → the zones whose loss stops writes during it. Empty if the present configuration has such a zone."""
+    if not zones or not plan.base.voters or zone_loss(plan.base.quorums, zones).is_survived is False:
+        return {}
+    by_step = {}
+    for step, in_sync, in_sync_after in _steps_with_servers(plan, serving):
+        meanwhile = in_sync - {step.server} if step.kind is StepKind.RESTART else in_sync
+        moments = ((step.before, meanwhile), (step.after, in_sync_after))
+        if critical := {zone for members, up in moments for zone in zone_loss(members.quorums, zones, up).critical}:
+            by_step[step.number] = critical
+    return by_step
+
+
+def _steps_with_servers(plan: Plan, serving: Set[int]) -> Iterator[tuple[Step, Set[int], Set[int]]]:
+    """Each step, with the servers that are in sync when it acts, and after it."""
+    in_sync = _in_sync_at_first(plan, serving)
+    for step in plan.steps:
+        if step.kind is StepKind.STOP:
+            in_sync -= {member.server.id for member in plan.restarted if member.host in step.hosts}
+        in_sync_after = _in_sync_after(step, in_sync)
+        yield step, in_sync, in_sync_after
+        in_sync = in_sync_after
+
+
+def _in_sync_at_first(plan: Plan, serving: Set[int]) -> frozenset[int]:
+    other = plan.other_members
+    ids = plan.base.ids | other.ids if other else plan.base.ids
     down = set(plan.stay_down)
     for group in (plan.leavers, plan.restarted, plan.moved):
         down.update(member.server.id for member in group if not member.up)
-    return down
+    return (ids - down) | serving
 
 
 def _in_sync_after(step: Step, in_sync: Set[int]) -> frozenset[int]:

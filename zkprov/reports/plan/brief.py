@@ -17,7 +17,7 @@ from zkprov.plan.release_notes import warnings_about
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.summary.complete import as_shown
 from zkprov.reports.plan.heal import show_split
-from zkprov.reports.plan.summary import about, difference_line, left_out_lines, weakest_text
+from zkprov.reports.plan.summary import about, difference_line, left_out_lines, weakest_text, zone_risks
 from zkprov.reports.plan.text import (
     NOTICEABLE_S,
     brokers_know,
@@ -101,6 +101,7 @@ def _risks(plan: Plan) -> Iterator[str]:
     for step in plan.steps:
         if not all(proof.is_safe for proof in step.proofs):
             yield f"step {step.number}: {step.proof_summary}"
+    yield from zone_risks(plan)
     forecast = plan.forecast
     if forecast is None or forecast.tolerates > 0:
         return

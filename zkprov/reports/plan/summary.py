@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator
+from itertools import groupby
 
 from zkprov.model.text.durations import duration_text, in_whole_minutes
 from zkprov.model.text.printable import printable
@@ -63,8 +64,25 @@ def forecast_rows(plan: Plan) -> list[tuple[str, str]]:
         ("takes", _duration_text(plan, forecast)),
         *(("waits", text) for text in _waits(plan)),
         ("weakest", weakest_text(plan)),
+        *(("risk", text) for text in zone_risks(plan)),
     ]
     return [(label, printable(text)) for label, text in rows]
+
+
+def zone_risks(plan: Plan) -> Iterator[str]:
+    """When the loss of one zone would stop writes; nothing if any failure would stop them in all those steps."""
+    forecast = plan.forecast
+    if forecast is None or not forecast.zone_steps:
+        return
+    if forecast.tolerates <= 0 and set(forecast.zone_steps) <= set(forecast.weakest_steps):
+        return
+    spans = []
+    for is_at_risk, alike in groupby((step.number for step in plan.steps), key=forecast.zone_steps.__contains__):
+        first, *later = alike
+        if is_at_risk:
+            spans.append(f"{first} to {later[-1]}" if later else str(first))
+    steps = "step" if len(forecast.zone_steps) == 1 else "steps"
+    yield f"the loss of zone {' or '.join(forecast.zones)} can stop writes in {steps} {', '.join(spans)}"
 
 
 def about(forecast: Forecast) -> str:

@@ -28,6 +28,7 @@ from zkprov.reports.status.dependent_rows import DependentRow, dependent_rows
 from zkprov.reports.status.run_advice import RunsHere
 from zkprov.reports.status.run_row import RunRow, run_row
 from zkprov.reports.status.server_rows import ServerRow, is_rogue, server_row, unasked_row
+from zkprov.reports.status.zone_row import ZoneRow, zone_row
 
 ANY_RUN = re.compile(r'(\{"run":"[\w-]{1,40}","state":"[a-z]{1,20}","head":\d{1,4}),')
 
@@ -42,6 +43,7 @@ class EnsembleRow(msgspec.Struct, frozen=True):
     `run`: the last run as JSON, with `run` (its id), `state` and `head` (its step).
     `unfinished`: the id of a run that was interrupted and has not been resumed or aborted.
     `quorum`: whether clients can write. `severity`: what `check --output nagios` reports.
+    `zones`: null if no host has a zone, or if the members are unknown.
     """
 
     name: str
@@ -71,6 +73,7 @@ class EnsembleRow(msgspec.Struct, frozen=True):
     unfinished: str | None = None
     quorum: QuorumState = QuorumState.UNKNOWN
     severity: Severity = Severity.UNKNOWN
+    zones: ZoneRow | None = None
 
     @property
     def overall(self) -> Overall:
@@ -231,6 +234,7 @@ def _ensemble_row(health: Health) -> EnsembleRow:
         unfinished=ledger.open_run.run if overall.unfinished and ledger and ledger.open_run else None,
         quorum=overall.quorum,
         severity=overall.severity,
+        zones=zone_row(health),
     )
 
 

@@ -139,6 +139,9 @@ def _add_survey(gauges: _Gauges, document: StatusDocument, time_s: float, *, wit
     gauge("sides", "Ensembles that answer here; more than 1 is a split.", sides)
     gauge("voters", "Voters in the configuration.", len(head.voters))
     gauge("voters_spare", "Voters that may fail before the quorum is lost; -1 without a quorum.", head.spare)
+    if head.zones is not None:
+        what = "1 if the voters that serve keep a quorum after the loss of any zone, 0 if not, NaN if that is unknown."
+        gauge("survives_zone_loss", what, math.nan if head.zones.survives_loss is None else head.zones.survives_loss)
     unfinished = head.unfinished is not None
     gauge("unfinished_run", "1 if a run was interrupted and has not been resumed or aborted.", unfinished)
     step = document.open_run.step if document.open_run else 0

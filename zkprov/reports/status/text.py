@@ -18,6 +18,7 @@ from zkprov.reports.status.changing import change_in_progress
 from zkprov.reports.status.dependent_rows import dependent_text
 from zkprov.reports.status.document import EnsembleRow, GateRow, IncidentRow, RetiredRow, SideRow, StatusDocument
 from zkprov.reports.status.server_rows import ServerRow
+from zkprov.reports.status.zone_row import zone_text
 from zkprov.reports.text import COLOURS, console, labelled, paragraph, print_lines, table
 from zkprov.reports.words import counted, tolerated, wrapped
 
@@ -144,6 +145,8 @@ def special_facts(document: StatusDocument) -> list[str]:
 
 def _facts(document: StatusDocument) -> Iterator[str]:
     head = document.ensemble
+    if head.zones and head.spare >= 0:
+        yield zone_text(head.zones)
     if head.groups:
         groups = ", ".join(f"{group} {voters}" for group, voters in head.groups.items())
         yield f"a quorum needs most of these groups: {groups}"

@@ -352,6 +352,13 @@ def test_hosts_come_from_the_files(zk: FakeStatefulSet) -> None:
     assert (host.zoo_cfg, host.admin) == (str(zk.containers["zk-1"].zoo_cfg), None)
 
 
+def test_the_zone_of_a_pod_is_its_node(zk: FakeStatefulSet) -> None:
+    for pod, node in {"zk-0": "k1", "zk-1": "k1", "zk-2": ""}.items():
+        zk.pod(pod)["spec"]["nodeName"] = node
+
+    assert [host.zone for host in inventory().hosts] == ["node/k1", "node/k1", ""]
+
+
 def test_pods_count_beyond_replicas_and_without_labels(zk: FakeStatefulSet) -> None:
     zk.start_pod(3, members=5)
     zk.pod("zk-1")["metadata"]["labels"].pop("app")

@@ -1,0 +1,56 @@
+"""Refuses a plan after which the loss of one zone stops writes, if the present configuration survives that (R4).
+
+Both configurations are judged with all their voters, so a dead voter does not switch the rule off.
+"""
+
+from __future__ import annotations
+
+from zkprov.checks.blocker import Blocker
+from zkprov.checks.topology.topology import Topology
+from zkprov.model.cluster.zones import Zones, ids_by_zone, zone_loss
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Command, Suggestions, inventory_edit, manual_step, suggest_override
+from zkprov.plan.plan import Plan
+
+SPREAD_VOTERS = (
+    manual_step("choose hosts so that each zone has less than half of the votes"),
+    manual_step("to add two voters, or to replace one, use a single command"),
+)
+
+
+def zones_in(plan: Plan, topology: Topology) -> Zones:
+    """The zones of the members and of the joiners."""
+    joining = {joiner.server.id: topology.survey.zones.get(joiner.host) for joiner in plan.joiners}
+    return {server_id: zone for server_id, zone in {**topology.zones, **joining}.items() if zone}
+
+
+def check_zones(topology: Topology, command: Command, plan: Plan) -> Plan | Blocker:
+    """The plan, with a warning if it may lose the property and is not refused for that."""
+    zones = zones_in(plan, topology)
+    if not zones or not plan.base.voters or plan.split is not None:
+        return plan
+    # the inventory has only the new zone of a member that moves
+    moving = {member.server.id for member in plan.moved if member.to.address.host != member.server.address.host}
+    former_zones = {server_id: zone for server_id, zone in topology.zones.items() if server_id not in moving}
+    before = zone_loss(plan.base.quorums, former_zones)
+    after = zone_loss(plan.final.quorums, zones)
+    if before.is_survived is False or after.is_survived or (plan.final.quorums == plan.base.quorums and not moving):
+        return plan
+
+    if after.critical:
+        what = f"afterwards, writes would stop if zone {' or '.join(after.critical)} fails"
+        remedy: Suggestions = SPREAD_VOTERS
+    else:
+        unplaced = ", ".join(map(plan.name_of, sorted(after.unplaced)))
+        what = f"cannot determine whether the ensemble will survive the loss of a zone: no zone is known for {unplaced}"
+        remedy = (inventory_edit(f"set zkprov_zone for {unplaced}"),)
+
+    replaces_dead = any(not leaver.up and leaver.server.votes for leaver in plan.leavers)
+    # a static configuration changes by one server at a time, and some servers have the new one already
+    is_necessary = plan.other_members is not None or (replaces_dead and not after.critical)
+    if before.is_survived is None or is_necessary or Rule.SPARE_VOTER in plan.options.overrides:
+        return plan.with_warnings(what)
+    by_zone = ids_by_zone(zones, plan.final.voters)
+    evidence = [f"voters in {zone} then: {', '.join(map(plan.name_of, ids))}" for zone, ids in by_zone.items()]
+    evidence.append("the present configuration survives the loss of any zone")
+    return Blocker(Rule.SPARE_VOTER, what, tuple(evidence), (*remedy, suggest_override(command, "if you accept that")))

@@ -1,5 +1,5 @@
 site_name: zkprov
-site_description: Change the membership and the software of Apache ZooKeeper ensembles without ever electing a second leader.
+site_description: Rolling restarts, rolling upgrades and changes of members for Apache ZooKeeper, without a split-brain.
 theme:
   name: material
   language: en
@@ -30,27 +30,22 @@ nav:
   - Start:
       - index.md
       - start/install.md
+      - start/requirements.md
       - start/quick-start.md
       - start/safety.md
-      - start/lab.md
       - start/inventory.md
-      - start/with-your-role.md
       - start/adopt.md
-      - start/leave.md
   - Change:
-      - change/members.md
       - change/restart.md
-      - change/ports.md
       - change/upgrade.md
-      - change/sync.md
+      - change/members.md
       - change/move.md
+      - change/dependents.md
+      - change/sync.md
       - change/plans-and-ci.md
       - change/runbooks.md
       - change/hooks.md
-      - change/fleet.md
       - change/large-ensembles.md
-      - change/dependents.md
-      - change/applications.md
   - Watch:
       - watch/status.md
       - watch/monitoring.md
@@ -58,15 +53,12 @@ nav:
       - repair/troubleshooting.md
       - repair/runs.md
       - repair/dead-server.md
-      - repair/incidents.md
       - repair/split.md
       - repair/quorum-loss.md
-      - repair/copies.md
       - repair/backup.md
   - Platforms:
       - platforms/containers.md
       - platforms/kubernetes.md
-      - platforms/static-members.md
   - Security:
       - security/trust.md
       - security/tls.md
@@ -79,23 +71,18 @@ nav:
       - reference/runbook-keys.md
       - reference/rules.md
       - reference/checks.md
-      - reference/gates.md
-      - reference/alerts.md
       - reference/scripting.md
       - reference/events.md
       - reference/files.md
       - reference/releases.md
       - reference/settings.md
       - reference/limits.md
-      - reference/supported.md
       - reference/measurements.md
       - upgrading.md
   - Develop:
       - dev/design.md
       - dev/extending.md
       - dev/testing.md
-      - dev/formats.md
-      - dev/other-limits.md
 validation:
   omitted_files: warn
   absolute_links: warn

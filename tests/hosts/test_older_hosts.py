@@ -67,10 +67,10 @@ def upgrade(old: Years) -> None:
 
 
 def patch(old: Years) -> None:
-    """Runs the runbook of the README, with the hook that comes with zkprov."""
-    (text,) = re.findall(r"```yaml\n(runbook: .*?)```", (PROJECT / "README.md").read_text(), re.DOTALL)
+    """Runs the runbook of the manual, with the hook that comes with zkprov."""
+    (text,) = re.findall(r"```yaml\n(runbook: .*?)```", (PROJECT / "docs/change/runbooks.md").read_text(), re.DOTALL)
     runbook = yaml.safe_load(text)
-    runbook["window"] |= {"time_zone": "UTC", "start": f"{datetime.now(UTC):%Y-%m-%dT%H:%M}"}
+    runbook["window"] = {"time_zone": "UTC", "start": f"{datetime.now(UTC):%Y-%m-%dT%H:%M}", "length": "4h"}
     Path("patch.yml").write_text(yaml.safe_dump(runbook))
     shutil.copytree(PROJECT / "runbooks/patching", "patching")
     boot = "cat /proc/sys/kernel/random/boot_id"

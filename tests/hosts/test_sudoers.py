@@ -1,4 +1,4 @@
-"""With the sudoers lines of docs/security/trust.md, reading and Ansible work, and nothing else is allowed."""
+"""With the sudoers lines of docs/start/requirements.md, reading and Ansible work, and nothing else is allowed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.support.host_readers import ssh_reader
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.survey.facts import FactOutcome
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/security/trust.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/start/requirements.md"
 CHANGES, LOOKS = re.findall(r"^```sudoers\n\w+ (.*)\n```$", PAGE.read_text(), re.MULTILINE)
 
 

@@ -148,10 +148,10 @@ def test_a_lab_rehearses_the_readmes_patch_runbook_and_runs_no_hook(three: Zkpro
     play = "- {hosts: '{{ zkprov_host }}', tasks: [{MODULE: touch FILE, check_mode: false}]}".replace("FILE", str(ran))
     (hooks / "after-restart").write_text(f"#!/bin/sh\ntouch {ran}\n")
     (hooks / "after-restart").chmod(0o755)
-    readme = (Path(__file__).parents[2] / "README.md").read_text()
-    runbook = re.findall(r"```yaml\n(runbook:.*?)```", readme, re.DOTALL)[0]
+    page = (Path(__file__).parents[2] / "docs/change/runbooks.md").read_text()
+    runbook = re.findall(r"```yaml\n(runbook:.*?)```", page, re.DOTALL)[0]
     book = tmp_path / "patch.yml"
-    book.write_text(re.sub(r"window:.*\n", "", runbook).replace("playbooks: patching", f"playbooks: {hooks}"))
+    book.write_text(re.sub(r"window:\n(  .*\n)+", "", runbook).replace("playbooks: patching", f"playbooks: {hooks}"))
     before = pids(three.lab)
 
     (hooks / "before-reboot.yml").write_text(play.replace("MODULE", "no_such_module"))

@@ -29,8 +29,8 @@ from tests.support.browser import browser
 from tools.docs_generator.screens import ROOT, environment_of, public_names, renamed, type_line
 
 FOLDER = ROOT / "docs" / "pictures"
-LAB = "zkprov lab up --name kafka_zk --znodes 20000 --load 100"
-COMMAND = "zkprov add-node zk4 --settle 5s"
+LAB = "zkprov lab up --name kafka_zk --servers 4 --znodes 20000 --load 100"
+COMMAND = "zkprov add-node zk5"
 STATUS = "zkprov status"
 
 COLUMNS = 80

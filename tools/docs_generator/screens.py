@@ -41,7 +41,6 @@ SCENES = {
     "new-inventory": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.7"
     + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/; s/zkprov_release: .*/zkprov_release: 3.9.7/")
     + f' && python -c "{_GROW_TO_FIVE}" .local/state/zkprov/labs/kafka_zk/inventory.yml',
-    "busy": "zkprov lab up --znodes 200000 --load 200 --sessions 300",
     "static": "zkprov lab up --name kafka_zk --static",
     "two-releases": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.7",
     "less-tls": "zkprov lab up --name kafka_zk --posture quorum-tls"
@@ -53,7 +52,6 @@ SCENES = {
     "lost": "zkprov lab up --name kafka_zk && zkprov lab break kill 2 && zkprov lab break kill 3"
     " && rm -r $(find ~ -path '*/zk[23]/*' -name version-2) && sleep 5",
     "outage": "zkprov lab break outage",
-    "window": "zkprov lab up --name kafka_zk && cp $PYTHONPATH/runbooks/rehearsal.yml patch.yml",
 }
 """Scene → the shell commands that prepare it."""
 

@@ -21,7 +21,7 @@ RUNBOOKS = {path.name: path.read_text() for path in sorted(ROOT.glob("runbooks/*
 }
 
 
-@pytest.mark.parametrize("name", ["README.md-0", *sorted(RUNBOOKS.keys() - {"README.md-0"})])
+@pytest.mark.parametrize("name", ["runbooks.md-0", *sorted(RUNBOOKS.keys() - {"runbooks.md-0"})])
 def test_the_window_of_a_runbook_opens_in_a_later_year(name: str, tmp_path: Path, monkeypatch) -> None:
     (tmp_path / "patching").mkdir()
     (tmp_path / "book.yml").write_text(RUNBOOKS[name])

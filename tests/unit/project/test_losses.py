@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -87,15 +86,12 @@ class Orders:
         raise ConnectionLoss
 
 
-def test_the_example_on_the_page_repeats_without_harm_and_gives_up_in_the_end() -> None:
-    guide = (ROOT / "docs/change/applications.md").read_text()
-    example = re.search(r"```python\n(.*?def save.*?)```", guide, re.DOTALL)
-    assert example
-    page: dict[str, Any] = {}
-    exec(example[1].replace("deadline=60", "deadline=0.3"), page)
+def test_the_example_repeats_without_harm_and_gives_up_in_the_end() -> None:
+    example: dict[str, Any] = {}
+    exec((ROOT / "examples/retry.py").read_text().replace("deadline=60", "deadline=0.3"), example)
     there = Orders(connected=True)
     gone = Orders(connected=False)
-    page["save"](there, 7, b"one")
+    example["save"](there, 7, b"one")
     assert there.znodes == {"/orders/7": b"one"}
     with pytest.raises(RetryFailedError):
-        page["save"](gone, 7, b"one")
+        example["save"](gone, 7, b"one")

@@ -24,7 +24,7 @@ PROMPT = "zkprov-sudo-password:"
 _MAX_STDERR = 64_000
 _PYTHONS = " ".join([*(f"python3.{n}" for n in range(14, 5, -1)), "/usr/libexec/platform-python"])
 _WHOLE_STDIN = "-I -S -"
-"""The arguments of Python in the narrow sudoers line of docs/security/trust.md."""
+"""The arguments of Python in the narrow sudoers line of docs/start/requirements.md."""
 _FIRST_LINE = '-I -S -c "import io;exec(io.FileIO(0,closefd=False).readline())"'
 # The host does not import `json`, because that would double the time in which Python starts.
 _PRELUDE = """\
@@ -289,9 +289,9 @@ def refusal_without_terminal(host: InventoryHost, message: str) -> UnreachableEr
 
 
 def suggest_allowing(host: InventoryHost) -> Suggestion:
-    """The line for changes in docs/security/trust.md. That for reading would only lead to the next refusal."""
+    """The line for changes in docs/start/requirements.md. That for reading would only lead to the next refusal."""
     line = f"{host.access and host.access.user} ALL=(root) NOPASSWD: /bin/sh -c *, /usr/bin/sh -c *"
-    return _suggest_sudoers_line(line, "as root on the host; `zkprov help security/trust` has a line for reading only")
+    return _suggest_sudoers_line(line, "as root on the host; `zkprov help requirements` has a line for reading only")
 
 
 def _suggest_sudoers_line(line: str, purpose: str) -> Suggestion:

@@ -5,6 +5,8 @@ import re
 from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
+DEFAULT_WAITS_S = 30 + 1
+"""What the table leaves out of an addition: `--settle`, and the repeated health checks."""
 
 
 def section(page: str, heading: str) -> str:
@@ -39,7 +41,7 @@ def test_the_addition_took_the_stated_time():
     znodes, _, took_s, pause_s, *_ = figures_citing("large-and-busy-ensembles")
     additions = (row for row in rows_under("Large and busy ensembles") if row["change"] == "add a server")
     (row,) = (row for row in additions if numbers_in(row["znodes"]) == [znodes])
-    assert took_s == math.ceil(numbers_in(row["time: zkprov"])[0])
+    assert took_s == math.ceil(numbers_in(row["time: zkprov"])[0] + DEFAULT_WAITS_S)
     assert [pause_s] == numbers_in(row["longest write pause: zkprov"])
 
 

@@ -141,7 +141,7 @@ def test_the_machine_on_which_zkprov_runs_is_not_rebooted(three: Zkprov, tmp_pat
     assert pids(three.lab) == before
 
 
-def test_a_lab_rehearses_the_readmes_patch_runbook_and_runs_no_hook(three: Zkprov, tmp_path: Path) -> None:
+def test_a_lab_rehearses_the_manuals_patch_runbook_and_runs_no_hook(three: Zkprov, tmp_path: Path) -> None:
     hooks = tmp_path / "patching"
     hooks.mkdir()
     ran = tmp_path / "ran"

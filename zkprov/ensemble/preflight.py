@@ -53,7 +53,8 @@ def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these value
 def answering_members(topology: Topology, live: Members, excused: Set[int]) -> Members:
     """`live` without those of the `excused` members whose hosts have not answered."""
     for facts in topology.members:
-        if topology.member_id(facts) in excused & live.ids and facts.disk.is_unanswered:
+        has_vanished = not facts.up and "inventory" not in facts.known_as
+        if topology.member_id(facts) in excused & live.ids and (facts.disk.is_unanswered or has_vanished):
             live = live.without(topology.member_id(facts))
     return live
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zkprov.checks.changes.stop_or_remove import Leaver, member_named, names_in_survey
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named, names_in_survey, survey_names
 from zkprov.checks.health import Health
 from zkprov.checks.topology.topology import Topology
 from zkprov.ensemble.surveyor import retired_in
@@ -27,9 +27,10 @@ def members_leaving(health: Health, servers: Sequence[str]) -> tuple[tuple[str, 
 
     not_removed = []
     removed = []
+    known = survey_names(health.topology)
     for server in servers:
         retired = _retired_named(survey, server)
-        if retired is not None and not member_named(health.topology, server).is_member:
+        if retired is not None and not member_named(health.topology, known.get(server, server)).is_member:
             removed.append(retired)
         else:
             not_removed.append(server)

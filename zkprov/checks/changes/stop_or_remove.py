@@ -12,17 +12,16 @@ from zkprov.checks.blocker import Blocker, BlockerKind
 from zkprov.checks.changes.unknown_server import unknown_server
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.leaders import synced_voters_in
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
-from zkprov.checks.topology.server_reports import leads, member_at, number_in
+from zkprov.checks.silence.leader_count import why_may_follow
+from zkprov.checks.topology.server_reports import leads, member_at
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import GateResult, Verdict, first_danger
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.survey.facts import ServerFacts
 
 UNSAFE = "the ensemble is unsafe: "
 MOST_EVIDENCE = 8
@@ -89,13 +88,7 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
     Raises BadInput for an unknown server, and for one that is named twice.
     """
     topology = health.topology
-    known = {facts.name: facts.name for facts in topology.survey.servers}
-    for facts in topology.members:
-        known.setdefault(str(topology.member_id(facts)), facts.name)
-    for line in topology.live_servers:
-        known.setdefault(str(line.id), str(line.id))
-    known = _names_by_host(topology) | known
-
+    known = survey_names(topology)
     for server in servers:
         if server not in known:
             raise unknown_server(topology, server)
@@ -105,13 +98,21 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
     return names
 
 
+def survey_names(topology: Topology) -> dict[str, str]:
+    """Each word by which an operator may name a server → its name in the survey."""
+    known = {facts.name: facts.name for facts in topology.survey.servers}
+    for facts in topology.members:
+        known.setdefault(str(topology.member_id(facts)), facts.name)
+    for line in topology.live_servers:
+        known.setdefault(str(line.id), str(line.id))
+    return _names_by_host(topology) | known
+
+
 def _names_by_host(topology: Topology) -> dict[str, str]:
-    """With `--connect`: host → the name of its only server. A member that was not asked may be on that host too."""
-    if not topology.survey.from_connect:
-        return {}
+    """The host in an address or a server line → the name of its only server. An unasked member may be on that host too."""
     on_host = defaultdict[str, set[str]](set)
     for facts in topology.survey.servers:
-        if facts.client:
+        if facts.client and "retired" not in facts.known_as:
             on_host[facts.client.host].add(facts.name)
     for line in topology.live_servers:
         member = topology.member(line.id)
@@ -152,33 +153,8 @@ def why_may_be_up(topology: Topology, leaver: Leaver) -> str:
     if facts is not None and facts.is_port_closed:
         return ""
     silence = "it was not asked" if facts is None else str(facts.srvr)
-
-    leader = next(filter(leads, topology.members), None)
-    others = [member for member in topology.members if member is not leader]
-    if leaver.part == MemberPart.OBSERVER:
-        by_leader = number_in(_mntr_of(leader), "zk_synced_observers")
-        # with observerMasterPort, each follower counts the observers that it serves
-        by_followers = sum(number_in(_mntr_of(other), "zk_synced_observers") or 0 for other in others)
-        ids_of_role = topology.live.observers if topology.live else frozenset()
-    else:
-        by_leader = synced_voters_in(_mntr_of(leader))
-        by_followers = 0
-        ids_of_role = topology.live_voters
-    if by_leader is None:
-        return f"{silence}, and the leader does not report how many servers follow it"
-
-    counted = by_leader + by_followers
-    answered = sum(other.serving and topology.member_id(other) in ids_of_role for other in others)
-    if counted <= answered:
-        return ""
-    they_count = "the leader and its followers count" if by_followers else "the leader counts"
-    return f"{silence}, and {they_count} {counted} servers in sync, of which only {answered} answered"
-
-
-def _mntr_of(facts: ServerFacts | None) -> dict[str, str]:
-    if facts is None:
-        return {}
-    return facts.mntr.value or {}
+    why = why_may_follow(topology, is_observer=leaver.part == MemberPart.OBSERVER)
+    return f"{silence}, and {why}" if why else ""
 
 
 def in_removal_order(leavers: Iterable[Leaver]) -> list[Leaver]:

@@ -17,13 +17,13 @@ from zkprov.checks.cluster.quorum_state import refusal_of, refusing_members
 from zkprov.checks.cluster.time_limits import SYNC_LIMIT, TICK_S, number_of, tick_s
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.silence.absent_members import suggest_asking_all, suggest_bringing_back
+from zkprov.checks.silence.leader_count import synced_voters_in
 from zkprov.checks.silence.silent_leaders import followers_of_silent_leaders
 from zkprov.checks.topology.last_result import keeps_last_result
 from zkprov.checks.topology.observer_masters import leader_followed
 from zkprov.checks.topology.server_reports import (
     epoch_of,
     leads,
-    number_in,
     own_config,
     reported_config,
     reports_mode,
@@ -283,14 +283,6 @@ def _has_quorum(
     if synced is None:
         return None
     return 2 * (synced + 1) > len(own.voters)
-
-
-def synced_voters_in(mntr: dict[str, str]) -> int | None:
-    """How many other voters a leader counts as in sync; None if it does not report that."""
-    followers = number_in(mntr, "zk_synced_followers")
-    if followers is None:
-        return None
-    return followers - (number_in(mntr, "zk_synced_non_voting_followers") or 0)
 
 
 def _has_committed(facts: ServerFacts, rivals: frozenset[str], earlier: Survey | None) -> bool:

@@ -22,6 +22,7 @@ from zkprov.checks.gates.members_to_check import (
 )
 from zkprov.checks.silence.absent_members import suggest_asking_all, suggest_bringing_back
 from zkprov.checks.silence.broken_members import has_all_hosts, opens_no_session, releases_for_repair
+from zkprov.checks.silence.leader_count import is_certainly_out
 from zkprov.checks.silence.unread_hosts import (
     LEFT_NEWER_DATA,
     silent_outsiders,
@@ -84,7 +85,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         elif facts.serving:
             objections.unknown += [why_unknown(facts, lost) for lost in facts.lost_answers[:1]]
         elif facts.name in unasked:
-            objections.unknown.append(why_unknown(facts, facts.srvr))
+            objections.add(_why_unasked(topology, server, facts))
         elif port := _other_port_in_line(server, facts):
             what = f"{facts.srvr}; its client port in the configuration is {port} (zkprov_client_port)"
             objections.failed.append(Evidence(facts.name, what))
@@ -111,6 +112,13 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         if_unknown=remedy_for_doubt if topology.live else (),
         if_unanswered=manual_step("try again; if the servers are only slow, give a longer --timeout"),
     ).with_warnings(_closed_unlike_others(topology))
+
+
+def _why_unasked(topology: Topology, server: Server, facts: ServerFacts) -> Evidence:
+    """A host that a cloud has dropped may have no name any more, and no client port in its line."""
+    if is_certainly_out(topology, server.id):
+        return Evidence(facts.name, "does not follow the leader")
+    return why_unknown(facts, facts.srvr)
 
 
 def _closed_unlike_others(topology: Topology) -> list[Evidence]:

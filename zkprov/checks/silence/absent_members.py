@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Set
 
+from zkprov.checks.silence.leader_count import is_certainly_out
 from zkprov.checks.silence.unread_hosts import suggest_access
 from zkprov.checks.topology.server_reports import expected_elsewhere
 from zkprov.checks.topology.topology import Topology
@@ -90,7 +91,7 @@ def _advice_for_running(topology: Topology, not_serving: _FactsById) -> str:
 
 
 def _advice_with_quorum(topology: Topology, down: _FactsById) -> Suggestions:
-    if _unseen(down) == down.keys():
+    if _unseen(topology, down) == down.keys():
         return (manual_step(_advice_for_unseen(topology, down.keys())),)
     advice = f"bring {topology.names_of(down)} back"
     moved = [facts.name for facts in down.values() if facts is not None and expected_elsewhere(facts)]
@@ -104,7 +105,7 @@ def _advice_with_quorum(topology: Topology, down: _FactsById) -> Suggestions:
 
 def _advice_without_quorum(topology: Topology, down: _FactsById) -> str:
     hung = _timed_out(down)
-    unseen = _unseen(down)
+    unseen = _unseen(topology, down)
     stopped = down.keys() - hung - unseen
     steps = [_advice_for_unseen(topology, unseen)] if unseen else []
     if stopped:
@@ -120,11 +121,17 @@ def _advice_for_unseen(topology: Topology, unseen: Set[int]) -> str:
     return f"make {topology.names_of(unseen)} reachable for zkprov: {subject} may still serve"
 
 
-def _unseen(members: _FactsById) -> set[int]:
-    """Those that may serve, although their port has told nothing: behind a firewall, or if SSH fails for a tunnel."""
+def _unseen(topology: Topology, members: _FactsById) -> set[int]:
+    """Those that may serve, although their port has told nothing: not asked, behind a firewall, or if SSH fails for a tunnel."""
+    unasked = {server_id for server_id, facts in members.items() if facts in topology.unasked}
+    may_follow = {server_id for server_id in unasked if not is_certainly_out(topology, server_id)}
     closed = {server_id for server_id, facts in members.items() if facts and facts.is_behind_firewall}
     unread = {server_id: facts for server_id, facts in members.items() if facts and facts.disk.outcome in _SSH_FAILURES}
-    return closed | {server_id for server_id, facts in unread.items() if facts.srvr.outcome in _TUNNEL_FAILURES}
+    return (
+        may_follow
+        | closed
+        | {server_id for server_id, facts in unread.items() if facts.srvr.outcome in _TUNNEL_FAILURES}
+    )
 
 
 def _timed_out(members: _FactsById) -> set[int]:

@@ -64,7 +64,11 @@ def with_identities(survey: Survey, hosts: Sequence[InventoryHost]) -> Survey:
         elif stands_for is None:
             servers.append(facts)
         elif stands_for not in matched.values():
-            similar = {host.name for host, _ in unknown if resembles(host, stands_for)}
+            # an empty host at another address is a successor
+            possible = [
+                host for host, its in unknown if not its.has_empty_disk or matcher.may_have_address(host, stands_for)
+            ]
+            similar = {host.name for host in possible if resembles(host, stands_for)}
             rivals = [name for name, lines in candidates.items() if stands_for in lines or name in similar]
             servers.append(_with_conflict(facts, stands_for, rivals, has_inventory=bool(hosts)))
     return replace(survey, servers=tuple(servers))
@@ -90,7 +94,7 @@ class _Matcher:
             return []  # its name may be that of its successor now
 
         suggested = [line for line in self._live.servers if self._is_suggested(host, facts, line)]
-        return suggested if any(self._may_have_address(host, line) for line in suggested) else []
+        return suggested if any(self.may_have_address(host, line) for line in suggested) else []
 
     def lines_at(self, address: HostPort, facts: ServerFacts) -> list[Server]:
         """Like `candidates`, for an address of `--connect`."""
@@ -123,7 +127,7 @@ class _Matcher:
             return {str(address)}
         return {address for known, address in self._survey.resolved if known == name}
 
-    def _may_have_address(self, host: InventoryHost, line: Server) -> bool:
+    def may_have_address(self, host: InventoryHost, line: Server) -> bool:
         """Whether the line is free, and nothing shows that it names another machine."""
         if line not in self._open_lines or any(self._has_address(other, line) for other in self._hosts):
             return False

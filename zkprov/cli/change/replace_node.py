@@ -51,8 +51,8 @@ _definition = ChangeDefinition(
     risks=("stranded-clients",),
     plan_help="Plan to replace a server, or its disk.",
     run_help=(
-        "OLD is a member (host name or id), NEW a host of the inventory. zkprov shows the plan, asks for confirmation and runs "
-        "it.\n\n"
+        "OLD is a member: its host name, its id, or the host in its server line. NEW is a host of the inventory. zkprov shows "
+        "the plan, asks for confirmation and runs it.\n\n"
         "NEW is added first, and then OLD is removed. zkprov waits between the two only if newcomers would be a quorum "
         "without OLD. If OLD is down, it is removed first.\n\n"
         "With --same-host, OLD keeps its id and gets the data of the leader, also in a static ensemble. OLD must be down, "

@@ -15,6 +15,13 @@ _options = with_options(
     click.option(
         "--allow-downgrade", is_flag=True, help="Accept an older release than the one that runs. Needs --reason."
     ),
+    click.option(
+        "--dead",
+        multiple=True,
+        metavar="HOST=WHY",
+        help="Remove this member (id, or host in its server line), which the inventory lacks. WHY says how you know that "
+        "its disk is destroyed.",
+    ),
     season_option(),
     duration_option("--soak", "60s", "Run a new release on the first server for this long before the others get it."),
     drain_option("a removed server"),
@@ -25,6 +32,7 @@ _options = with_options(
 
 class SyncArguments(NamedTuple):
     allow_downgrade: bool
+    dead: tuple[str, ...]
     soak_s: float
     drain_s: float
     no_handover: bool
@@ -33,6 +41,7 @@ class SyncArguments(NamedTuple):
 
 
 def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
+    from zkprov.cli.repair.rebuild import reasons_by_host
     from zkprov.operations.sync.request import request_sync
 
     options = change.options(
@@ -41,7 +50,8 @@ def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
     if args.allow_downgrade and not options.reason.strip():
         raise click.BadParameter('a downgrade needs a reason: add --reason "…"', param_hint="--allow-downgrade")
 
-    return request_sync(change.ensemble, options, change.made_by, allows_downgrade=args.allow_downgrade)
+    dead = reasons_by_host("--dead", args.dead)
+    return request_sync(change.ensemble, options, change.made_by, allows_downgrade=args.allow_downgrade, dead=dead)
 
 
 _definition = ChangeDefinition(
@@ -59,7 +69,7 @@ _definition = ChangeDefinition(
         "for all differences, asks for confirmation and runs it. On empty hosts, it creates the ensemble.\n\n"
         "Servers are added before others are removed, and one restart gives a member its new release and settings.\n\n"
         "To remove a member, keep its host in the inventory, and set zkprov_state: absent. A member that is only missing "
-        "from the inventory is never removed."
+        "from the inventory is never removed, unless --dead names it."
     ),
 )
 plan_sync = _definition.build_plan_command()

@@ -51,10 +51,10 @@ class LostServerOptions(NamedTuple):
         """Raises `BadInput` unless each value is HOST=WHY, with different hosts."""
         from zkprov.operations.rebuild.confirmations import Attested
 
-        return Attested(_reasons_by_host("--dead", self.dead), _reasons_by_host("--wiped", self.wiped))
+        return Attested(reasons_by_host("--dead", self.dead), reasons_by_host("--wiped", self.wiped))
 
 
-def _reasons_by_host(option: str, statements: Sequence[str]) -> dict[str, str]:
+def reasons_by_host(option: str, statements: Sequence[str]) -> dict[str, str]:
     reasons: dict[str, str] = {}
     for statement in statements:
         host, _, why = (part.strip() for part in statement.partition("="))

@@ -362,6 +362,8 @@ def _append_retirement(draft: Draft, leaver: Leaver) -> None:
         draft.warnings.append(
             f"the host of {name} gives no answer, so its server keeps running; switch it off afterwards (R7)"
         )
+    elif why := draft.options.dead.get(leaver.server.id):
+        draft.notes.append(f"R7: the disk of {name} is recorded as destroyed: {why}")
     elif not leaver.up:
         condition = "if its host cannot be reached" if leaver.host else "as it is not in the inventory"
         danger = "can vote" if leaver.server.votes else "keeps the configuration"

@@ -211,6 +211,9 @@ def retire(run: ActiveRun, step: Step) -> str:
     disk = topology.survey.disk(leaver.host)
     entry = earlier_entry or _new_entry(run, leaver, _config_on(disk))
     run.ledger.retire(entry)
+    if entry.is_confirmed_gone:
+        run.ledger.remove_member(step.server)
+        return _describe_fate(entry)
 
     host = _host_of(run, leaver, topology.survey.by_name(leaver.host))
     if host is None:
@@ -336,16 +339,17 @@ def _own_entry(run: ActiveRun, server_id: int, ledger: LedgerEntries | None) -> 
 
 
 def _new_entry(run: ActiveRun, leaver: Leaver, last_config: Members | None) -> Retired:
-    """The entry for a server whose disk is still in place."""
+    """The entry for a server whose disk is still in place, unless the operator has confirmed it as destroyed."""
     host = run.ensemble.inventory.host(leaver.host)
+    why_dead = run.plan.options.dead.get(leaver.server.id)
     return Retired(
         id=leaver.server.id,
         host=leaver.host or plain_name(leaver.server.address.host),
         client=host.client if host else client_of(leaver.server),
         since_ms=run.ledger.now_ms(),
-        fate=LEFT_BEHIND,
+        fate="destroyed" if why_dead else LEFT_BEHIND,
         last_list=last_config,
-        reason=_reason(run),
+        reason=f"{_reason(run)}; destroyed: {printable(why_dead)}" if why_dead else _reason(run),
     )
 
 

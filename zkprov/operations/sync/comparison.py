@@ -33,6 +33,8 @@ class Comparison(msgspec.Struct, frozen=True, kw_only=True):
     """How the members differ from the inventory. The files on their hosts are compared separately."""
 
     members: tuple[HostedMember, ...]
+    missing: tuple[Server, ...]
+    """The members without a host. A sync removes them with `--dead`, and is refused otherwise."""
     new_hosts: tuple[InventoryHost, ...]
     """The present hosts that have no member."""
     moved: tuple[Moved, ...]
@@ -62,6 +64,7 @@ class Comparison(msgspec.Struct, frozen=True, kw_only=True):
     def excused(self) -> frozenset[int]:
         """The members that need not answer, because the sync removes them, or starts them at a new address."""
         leaving = {member.server.id for member in self.leaving if not member.serves}
+        leaving |= {server.id for server in self.missing}
         return frozenset(leaving | {moved.server.id for moved in self.moved if not moved.up})
 
     @property
@@ -71,7 +74,7 @@ class Comparison(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def differs(self) -> bool:
-        return self.does_more_than_remove or bool(self.leaving or self.never_stopped)
+        return self.does_more_than_remove or bool(self.leaving or self.missing or self.never_stopped)
 
 
 def hosted_members(topology: Topology, live: Members, hosts: Sequence[InventoryHost]) -> dict[str, Server]:
@@ -98,9 +101,11 @@ def compare(
         wanted_move(member, inventory, topology.survey.disk(member.host.name), takes_client_port=takes_port)
         for member in staying
     )
+    hosted_ids = {server.id for server in members.values()}
     keeps_release = set(running_releases(topology).values()) <= {release}
     return Comparison(
         members=hosted,
+        missing=tuple(server for server in topology.live_servers if server.id not in hosted_ids),
         new_hosts=tuple(host for host in inventory.present_hosts if host.name not in members),
         moved=tuple(moved for moved in moves if moved is not None),
         never_stopped=tuple(name for name in _never_stopped(topology, inventory) if name not in members),

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
-from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named
+from zkprov.checks.changes.stop_or_remove import in_removal_order, member_named, survey_names
 from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.plan import append_new_hosts
@@ -68,9 +68,12 @@ def plan_completion(draft: SyncDraft) -> None:
 
 
 def plan_removal_of_stopped(draft: SyncDraft, comparison: Comparison) -> Blocker | None:
-    """Removes the absent members that are down. They come first: with them, a joiner could cost the quorum (R4)."""
-    down = in_removal_order(draft.named(member) for member in comparison.leaving if not member.serves)
-    never_stopped = [member_named(draft.health.topology, name) for name in comparison.never_stopped]
+    """Removes the leavers that are down. They come first: with them, a joiner could cost the quorum (R4)."""
+    topology = draft.health.topology
+    absent = [draft.named(member) for member in comparison.leaving if not member.serves]
+    dead = [member_named(topology, survey_names(topology)[str(server.id)]) for server in comparison.missing]
+    down = in_removal_order([*absent, *dead])
+    never_stopped = [member_named(topology, name) for name in comparison.never_stopped]
     return _remove(draft, [*never_stopped, *down], losing=down)
 
 

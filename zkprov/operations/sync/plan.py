@@ -41,7 +41,7 @@ from zkprov.operations.sync.member_parts import (
 from zkprov.operations.sync.remaining import remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import plan_restarts
 from zkprov.operations.sync.settings import NewFiles, new_files
-from zkprov.operations.sync.traits import COMMAND
+from zkprov.operations.sync.traits import COMMAND, sync_command
 from zkprov.operations.upgrade.advice import refuse_mixed, release_lines
 from zkprov.operations.upgrade.release_switch import SwitchRequest
 from zkprov.plan.kinds import PlanKind
@@ -66,7 +66,7 @@ class SyncRequest(Request, frozen=True, kw_only=True):
 
     @property
     def command(self) -> Command:
-        return COMMAND
+        return sync_command(self.options.dead)
 
 
 def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Plan | Blocker:

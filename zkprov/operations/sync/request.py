@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import partial
 
 import msgspec
@@ -39,6 +40,7 @@ from zkprov.operations.restart.releases import accept_running
 from zkprov.operations.restart.request import with_missing_rights
 from zkprov.operations.sync.comparison import Comparison, compare, hosted_members
 from zkprov.operations.sync.creation_plan import needs_first_server, plan_creation
+from zkprov.operations.sync.dead_members import dead_by_id, refuse_living
 from zkprov.operations.sync.plan import SyncRequest, plan_sync, refuse_downgrade, refuse_unmanageable
 from zkprov.operations.sync.remaining import refuse_running_absent_host, remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import SyncDowngradeRequest, SyncRestartRequest, SyncUpgradeRequest
@@ -59,9 +61,12 @@ from zkprov.plan.rules.readiness import refuse_silence
 
 
 def request_sync(
-    ensemble: Ensemble, options: Options, made_by: str | None = None, *, allows_downgrade: bool = False
+    ensemble: Ensemble, options: Options, made_by: str | None, *, allows_downgrade: bool, dead: Mapping[str, str]
 ) -> Decision[Plan | Blocker | Unchanged]:
-    """Plans to make the ensemble match the inventory. Raises `BadInput` for a wrong inventory."""
+    """Plans to make the ensemble match the inventory. Raises `BadInput` for a wrong inventory.
+
+    `dead`: the name or id of a member → how the operator knows that its disk is destroyed
+    """
     inventory = ensemble.inventory
     check_has_voter(inventory)
     check_one_tls_mode(inventory)
@@ -69,7 +74,7 @@ def request_sync(
     request = SyncRestartRequest(new_provenance(ensemble, made_by), options, names=())
 
     survey = survey_at_present_ports(ensemble, ensemble.survey())
-    if needs_first_server(check_health(survey), inventory):
+    if not dead and needs_first_server(check_health(survey), inventory):
         _release_in_inventory(ensemble, topology_of(survey))  # raises if the hosts have different ones
         bootstrap, observation = request_bootstrap(ensemble)
         # the first survey may have had no answers
@@ -81,7 +86,7 @@ def request_sync(
 
     survey = _survey_at_present_addresses(ensemble, survey)
     observation = observe(ensemble, partial(_judge_before_hosts_are_read, inventory), survey)
-    return Decision(_plan(ensemble, observation, request, allows_downgrade=allows_downgrade), observation)
+    return Decision(_plan(ensemble, observation, request, dead, allows_downgrade=allows_downgrade), observation)
 
 
 def _judge_before_hosts_are_read(inventory: Inventory, observation: Observation) -> Health:
@@ -94,12 +99,25 @@ def _judge_before_hosts_are_read(inventory: Inventory, observation: Observation)
 
 
 def _plan(
-    ensemble: Ensemble, observation: Observation, request: RestartRequest, *, allows_downgrade: bool
+    ensemble: Ensemble,
+    observation: Observation,
+    request: RestartRequest,
+    dead: Mapping[str, str],
+    *,
+    allows_downgrade: bool,
 ) -> Plan | Blocker | Unchanged:
     health = observation.status()
-    comparison = refuse_unmanageable(health) or _compare_members(ensemble, health)
-    if isinstance(comparison, Blocker):
-        return comparison
+    if refusal := refuse_unmanageable(health):
+        return refusal
+    comparison = _compare_members(ensemble, health)
+    confirmed = dead_by_id(health, comparison, dead)
+    if refusal := (
+        refuse_living(ensemble, health.topology, confirmed)
+        or refuse_missing_members(health.topology, ensemble.inventory, comparison.missing, confirmed)
+        or refuse_running_absent_host(health.topology, ensemble.inventory, comparison)
+    ):
+        return refusal
+    request = msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, dead=confirmed))
     if comparison.release is not None and _is_downgrade(health, comparison) and not allows_downgrade:
         return refuse_downgrade(health, ensemble.inventory, comparison.release)
     return _request_changes(ensemble, observation, comparison, request)
@@ -142,15 +160,12 @@ def _survey_at_present_addresses(ensemble: Ensemble, survey: Survey) -> Survey:
     return ensemble.survey()
 
 
-def _compare_members(ensemble: Ensemble, health: Health) -> Comparison | Blocker:
+def _compare_members(ensemble: Ensemble, health: Health) -> Comparison:
     inventory = ensemble.inventory
     live = live_members(health.topology)
     members = _members_by_host(ensemble, health, live)
     check_members_fit(inventory, live, members)
-    if refusal := refuse_missing_members(inventory, live, members):
-        return refusal
-    comparison = compare(health.topology, inventory, members, _release_in_inventory(ensemble, health.topology))
-    return refuse_running_absent_host(health.topology, inventory, comparison) or comparison
+    return compare(health.topology, inventory, members, _release_in_inventory(ensemble, health.topology))
 
 
 def _members_by_host(ensemble: Ensemble, health: Health, live: Members) -> dict[str, Server]:
@@ -217,10 +232,10 @@ def _request_changes(
     if isinstance(plan, Blocker):
         new_hosts = comparison.new_hosts
         return with_other_obstacles(
-            ensemble, health.topology, plan, new_hosts, COMMAND, gets_other_release=bool(switch)
+            ensemble, health.topology, plan, new_hosts, sync.command, gets_other_release=bool(switch)
         )
     changes_security = isinstance(with_leavers, NewFiles) and with_leavers.changes_security
-    return check_new_places(ensemble, health.topology, plan, COMMAND, changes_security=changes_security)
+    return check_new_places(ensemble, health.topology, plan, sync.command, changes_security=changes_security)
 
 
 def _note_on_health(health: Health) -> tuple[str, ...]:

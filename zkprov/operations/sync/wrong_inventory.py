@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from zkprov.checks.blocker import Blocker
+from zkprov.checks.silence.leader_count import is_certainly_out
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
@@ -16,9 +17,9 @@ from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, manual_step, only_if
 from zkprov.model.text.shell import is_plain_name
-from zkprov.operations.sync.traits import COMMAND
+from zkprov.operations.sync.traits import COMMAND, sync_command
 from zkprov.plan.rules.refusals import AFTER_THAT, AGAIN
 
 
@@ -88,16 +89,19 @@ def _check_seat(host: InventoryHost, server: Server, live: Members, place: str) 
     )
 
 
-def refuse_missing_members(inventory: Inventory, live: Members, members: Mapping[str, Server]) -> Blocker | None:
-    """Refuse a sync if a member has no host. It is never removed, because its line may have been deleted by mistake."""
-    hosted = {server.id for server in members.values()}
-    missing = [server for server in live.servers if server.id not in hosted]
+def refuse_missing_members(
+    topology: Topology, inventory: Inventory, without_host: Sequence[Server], dead: Mapping[int, str]
+) -> Blocker | None:
+    """Refuse a sync if a member has no host, and is not among the `dead`. Its line may have been deleted by mistake."""
+    missing = [server for server in without_host if server.id not in dead]
     if not missing:
         return None
 
     ids = ", ".join(str(server.id) for server in missing)
     subject = f"server {ids} is a member" if len(missing) == 1 else f"servers {ids} are members"
     lines = [manual_step(f"add to {inventory.path}: {_line_for(server, inventory)}") for server in missing]
+    down = {server.id: "WHY" for server in missing if is_certainly_out(topology, server.id)}
+    destroyed = "its host is destroyed" if len(down) == 1 else "their hosts are destroyed"
     return Blocker(
         rule=Rule.NONE,
         what=f"{subject}, but missing from the inventory",
@@ -105,7 +109,8 @@ def refuse_missing_members(inventory: Inventory, live: Members, members: Mapping
         next=(
             *lines,
             manual_step(f"to remove a member, also give its host {STATE}: {ABSENT}"),
-            Suggestion(COMMAND, AFTER_THAT),
+            Suggestion(sync_command(dead), AFTER_THAT),
+            *(only_if(f"{destroyed} (WHY: how you know)", sync_command({**dead, **down})) if down else ()),
         ),
         code=ExitCode.WRONG_USAGE,
     )

@@ -16,6 +16,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.client_ports import client_part_of_joiner
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health
+from zkprov.checks.silence.leader_count import is_certainly_out
 from zkprov.checks.silence.unread_hosts import describe_no_access, suggest_access
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import ServerStanding, Topology
@@ -29,7 +30,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.sasl import SERVER, is_true
-from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, Verb, manual_step, only_if
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
@@ -80,7 +81,7 @@ def joiner_of(
 
     client = client_part_of_joiner(host, topology)
     server = Server(id=server_id, addresses=host.server_addresses, role=role, client=client)
-    of_id = _refuse_id_in_use(host, server_id, known) or _refuse_id_of_removed_server(host, server_id, known)
+    of_id = _refuse_id_in_use(host, server_id, known, topology) or _refuse_id_of_removed_server(host, server_id, known)
     if of_id and own:
         of_id = of_id._replace(evidence=(*of_id.evidence, str(own)))
     refusal = (
@@ -183,7 +184,7 @@ def free_id(
     raise BadInput(f"no id from 1 to {USUAL_IDS[-1]} is free", place=inventory.path, remedy=remedy)
 
 
-def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds) -> Blocker | None:
+def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds, topology: Topology) -> Blocker | None:
     """Refuse the id of a member, or of an earlier joiner of the same plan."""
     if member := known.live.get(server_id):
         evidence = f"server {server_id} is {member.address}"
@@ -191,11 +192,15 @@ def _refuse_id_in_use(host: InventoryHost, server_id: int, known: _KnownIds) -> 
         evidence = "two hosts of this command have it"
     else:
         return None
+    free_it = (
+        *only_if(f"{host.name} must inherit that id from a destroyed host", Verb.REMOVE_NODE.command(server_id)),
+        Verb.RETIRED_ATTEST.suggest(server_id, destroyed=True, reason=..., purpose="after that"),
+    )
     return Blocker(
         rule=Rule.EMPTY_JOINER,
         what=f"id {server_id} of {host.name} is already used",
         evidence=(evidence,),
-        next=(_suggest_other_id(host.name),),
+        next=(_suggest_other_id(host.name), *(free_it if member and is_certainly_out(topology, server_id) else ())),
     )
 
 

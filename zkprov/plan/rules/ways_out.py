@@ -7,12 +7,13 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import current_blockers, member_named
-from zkprov.checks.cluster.newcomers import newcomers_rule
+from zkprov.checks.cluster.newcomers import ledger_in, newcomers_rule
 from zkprov.checks.cluster.refill import is_static, suggest_setting_up
 from zkprov.checks.copies.refill import suggest_refill
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.silence.broken_members import is_out_of_reach, opens_no_session
+from zkprov.checks.silence.leader_count import is_certainly_out
 from zkprov.checks.silence.unheard import unheard_servers
 from zkprov.checks.stop.rule import quorum_allows_stop
 from zkprov.checks.topology.releases import too_old
@@ -52,8 +53,12 @@ def _do_without_broken(health: Health) -> Suggestions:
     broken = [facts for facts in topology.members if not facts.serving or facts.name in unanswered]
     names = [facts.name for facts in broken]
     may_return = any(facts.up and not facts.serving for facts in broken)
-    are_listed = all("inventory" in facts.known_as for facts in broken)
-    if not broken or may_return or not are_listed or quorum_allows_stop(health, names).spare_after < 0:
+    # a dynamic inventory drops a lost host, but may also omit one that serves
+    unlisted = [topology.member_id(facts) for facts in broken if "inventory" not in facts.known_as]
+    are_lost = all(is_certainly_out(topology, server_id) for server_id in unlisted)
+    if not broken or may_return or not are_lost or topology.survey.from_connect:
+        return ()
+    if quorum_allows_stop(health, names).spare_after < 0:
         return ()
 
     if outsiders := _silent_outsiders(health):
@@ -140,10 +145,15 @@ def suggest_giving_up(names: Sequence[str]) -> Suggestions:
 
 
 def _replace(health: Health, names: Sequence[str]) -> Suggestions:
-    fate = "cannot be repaired" if health.topology.survey.disk(names[0]) else "is lost"
-    replace = Verb.REPLACE_NODE.suggest(names[0], "NEW", purpose=f"if its host {fate}; NEW is another host")
+    topology = health.topology
+    listed = {facts.name for facts in topology.members if "inventory" in facts.known_as}
+    words = [name if name in listed else str(member_named(topology, name).id) for name in names]
+    fate = "cannot be repaired" if topology.survey.disk(names[0]) else "is lost"
+    replace = Verb.REPLACE_NODE.suggest(words[0], "NEW", purpose=f"if its host {fate}; NEW is another host")
+    if names[0] not in listed and (successor := _new_host(topology)):
+        replace = Verb.REPLACE_NODE.suggest(words[0], successor, purpose="if its host is lost")
     # `replace-node` needs all other members
-    remove = Verb.REMOVE_NODE.suggest(names, purpose="if their hosts are lost; then add new ones")
+    remove = Verb.REMOVE_NODE.suggest(words, purpose="if their hosts are lost; then add new ones")
     rules = {reason.rule for reason in ok_to_remove(health, names).reasons}
     if len(names) == 1:
         rules.discard(Rule.SPARE_VOTER)  # the new voter comes first if the old one serves
@@ -155,6 +165,14 @@ def _replace(health: Health, names: Sequence[str]) -> Suggestions:
         duration = duration_text(in_whole_minutes(max(newcomer.left_s for newcomer in health.newcomers)))
         return manual_step(f"wait {duration}, until no voter is a newcomer (R2)"), command
     return (command,)
+
+
+def _new_host(topology: Topology) -> str | None:
+    """The first empty host of the inventory that has never been a member."""
+    ledger = ledger_in(topology)
+    removed = {retired.host for retired in ledger.retired} if ledger else set()
+    empty = [facts for facts in topology.with_standing(ServerStanding.DOWN) if facts.has_empty_disk]
+    return next((facts.name for facts in empty if not facts.is_marked_absent and facts.name not in removed), None)
 
 
 def _must_await_newcomers(health: Health, name: str) -> bool:

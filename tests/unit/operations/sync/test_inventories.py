@@ -3,7 +3,9 @@
 import msgspec
 import pytest
 
+from tests.support.surveys import healthy
 from zkprov.checks.topology.releases import why_not_installable
+from zkprov.checks.topology.topology import topology_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.errors import BadInput
@@ -72,8 +74,9 @@ def test_the_plain_port_of_a_member_with_tls_stays_where_it_is():
     ],
 )
 def test_a_missing_member_gets_a_line_in_the_format_of_the_inventory(path, expected):
-    live = Members.of(line(), line(2, "zk2.example.com", 2999, Role.OBSERVER))
-    refusal = refuse_missing_members(listing(InventoryHost("zk1", "zk1.example.com"), path=path), live, {"zk1": line()})
+    missing = [line(2, "zk2.example.com", 2999, Role.OBSERVER)]
+    inventory = listing(InventoryHost("zk1", "zk1.example.com"), path=path)
+    refusal = refuse_missing_members(topology_of(healthy(3).survey), inventory, missing, {})
     assert refusal.exit_code == 2
     assert refusal.next[0].purpose == f"add to {path}: {expected}"
 

@@ -107,3 +107,20 @@ def test_the_sources_keep_their_order(command: list[str], monkeypatch: pytest.Mo
 def test_a_second_value_is_not_dropped_silently(words: str) -> None:
     done = CliRunner().invoke(zkprov, words.split())
     assert done.exit_code == 2 and "takes one value, but has two" in done.output
+
+
+@pytest.mark.programs
+def test_a_plugin_is_found_by_its_name_from_before_collections(write, tmp_path: Path, monkeypatch) -> None:
+    plugin = """
+        from ansible.plugins.inventory import BaseInventoryPlugin
+
+        class InventoryModule(BaseInventoryPlugin):
+            NAME = "amazon.aws.aws_ec2"
+
+            def parse(self, inventory, loader, path, cache=True):
+                inventory.add_host("from-plugin", inventory.add_group("zk"))
+    """
+    write(textwrap.dedent(plugin), "collections/ansible_collections/amazon/aws/plugins/inventory/aws_ec2.py")
+    write("plugin: aws_ec2\n", "cloud.yml")
+    monkeypatch.setenv("ANSIBLE_COLLECTIONS_PATH", str(tmp_path / "collections"))
+    assert [host.name for host in read_inventory("cloud.yml").hosts] == ["from-plugin"]

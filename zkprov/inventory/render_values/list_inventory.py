@@ -27,6 +27,7 @@ from ansible.cli.inventory import InventoryCLI  # first, because it prepares the
 from ansible import constants
 from ansible.errors import AnsibleError
 from ansible.plugins.loader import connection_loader
+from ansible.utils.collection_loader import _collection_finder, _collection_meta
 from ansible.vars.plugins import get_vars_from_inventory_sources
 
 PREFIX = "zkprov_"
@@ -37,6 +38,8 @@ QUESTION = json.load(sys.stdin)
 ZOOKEEPER = re.compile(QUESTION["zookeeper"])
 KEPT = re.compile(f"{ZOOKEEPER.pattern}|{PREFIX}|ansible_|id$")
 """The variables that zkprov may read."""
+MODULE_ROUTES = re.compile(rb"^  (?:modules|module_utils):\n(?:    .*\n)*", re.MULTILINE)
+"""The new names of modules in Ansible's runtime.yml. An inventory runs none, and parsing them takes a fifth of the time."""
 
 
 class Sieve:
@@ -58,13 +61,13 @@ class ListInventory(InventoryCLI):  # type: ignore[misc]
     def json_inventory(self, top: Any) -> dict[str, Any]:
         self._setters = dict(self._find_setters())
         document: dict[str, Any] = super().json_inventory(top)
-        variables = {host.name: self._kept_variables(host) for host in self._hosts_with(OF_NEIGHBOURS)}
+        needed = self._hosts_with(OF_NEIGHBOURS)
         for group in self._fleet() if QUESTION["is_fleet"] else [QUESTION["group"]]:
-            hosts = self.inventory.groups[group].get_hosts() if group in self.inventory.groups else []
-            variables |= {host.name: self._kept_variables(host) for host in hosts}
+            needed.update(self.inventory.groups[group].get_hosts() if group in self.inventory.groups else [])
         if host := self.inventory.hosts.get(QUESTION["host"]):
-            variables[host.name] = self._kept_variables(host)
-        for host in self._guessed_hosts():
+            needed.add(host)
+        variables = {host.name: self._kept_variables(host) for host in needed}
+        for host in set(self._guessed_hosts()) - needed:
             # if the host is needed after all, zkprov asks again, and gets the error
             with contextlib.suppress(AnsibleError):
                 variables[host.name] = self._kept_variables(host)
@@ -133,6 +136,13 @@ def _setting(option: str) -> object:
     connection_loader.get("ssh", class_only=True)  # its options are known only after this
     return constants.config.get_config_value(option, plugin_type="connection", plugin_name="ssh")
 
+
+def _parse_routes(text: bytes, name: tuple[str, str]) -> Any:
+    is_builtin = name[0] == "ansible.builtin"
+    return _collection_meta._meta_yml_to_dict(MODULE_ROUTES.sub(b"", text) if is_builtin else text, name)
+
+
+_collection_finder._meta_yml_to_dict = _parse_routes  # Ansible lets tools replace this function
 
 # From 2.22 on, Ansible masks vaulted values in what it displays, but not in a file. This file is zkprov's pipe.
 ListInventory.cli_executor(["ansible-inventory", *sys.argv[1:], "--list", "--output=/dev/stdout"])

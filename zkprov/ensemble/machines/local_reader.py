@@ -54,6 +54,8 @@ if TYPE_CHECKING:
 
 AGAIN_S = 0.9
 """How long the list of connections is used again. The kernel takes 4 ms to list all, and surveys follow fast."""
+_ONE_AT_A_TIME = threading.Lock()
+"""Threads that only read files are faster in turn; see `CallQueue`."""
 
 
 class SharedSockets:
@@ -70,10 +72,11 @@ class SharedSockets:
     def peers(self, host: InventoryHost) -> tuple[Peer, ...]:
         """The servers that are connected to this one, or were `AGAIN_S` ago."""
         own = [host.quorum_port, host.election_port]
-        if time.monotonic() - self._read_at > AGAIN_S or not self._ports.issuperset(own):
-            self._ports.update(own)
-            self._established = tcp_peers.established(sorted(self._ports))
-            self._read_at = time.monotonic()
+        with self._reading_table:
+            if time.monotonic() - self._read_at > AGAIN_S or not self._ports.issuperset(own):
+                self._ports.update(own)
+                self._established = tcp_peers.established(sorted(self._ports))
+                self._read_at = time.monotonic()
         return tuple(Peer(*peer) for peer in tcp_peers.connected(own, self._established))
 
     def process(self, server: ServerProcess) -> ProcessFacts:
@@ -173,7 +176,9 @@ class LocalReader(HostReader):
             return StartFacts((Obstacle(StartPart.JARS, error.problem),))
         except OSError as error:
             raise UnreachableError(f"{error.filename}: {error.strerror}", outcome=FactOutcome.DENIED) from None
-        return self.ask(Call("next_start", start_arguments(host, change, software=software, flags=flags)), StartFacts)
+        call = Call("next_start", start_arguments(host, change, software=software, flags=flags))
+        with contextlib.nullcontext() if change.is_tried else _ONE_AT_A_TIME:
+            return self.ask(call, StartFacts)
 
 
 def _flags_of(process: ServerProcess) -> Flags | None:

@@ -180,16 +180,18 @@ class RealMachines:
         return SharedSockets(self._inventory.hosts)
 
     def disk_reader(self) -> DiskReader:
-        self._import_for_ssh()
+        self._import_readers()
         running = cache(_running_here)
         return lambda host: self.reader(host, running).disk()
 
-    def _import_for_ssh(self) -> None:
+    def _import_readers(self) -> None:
         """Import before a survey begins. On a busy machine, that would use up the time in which the hosts must answer."""
         if host := next(filter(over_ssh, self._inventory.hosts), None):
             from zkprov.connect.ssh.connection import import_paramiko
 
             import_paramiko()
+            self.reader(host)
+        if host := next((host for host in self._inventory.hosts if host.is_local), None):
             self.reader(host)
 
     def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:

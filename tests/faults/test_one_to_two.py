@@ -84,7 +84,7 @@ def test_a_second_voter_that_dies_during_its_promotion_is_added_by_resume(one: L
 
 
 def by_hand(lab: Lab) -> None:
-    """docs/repair/incidents.md, "One server became two": the first's list for the second, and its server started."""
+    """The steps in docs/repair/troubleshooting.md, "Growing from one to two servers is stuck"."""
     first = list_file(lab.host(1))
     second = list_file(lab.host(2))
     proposed = first.with_name("zoo.cfg.dynamic.next")

@@ -103,7 +103,7 @@ def lose_quorum(week: Week) -> None:
     for name in ("zk2", "zk3"):
         week.machines[name].shell("pkill -KILL java")
     week.await_status(4, "quorum lost", "restart --only zk2,zk3")
-    week.zkprov("restart", "--only", "zk2,zk3", *QUICK).expect(0)
+    week.zkprov("restart", "zk2", "zk3", *QUICK).expect(0)
 
 
 def resume_killed_run(week: Week) -> None:
@@ -124,7 +124,7 @@ def split_off_member(week: Week) -> None:
         systemctl start {week.layout.unit}
     """)
     week.await_status(3, "UNSAFE", "heal --plan")
-    week.zkprov("heal", "--plan").expect(2, "favours no side", "heal --keep zk1,zk2")
+    week.zkprov("heal", "--dry-run").expect(2, "favours no side", "heal --keep zk1,zk2")
     week.change_members("heal", "--keep", "zk1").expect(0, "{1,2,3}")
 
 
@@ -169,7 +169,7 @@ def reinstall_machine(week: Week) -> None:
     files = week.layout.config_dir if week.layout.packages else week.layout.zoo_cfg
     advice = f"stop ZooKeeper there, and move {files} aside"
     if week.layout.packages:
-        week.zkprov("heal", "--plan").expect(4, advice)
+        week.zkprov("heal", "--dry-run").expect(4, advice)
     else:
         week.zkprov("status").expect(3, advice)
     week.change_members("replace-node", "zk2", "--same-host").expect(3, advice)

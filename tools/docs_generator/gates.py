@@ -1,4 +1,4 @@
-"""Makes the page about the gates, from the docstrings in `zkprov/checks/gate_names.py`."""
+"""Makes the list of checks, from the docstrings in `zkprov/checks/gate_names.py`."""
 
 from __future__ import annotations
 
@@ -8,33 +8,28 @@ from itertools import pairwise
 
 from zkprov.checks.gate_names import Gate
 
-INTRODUCTION = """\
-# Gates
-
-A **gate** is one check. Its result is pass, fail or unknown. `zkprov check --details` lists the gates that apply to your
-running ensemble, and the others belong to the steps of a change. Where screens use another name than JSON and metrics, the table
-has it in parentheses.
-
-See also [what each act needs](checks.md#what-each-act-needs), and the [rules](rules.md) R1 to R15.
-
-| gate | it passes if |
-|---|---|"""
+ONLY_IN_STEPS = "# Only the steps of a run ask these."
+"""The gates below this comment in `Gate` are not listed."""
 
 
-def page() -> str:
+def table() -> str:
     """The first paragraph of a docstring goes into the table, and further ones into a section below it."""
-    rows = []
+    source = inspect.getsource(Gate)
+    listed = source[: source.index(ONLY_IN_STEPS)]
+    rows = ["| check | it passes if |", "|---|---|"]
     sections = []
-    for gate, description in sorted(descriptions(inspect.getsource(Gate)).items()):
+    for gate, description in sorted(descriptions(source).items()):
+        if f"\n    {gate.name} = " not in listed:
+            continue
         summary, _, details = description.partition("\n\n")
         name = f"`{gate}`"
         if details:
             name = f"[{name}](#{gate.replace(' ', '-')})"
-            sections.append(f"\n## `{gate}`\n\n{details}")
+            sections.append(f"\n### `{gate}`\n\n{details}")
         if gate.label != gate:
             name += f" ({gate.label})"
         rows.append(f"| {name} | {' '.join(summary.split())} |")
-    return "\n".join([INTRODUCTION, *rows, *sections])
+    return "\n".join([*rows, *sections])
 
 
 def descriptions(source: str) -> dict[Gate, str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from tools.docs_generator import alerts, commands, events, gates, limits, releases, runbook_keys, variables
+from tools.docs_generator import commands, events, gates, limits, releases, runbook_keys, variables
 
 ROOT = Path(__file__).resolve().parents[2]
 RENEW = "make pages"
@@ -14,18 +14,16 @@ COMMANDS = "docs/commands"
 NOTICE = f"<!-- Do not edit: `{RENEW}` makes this page from the code. -->"
 
 PART = re.compile(rf"^(<!-- {RENEW}: (.+) -->)$(?s:.*?)^(<!-- end -->)$", re.MULTILINE)
-"""A generated part of a written page: the comment that begins it, the YAML file to copy, and the comment that ends it."""
+"""A generated part of a written page: the comment that begins it, its name, and the comment that ends it."""
+TABLES = {"checks": gates.table, "sizes": limits.table}
+"""The parts with any other name are copies of that YAML file."""
 BEGINNING = re.compile(rf"^<!-- {RENEW}:", re.MULTILINE)
 
 
 def generated() -> dict[str, str]:
     """Path → text of each page that is made from the code alone."""
     pages = {f"{COMMANDS}/{name}": text for name, text in commands.pages().items()}
-    pages["docs/dev/other-limits.md"] = limits.page_of_others()
-    pages["docs/reference/alerts.md"] = alerts.page()
     pages["docs/reference/events.md"] = events.page()
-    pages["docs/reference/gates.md"] = gates.page()
-    pages["docs/reference/limits.md"] = limits.page()
     pages["docs/reference/releases.md"] = releases.page()
     pages["docs/reference/runbook-keys.md"] = runbook_keys.page()
     pages["docs/reference/variables.md"] = variables.page()
@@ -39,7 +37,8 @@ def with_parts(page: str, root: Path) -> str:
 
     def renew_part(part: re.Match[str]) -> str:
         beginning, name, end = part.groups()
-        return f"{beginning}\n\n```yaml\n{_read(root / name)}```\n\n{end}"
+        text = TABLES[name]() if name in TABLES else f"```yaml\n{_read(root / name)}```"
+        return f"{beginning}\n\n{text}\n\n{end}"
 
     return PART.sub(renew_part, page)
 

@@ -13,40 +13,40 @@ def page() -> str:
 
 def _lines() -> Iterator[str]:
     yield from (
-        "# ZooKeeper releases",
+        "# ZooKeeper versions",
         "",
         f"zkprov knows these releases and recommends {TABLE.best}. `status` and `check` work with any release.",
         "",
         "A newer patch release of a line below is treated like the newest known one, and the plan notes that. With a release of",
         "another line, zkprov asks before it changes anything; a script answers with `--accept unknown-release`.",
         "",
-        "| line | newest known | members can be changed from | Java | checked |",
-        "|---|---|---|---|---|",
+        "| line | newest known | members can be changed from | Java |",
+        "|---|---|---|---|",
     )
     for line in TABLE.lines:
         name = f"{line.newest.major}.{line.newest.minor}"
-        yield f"| {name} | {line.newest} | {line.membership or 'never'} | {line.java} or newer | {line.checked} |"
+        yield f"| {name} | {line.newest} | {line.membership or 'never'} | {line.java} or newer |"
     yield from (
         "",
         "## Known problems",
         "",
-        "| problem | affected | fixed in | checked |",
-        "|---|---|---|---|",
+        "| problem | affected | fixed in |",
+        "|---|---|---|",
     )
     for problem in TABLE.problems:
-        yield f"| {problem.what} | {_affected(problem)} | {_fixed(problem)} | {problem.checked} |"
+        yield f"| {problem.what} | {_affected(problem)} | {_fixed(problem)} |"
     yield from _vulnerabilities()
     yield from (
         "",
         "## Upgrades in one step",
         "",
-        "Within a line, any newer release can follow. Between lines:",
+        "Within a line, any newer release can follow. Between lines, the table gives the oldest release of each:",
         "",
         "| from | to | condition |",
         "|---|---|---|",
     )
     for step in TABLE.steps:
-        yield f"| {step.start} or a newer one of its line | {step.end} or a newer one of its line | {step.note} |"
+        yield f"| {step.start} | {step.end} | {step.note} |"
     yield from (
         "",
         "## Defaults that have changed",
@@ -66,24 +66,14 @@ def _vulnerabilities() -> Iterator[str]:
         "",
         "## Known vulnerabilities",
         "",
-        "`status` and `check` warn if a member runs an affected release; in JSON, see `warnings` of the gate `release`. A plan",
-        "warns if it installs one. The warning changes no exit code and stops no change.",
+        "`status` and `check` warn if a member runs an affected release, and `check --details` names each CVE. A plan warns if it",
+        "installs such a release. The warning changes no exit code and stops no change.",
         "",
-        f"The table is from {TABLE.checked}. Half a year later, `status` and `check` print a note that zkprov needs an update",
-        "(`notes` in JSON). An update of zkprov upgrades no server: only `upgrade --to` and `zkprov_release` choose a release.",
-        "",
-        "| vulnerability | affected | fixed in | fixed in Debian's package | checked |",
-        "|---|---|---|---|---|",
-    )
-    for flaw in TABLE.vulnerabilities:
-        since = f"from {_comma_separated(flaw.since)} on" if flaw.since else "every release before the fix"
-        yield f"| {flaw.id}: {flaw.what} | {since} | {_comma_separated(flaw.fixed_in)} | {flaw.debian} | {flaw.checked} |"
-    yield from (
-        "",
-        "The list is that of [ZooKeeper's security page](https://zookeeper.apache.org/security.html). It has these limits:",
+        f"zkprov has the list of [ZooKeeper's security page](https://zookeeper.apache.org/security.html) from {TABLE.checked}. Half a",
+        "year later, `status` says that zkprov needs an update. The list has these limits:",
         "",
         "- zkprov judges by the release that a server reports, whether or not the server uses the affected feature.",
-        "- Distributions fix vulnerabilities without changing that release. Compare Debian's version in the table with",
+        "- Distributions fix vulnerabilities without changing that release. Compare Debian's version in the warning with",
         "  `dpkg-query -W libzookeeper-java`, or ask your vendor.",
         "- Most advisories of 2026 name only 3.8 and 3.9. That does not show that other lines are free of these vulnerabilities.",
         "- Vulnerabilities of Java and of libraries such as Netty and Jetty are not listed.",

@@ -21,10 +21,9 @@ def page() -> str:
 
 ## Steps
 
-A step has one verb. These verbs take the options of their [command](../commands/index.md), written without `--`, as in
-`add-node: {{hosts: [zk4]}}` or `ok-to-stop: {{servers: [zk2]}}`:
-
-{_command_verbs(known)}
+A step has one verb. These verbs run the [command](../commands/index.md) of the same name:
+{_command_verbs(known)}.
+They take its options without `--`, as in `add-node: {{hosts: [zk4]}}`. `backup` runs `zkprov backup create`.
 
 These verbs exist only in runbooks:
 
@@ -49,13 +48,9 @@ def _keys(mapping: Schema, without: Collection[str] = ()) -> str:
 
 
 def _command_verbs(known: Mapping[str, StepVerb]) -> str:
-    names_of: dict[str, list[str]] = {}
-    for name, verb in known.items():
-        if verb.kind is not VerbKind.OWN:
-            command = " ".join(verb.command).removeprefix("plan ")
-            names_of.setdefault(command, []).append(f"`{name}`")
-    rows = [f"| {', '.join(names)} | `zkprov {command}` |" for command, names in names_of.items()]
-    return "\n".join(["| verb | command |", "|---|---|", *rows])
+    """Without the short names, such as `add`."""
+    names = [name for name, verb in known.items() if verb.kind is not VerbKind.OWN and name in verb.command]
+    return ", ".join(f"`{name}`" for name in names)
 
 
 def _own_verbs(known: Mapping[str, StepVerb]) -> str:

@@ -28,14 +28,12 @@ SECTIONS = (
     ),
     Section(
         "Add a server",
-        "Set these for the new host. For a member, the running configuration decides, so its id never changes. "
-        "Only `zkprov sync` gives or takes the vote of a member after an edit of `zkprov_role`.",
+        "Set these for the new host.",
         declared.NEW_SERVER,
     ),
     Section(
         "Set addresses and ports",
-        "A server line is a member's entry in the configuration: `server.ID=ADDRESS:QUORUM_PORT:ELECTION_PORT;CLIENT_PORT`. "
-        "After you change one of its parts for a member, run "
+        "After you change the address or a port of a member's server line, run "
         "[`set-address`](../change/members.md#change-ports-or-the-host-name).",
         declared.NETWORK,
     ),
@@ -66,7 +64,7 @@ SECTIONS = (
     ),
     Section(
         "Use SASL",
-        "See [SASL](../security/logins.md#sasl). The environment overrides a password file, and a password file overrides the inventory.",
+        "See [SASL](../security/logins.md#sasl).",
         declared.SASL,
     ),
     Section(
@@ -112,13 +110,17 @@ def _default(field: str) -> str:
     return f"`{default}`"
 
 
+def _value_and_default(row: Row) -> str:
+    return row.kind if row.default == "none" else f"{row.kind}; default: {row.default}"
+
+
 def page() -> str:
     """The page, in Markdown."""
     lines = ["# Variables of the inventory", "", INTRODUCTION, ""]
     for section, rows in variables():
         lines += [f"## {section.title}", "", section.introduction, ""]
-        lines += ["| variable | meaning | value | default |", "|---|---|---|---|"]
-        lines += [f"| `{row.name}` | {row.meaning} | {row.kind} | {row.default} |" for row in rows]
+        lines += ["| variable | meaning and value |", "|---|---|"]
+        lines += [f"| `{row.name}` | {row.meaning} ({_value_and_default(row)}) |" for row in rows]
         lines.append("")
     return "\n".join([*lines, DEPENDENTS])
 
@@ -140,8 +142,7 @@ all:
 """
 
 INTRODUCTION = f"""\
-This page lists every variable that zkprov reads from an [Ansible inventory](../start/inventory.md). Most have a default,
-so you need only a few. If your ensemble already runs, let
+Most variables have a default. If your ensemble already runs, let
 [`zkprov discover`](../start/inventory.md#describe-a-running-ensemble) write the inventory.
 
 ## A minimal inventory
@@ -153,11 +154,9 @@ ensemble on three empty hosts:
 {EXAMPLE}```
 
 - Ansible's own variables, such as `ansible_host`, say [how zkprov reaches a host](../start/inventory.md#ssh).
-- Set passwords, the TLS mode, SASL and files on this machine for the whole group. They must be the same for all its
-  hosts. "This machine" is the one on which you run zkprov.
-- Keep each password in a vault, a file with mode 0600, or the environment. See [Secrets](../security/trust.md#secrets).
-- In `zkprov_settings`, a list such as `[srvr, mntr]` becomes one value with commas.
-- zkprov refuses an unknown variable that begins with `zkprov_`, and suggests the name that you probably meant."""
+- Set passwords, the TLS mode, SASL and files on this machine for the whole group. "This machine" is the one on which you run zkprov.
+- Keep each password in [a vault, a file or the environment](../security/trust.md#secrets).
+- In `zkprov_settings`, a list such as `[srvr, mntr]` becomes one value with commas."""
 
 DEPENDENTS = """\
 ## The keys of a dependent
@@ -173,9 +172,9 @@ Each entry of `zkprov_dependents` has these keys:
 | `brokers` | the same for Kafka. zkprov also [asks these brokers](../change/dependents.md#ask-kafkas-brokers). |
 | `watch` | `stop` (default), `warn`, or `off`. Without a `chroot`, `off` applies to the preset everywhere. |
 | `command` | your own check, which runs on this machine before each step. Unless it ends with 0 within 60 s, the run stops. |
-| `paths` | [other znodes](#paths-of-your-own) than those of the preset |
+| `paths` | [other znodes](#custom-znode-paths) than those of the preset |
 
-## Paths of your own
+## Custom znode paths
 
 | key below `paths` | znodes |
 |---|---|

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class Gate(StrEnum):
-    """Each docstring says when the gate passes. `make pages` copies it to docs/reference/gates.md."""
+    """Each docstring says when the gate passes. `make pages` copies those of `check` to docs/reference/checks.md."""
 
     BROKERS = "brokers"
     """Kafka's brokers are healthy, and know two members (R13)."""

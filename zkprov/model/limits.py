@@ -1,6 +1,6 @@
 """The limits of zkprov's inputs, and the refusal of an input that is beyond its limit.
 
-Each limit is far above real use. `make pages` lists all of them in docs/dev/other-limits.md.
+Each limit is far above real use.
 Read a file with `limited_read.py`, or on a host with `read_whole` of `remote/files/safe_files.py`.
 `python -m bench.slow_patterns` lists the regular expressions whose time grows faster than their text.
 """

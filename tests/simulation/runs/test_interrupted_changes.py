@@ -60,7 +60,7 @@ def test_a_second_voter_without_the_fence_of_the_run_is_not_changed(second_voter
     scene["zk2"].fence = None
     refused = scene.play("resume", "show acts")
     assert refused.exit_code == 4 and scene.summary == "acts: none"
-    assert f"zk2 has no fence of run {run}" in said(refused) and "one-server-became-two" in said(refused)
+    assert f"zk2 has no fence of run {run}" in said(refused) and "growing-from-one-to-two" in said(refused)
 
     scene["zk2"].fence = run, 9
     stopped = scene.play("resume", "show acts")

@@ -63,7 +63,7 @@ def test_the_built_documentation_is_complete(site: Path) -> None:
 
 
 def test_the_table_of_formats_has_the_format_of_plans() -> None:
-    table = (ROOT / "docs/dev/formats.md").read_text()
+    table = (ROOT / "docs/reference/files.md").read_text()
     assert re.findall(r"^\| plans\b[^|]* \| (\d+) \|", table, re.MULTILINE) == [str(PLAN_FORMAT)]
 
 
@@ -142,7 +142,7 @@ def test_no_page_names_an_unknown_variable() -> None:
 
 
 @pytest.mark.parametrize("number", range(1, 16))
-def test_every_rule_has_its_reason_and_source(number: int) -> None:
+def test_every_rule_has_its_reason(number: int) -> None:
     section = re.search(
         rf"^## R{number}: [^\n]+\n(.*?)(?=^## |\Z)",
         (ROOT / "docs/reference/rules.md").read_text(),
@@ -151,7 +151,6 @@ def test_every_rule_has_its_reason_and_source(number: int) -> None:
     assert section
     text = squeezed(section[1])
     assert re.search(r"\*Why\.\* .{60}", text), "the reason"
-    assert re.search(r"\*Source\.\* .*(measured|read|documentation|ZOOKEEPER-\d+|brute force)", text), "the source"
 
 
 def test_commands_that_pages_show_exist() -> None:

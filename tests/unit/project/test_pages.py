@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tools.docs_generator import alerts, commands, events, gates, limits, man_page, pages
+from tools.docs_generator import commands, events, gates, man_page, pages
 from tools.docs_generator.__main__ import check
-from zkprov.model.limits import Limit
 
 WRITTEN = "Before.\n\n<!-- make pages: example.yml -->\n<!-- end -->\n\nAfter.\n"
 
@@ -68,15 +67,9 @@ def test_a_gate_without_a_docstring_is_named() -> None:
         gates.descriptions(source)
 
 
-def test_a_limit_without_a_row_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.model.limits.NEW_FILE", Limit("a new file", 1), raising=False)
-    with pytest.raises(KeyError, match="NEW_FILE"):
-        limits.page()
-
-
-def test_alerts_are_described_without_templates() -> None:
-    assert "| `ZooKeeperUnsafe` | critical |" in alerts.page()
-    assert "{{" not in alerts.page()
+def test_lists_the_checks_of_an_ensemble_and_not_those_of_steps() -> None:
+    assert "| `one leader` |" in gates.table()
+    assert "`fresh look`" not in gates.table()
 
 
 def test_events_are_described_without_names_of_classes() -> None:

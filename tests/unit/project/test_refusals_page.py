@@ -1,13 +1,15 @@
-"""docs/reference/rules.md says which rules can be overridden. Each refusal names its own way on."""
+"""docs/reference/rules.md lists what can be overridden or accepted. Each refusal names its own way on."""
 
 from __future__ import annotations
 
 import ast
 import re
+from collections.abc import Collection
 from pathlib import Path
 
 import pytest
 
+from zkprov.cli.options.steps import RISKS
 from zkprov.plan.options import OVERRIDABLE
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -34,8 +36,6 @@ def test_each_refusal_says_what_to_do_next() -> None:
     assert {name for name in without_next if "with_advice(" not in texts[name]} == set()
 
 
-@pytest.mark.parametrize("rule", ["R1", "R2", "R4", "R6"])
-def test_the_page_says_which_rules_cannot_be_overridden(rule: str) -> None:
-    row = re.search(rf"^\| \[{rule}\].*$", TEXT, re.MULTILINE)
-    assert row, rule
-    assert (f"--override {rule}" if rule in OVERRIDABLE else f"{rule} cannot be overridden") in row[0]
+@pytest.mark.parametrize(("option", "words"), [("--override", OVERRIDABLE), ("--accept", RISKS)])
+def test_the_table_has_exactly_the_words_of_an_option(option: str, words: Collection[str]) -> None:
+    assert sorted(re.findall(rf"^\| `{option} (\S+)` \|", TEXT, re.MULTILINE)) == sorted(words)

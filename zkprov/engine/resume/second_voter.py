@@ -21,7 +21,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
-MANUALLY = "to repair it manually: `zkprov help repair/incidents one-server-became-two`"
+MANUALLY = "to repair it manually: `zkprov help repair/troubleshooting growing-from-one-to-two`"
 
 
 def adds_second_voter(step: Step) -> bool:

@@ -24,7 +24,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import History
 from zkprov.model.survey.facts import FactOutcome, HistoryIdentity, Survey
 
-PAGE = (Path(__file__).parents[4] / "docs/repair/incidents.md").read_text()
+PAGE = (Path(__file__).parents[4] / "docs/repair/troubleshooting.md").read_text()
 
 
 def with_history(made: FakeSurvey, server_id: int, **given: Any) -> FakeSurvey:
@@ -73,7 +73,7 @@ def test_a_deposed_leader_is_waited_for(doubted: float) -> None:
 
 
 def test_the_manual_lists_every_incident() -> None:
-    rows = re.findall(r"^\| (`[^|]+) \|", PAGE.partition("## The incidents")[2].partition("\n## ")[0], re.MULTILINE)
+    rows = re.findall(r"^\| (`[^|]+) \|", PAGE.partition("## Incidents")[2].partition("\n## ")[0], re.MULTILINE)
     assert {name for row in rows for name in re.findall(r"`([\w-]+)`", row)} == {str(shape) for shape in Shape}
 
 

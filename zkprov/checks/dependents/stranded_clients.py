@@ -155,10 +155,11 @@ class Whereabouts(msgspec.Struct, frozen=True):
             if sighting.connection.server in leaving and not sighting.servers & staying
         }
 
-    def away(self, sessions: Sessions) -> set[int]:
-        """Those of `sessions` that are on no server now, and have not expired yet."""
+    def away(self, sessions: Sessions, serving: Set[str] = frozenset()) -> set[int]:
+        """Those that are on no server now, and have not expired, or whose server is `serving` and will show that they ended."""
         missing = (sessions.keys() & self.sightings.keys()) - self.reading.sessions.keys()
-        return {session for session in missing if not self.sightings[session].has_expired(self.reading, self.read_at)}
+        expired = {session for session in missing if self.sightings[session].has_expired(self.reading, self.read_at)}
+        return missing - {session for session in expired if sessions[session].server not in serving}
 
     def replaced(self) -> set[int]:
         """The missing sessions that have a successor, as after a restart of their client.

@@ -231,8 +231,11 @@ class _Move:
             self._demote_if_down()
             whereabouts = clients.whereabouts
             replaced = whereabouts.replaced() if replaceable.is_over else set()
-            if whereabouts.away(sessions) <= replaced or limit.is_over:
-                return self._judge(sessions, began_at)
+            away = partial(whereabouts.away, serving=self._leaving.difference(self._down))
+            if away(sessions) <= replaced or limit.is_over:
+                sessions, began_at = self._judge(sessions, began_at), whereabouts.read_at
+                if away(sessions) <= replaced or limit.is_over:  # a successor may be missing by now, too
+                    return sessions
             meter.report("waiting for clients to reconnect")
             run.raise_if_interrupted()
             run.pause(POLL_S)

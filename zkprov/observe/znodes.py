@@ -90,13 +90,14 @@ class MemberDocument(Document, frozen=True, kw_only=True):
     confirmed: int = 0
     seasoned: bool = False
     season_s: float = 900.0
+    is_successor: bool = False
 
     @property
     def flaw(self) -> str:
         return "" if self.disk.isprintable() else "the mark of its disk has control characters"
 
     def member(self, since_ms: int) -> LedgerMember:
-        return LedgerMember(since_ms, self.disk, self.confirmed, self.seasoned, self.season_s)
+        return LedgerMember(since_ms, self.disk, self.confirmed, self.seasoned, self.season_s, self.is_successor)
 
 
 class RetiredDocument(Document, frozen=True, kw_only=True):

@@ -15,6 +15,7 @@ from zkprov.checks.dependents.try_budget import TryBudget
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import Draining
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.step_helpers.member_records import record_clients_moved
 from zkprov.model.cluster.closed_ports import ClosedPort, endpoint_of
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.rules import Rule
@@ -76,8 +77,10 @@ def before_vote_is_taken(run: ActiveRun, step: Step, *, has_hook: bool) -> None:
     clients = run.clients
     move = _Move(run, [removal.host for removal in removals_in(plan).values()], close=None, ports=())
     first = clients_move_before(plan)
-    if first is not None and first.number == step.number and not has_hook and not clients.asked_to_move:
-        move.stop_for_old_sessions()
+    if first is not None and first.number == step.number:
+        if not has_hook and not clients.asked_to_move:
+            move.stop_for_old_sessions()
+        record_clients_moved(run)
     if step.kind is not StepKind.REMOVE:
         move.count_closing(step.host)
     if may_be_followed(plan, clients.whereabouts.reading):

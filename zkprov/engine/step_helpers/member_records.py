@@ -50,6 +50,7 @@ def record_newcomer(  # noqa: PLR0913 - the survey, its configuration, and the s
             confirmed=live.version,
             seasoned=is_bootstrapping,
             season_s=run.plan.options.season_s,
+            is_successor=ledger is not None and ledger.is_successor(server_id, host),
         )
         run.ledger.add_member(server_id, new_entry)
 
@@ -77,3 +78,10 @@ def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int
         if facts.disk.value is not None and has_config_on_disk(facts, live):
             updates[server_id] = msgspec.structs.replace(entry, confirmed=live.version)
     run.ledger.update_members(updates)
+
+
+def record_clients_moved(run: ActiveRun) -> None:
+    """From now on, the present voters count as known to the clients."""
+    ledger = ledger_of(run.gates.survey_and_judge().topology.survey)
+    entries = ledger.members.items() if ledger else ()
+    run.ledger.update_members({voter: msgspec.structs.replace(entry, is_successor=False) for voter, entry in entries})

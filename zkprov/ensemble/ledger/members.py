@@ -86,6 +86,7 @@ def _update_entries(ledger: Ledger, topology: Topology, live: Members, season_s:
             confirmed=live.version if has_config_on_disk(facts, live) else 0,
             seasoned=entry is None and voter in seasoned,
             season_s=season_s,
+            is_successor=recorded.is_successor(voter, facts.name),
         )
         ledger.add_member(voter, new_entry)
 

@@ -22,6 +22,7 @@ class LedgerMember(msgspec.Struct, frozen=True):
     `confirmed`: the last configuration version seen on this disk
     `seasoned`: whether the voter is no newcomer on this disk, whatever its age
     `season_s`: its newcomer period in seconds
+    `is_successor`: whether its host was added after the clients were last moved, so that their connect strings may lack it
     """
 
     since_ms: int
@@ -29,6 +30,7 @@ class LedgerMember(msgspec.Struct, frozen=True):
     confirmed: int = 0
     seasoned: bool = False
     season_s: float = 900.0
+    is_successor: bool = False
 
 
 SET_ASIDE = "set aside"
@@ -223,6 +225,12 @@ class LedgerEntries(msgspec.Struct, frozen=True):
     moved: MovedBrokers = MovedBrokers()
     invalid: tuple[str, ...] = ()
     run_data: bytes = b""
+
+    def is_successor(self, server_id: int, host: str) -> bool:
+        """For the entry of a voter that is new, or has a new disk."""
+        entry = self.members.get(server_id)
+        has_returned = any((retired.id, retired.host) == (server_id, host) for retired in self.retired)
+        return entry.is_successor if entry else not self.founding and not has_returned
 
     @property
     def open_run(self) -> OpenRun | None:

@@ -43,8 +43,6 @@ SCENES = {
     + f' && python -c "{_GROW_TO_FIVE}" .local/state/zkprov/labs/kafka_zk/inventory.yml',
     "static": "zkprov lab up --name kafka_zk --static",
     "two-releases": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.7",
-    "less-tls": "zkprov lab up --name kafka_zk --posture quorum-tls"
-    + _EDIT_INVENTORY.format("s/zkprov_posture: .*/zkprov_posture: plain/; /zkprov_.*_store:/d"),
     # the run is interrupted while it waits after the first server
     "interrupted": "zkprov lab up --name kafka_zk && touch events"
     " && { zkprov restart --yes --settle 10s --events events & }"

@@ -83,9 +83,9 @@ def connect(  # noqa: PLR0913 - independent options, each with a default
         if credentials.kerberos is not None:
             remedy = "run kinit if a server has a new key; otherwise compare zkprov_kerberos_service with its JAAS file"
         raise NotHealthyError(sasl.refused, place=_listed(servers), remedy=remedy)
-    if credentials.auth is not None and _is_rejected(client, credentials.auth, deadline, stop):
+    if rejected := next((auth for auth in credentials.auths if _is_rejected(client, auth, deadline, stop)), None):
         close(client)
-        scheme, _ = credentials.auth
+        scheme, _ = rejected
         problem = f"the servers reject zkprov's credentials of the scheme {scheme}"
         remedy = (
             "with DigestAuthenticationProvider.enabled=false, use zkprov_sasl_super or zkprov_super_dn, and no password"

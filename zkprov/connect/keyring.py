@@ -18,11 +18,19 @@ if TYPE_CHECKING:
 
 
 class Credentials(NamedTuple):
-    """What one server gets. `auth`: (scheme, credential). `sasl`: (user, password)."""
+    """What one server gets. `auth`: (scheme, credential). `sasl`: (user, password).
+
+    `former_auth`: is sent after `auth`, for the servers that still have the former password
+    """
 
     auth: tuple[str, str] | None = None
     sasl: tuple[str, str] | None = None
     kerberos: Kerberos | None = None
+    former_auth: tuple[str, str] | None = None
+
+    @property
+    def auths(self) -> list[tuple[str, str]]:
+        return [auth for auth in (self.auth, self.former_auth) if auth]
 
     @property
     def uses_sasl(self) -> bool:

@@ -86,6 +86,22 @@ def below(client: KazooClient, path: str) -> Iterator[str]:
         yield from below(client, f"{path}/{child}")
 
 
+def down_to(client: KazooClient, path: str, depth: int) -> list[str]:
+    """`path` and the znodes up to `depth` levels below it, parents first. Each level takes one round trip."""
+    from kazoo.exceptions import NoNodeError
+
+    paths = [path]
+    level = [path]
+    for _ in range(depth):
+        pending = [(parent, client.get_children_async(parent)) for parent in level]
+        level = []
+        for parent, answer in pending:
+            with contextlib.suppress(NoNodeError):
+                level += [f"{parent}/{name}" for name in sorted(answer.get(timeout=ANSWER_S))]
+        paths += level
+    return paths
+
+
 def acl_of(acls: Iterable[Any]) -> Acl:
     return tuple(Right(Identity(entry.id.scheme, entry.id.id), entry.perms) for entry in acls)
 

@@ -16,12 +16,17 @@ from zkprov.inventory.read import read_auth
 from zkprov.inventory.variable_names import PASSWORD
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory
+from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD, Inventory
+from zkprov.model.security.acls import Identity
+from zkprov.model.suggestion import manual_step
 
 SETTING = SUPER_DIGEST
 USER = "super"
 ALGORITHM = "DigestAuthenticationProvider.digestAlg"
 DEFAULT_ALGORITHM = "SHA1"
+HOW_TO_ROTATE = manual_step(
+    f"if it is a new password, give the former one in {FORMER_SUPER_PASSWORD}; `zkprov sync` then rotates it"
+)
 _reading = threading.Lock()
 """Two threads that need the password at once ask Ansible only once."""
 
@@ -32,13 +37,8 @@ def credential_of(inventory: Inventory) -> tuple[str, str] | None:
     It comes from `$ZKPROV_SUPER_PASSWORD`, otherwise the auth file, otherwise `zkprov_super_password`.
     Raises `BadInput`, whose text does not contain the credential.
     """
-    from_environment = os.environ.get(SUPER_PASSWORD)
-    if from_environment:
-        if not from_environment.isprintable():
-            raise BadInput(
-                "not a password: it has unprintable characters", place=f"${SUPER_PASSWORD}", remedy="correct it"
-            )
-        return "digest", f"{USER}:{from_environment}"
+    if from_environment := _credential_in(SUPER_PASSWORD):
+        return from_environment
     if inventory.auth_file:
         return read_auth(inventory.auth_file)
     if inventory.super_password:
@@ -46,6 +46,30 @@ def credential_of(inventory: Inventory) -> tuple[str, str] | None:
             from_variable = _read_password(inventory.path, inventory.super_password, inventory.digest)
         return "digest", f"{USER}:{from_variable}"
     return None
+
+
+def former_credential() -> tuple[str, str] | None:
+    """Like `credential_of`, for the password that a rotation replaces."""
+    return _credential_in(FORMER_SUPER_PASSWORD)
+
+
+def _credential_in(variable: str) -> tuple[str, str] | None:
+    text = os.environ.get(variable)
+    if text and not text.isprintable():
+        raise BadInput("not a password: it has unprintable characters", place=f"${variable}", remedy="correct it")
+    return ("digest", f"{USER}:{text}") if text else None
+
+
+def super_identity(inventory: Inventory) -> Identity | None:
+    """How an ACL names the super user's present password; None if zkprov has none."""
+    scheme, credential = credential_of(inventory) or ("", "")
+    is_super_user = scheme == "digest" and credential.startswith(f"{USER}:")
+    return Identity(scheme, hashed(credential, algorithm_of(inventory))) if is_super_user else None
+
+
+def acting_identity(inventory: Inventory) -> Identity | None:
+    """Like `super_identity`, but None if zkprov does not send that password."""
+    return super_identity(inventory) if acting_credential(inventory) else None
 
 
 def acting_credential(inventory: Inventory) -> tuple[str, str] | None:

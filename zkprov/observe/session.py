@@ -129,8 +129,8 @@ class Session:
             credentials = self._keyring.credentials_for(self.at)
             if credentials.uses_sasl:
                 await self._authenticate(credentials, dialer)
-            if credentials.auth:
-                await self._call(wire.Auth(0, *credentials.auth), AUTH_XID)
+            for auth in credentials.auths:
+                await self._call(wire.Auth(0, *auth), AUTH_XID)
         except BaseException:
             self.cut()
             raise

@@ -41,6 +41,7 @@ class StepKind(StrEnum):
     VERIFY = "verify"  # check that the members have one dynamic configuration, in memory and on disk
     FOUND = "found"  # install and start the first server of a new ensemble, and create the ledger
     COMPLETE = "complete"  # record that a new ensemble has all its members; later voters are newcomers (R2)
+    REVOKE = "revoke"  # check that `hosts` have the super user's new password; replace the former one in the ACLs
     DETACH = "detach"  # make the unit and the files of a host independent of zkprov, without a restart
     FORGET = "forget"  # delete the ledger
     ERASE = "erase"  # remove zkprov's marks, records and fences from the hosts
@@ -95,6 +96,7 @@ ABOUT_ALL_SERVERS = frozenset(
         StepKind.REUNITE,
         StepKind.VERIFY,
         StepKind.COMPLETE,
+        StepKind.REVOKE,
         StepKind.FORGET,
         StepKind.ERASE,
     }
@@ -127,6 +129,7 @@ VERBS: dict[str, str] = {
     StepKind.REUNITE: "stop and start",
     StepKind.VERIFY: "check members",
     StepKind.COMPLETE: "record complete",
+    StepKind.REVOKE: "revoke password",
     StepKind.FORGET: "delete ledger",
     StepKind.ERASE: "remove records",
 }
@@ -154,6 +157,7 @@ TITLES = {
     StepKind.VERIFY: "check that the members agree",
     StepKind.FOUND: "start {name} as the first server",
     StepKind.COMPLETE: "record that the ensemble is complete",
+    StepKind.REVOKE: "revoke the former password of the super user",
     StepKind.DETACH: "detach {name} from zkprov",
     StepKind.FORGET: "delete the ledger",
     StepKind.ERASE: "remove zkprov's records from the hosts",

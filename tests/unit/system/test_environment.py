@@ -122,4 +122,4 @@ def test_every_start_of_a_process_names_its_environment() -> None:
 
 def test_every_variable_with_a_password_is_private():
     passwords = {"ZKPROV_SUPER_PASSWORD", "ZKPROV_SASL_PASSWORD", "ZKPROV_QUORUM_SASL_PASSWORD"}
-    assert set(PRIVATE) >= {*passwords, "ZKPROV_BECOME_PASSWORD", "ZKPROV_NOTIFY"}
+    assert set(PRIVATE) >= {*passwords, "ZKPROV_FORMER_SUPER_PASSWORD", "ZKPROV_BECOME_PASSWORD", "ZKPROV_NOTIFY"}

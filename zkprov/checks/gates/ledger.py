@@ -9,6 +9,8 @@ from zkprov.checks.cluster.profiles import of_running_voters
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult, NotOffered, OutOfReach, Purpose, Unknown, gate_result
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD
 from zkprov.model.suggestion import Remedy, Suggestion, Verb, as_super_user, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear, suggest_clearing
@@ -126,7 +128,17 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
     result = gate_result(
         Gate.LEDGER_RIGHTS, failed=[], unknown=unknown, passed=passed, sources=("ACLs of /zkprov",), required=False
     )
-    return result.with_warnings(warnings)
+    return result.with_warnings([*warnings, *_unfinished_rotation(topology)])
+
+
+def _unfinished_rotation(topology: Topology) -> Iterator[Evidence]:
+    """A warning if the members have different passwords for the super user, and no run is open that may end this."""
+    ledger = ledger_in(topology)
+    disks = [facts.disk.value for facts in topology.members if facts.disk.value is not None]
+    digests = {disk.real_settings.get(SUPER_DIGEST) for disk in disks if SUPER_DIGEST in disk.effective}
+    if len(digests) > 1 and not (ledger and ledger.open_run):
+        remedy = f"to finish a rotation, run `zkprov sync` with {FORMER_SUPER_PASSWORD}"
+        yield Evidence("", f"the members' zoo.cfg differ in the super user's password; {remedy}")
 
 
 def _ignored_acls(topology: Topology) -> Iterator[Unknown]:

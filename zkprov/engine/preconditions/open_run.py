@@ -88,6 +88,7 @@ def idle_run_on(journal: Journal, holder: str | None, host: str, handlers: Mappi
         return None
 
     step = record.plan.steps[record.head - 1]
-    is_changing = host in step.hosts or (host == step.host and step.kind not in LEAVE_STARTABLE)
+    is_among_changed = host in step.hosts and step.kind is not StepKind.REVOKE
+    is_changing = is_among_changed or (host == step.host and step.kind not in LEAVE_STARTABLE)
     is_stopped = journal.with_actual_state(record).state is State.STOPPED
     return record if is_stopped and not is_changing else None

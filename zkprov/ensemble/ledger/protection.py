@@ -1,6 +1,7 @@
 """Closes the ledger to clients without rights, and records since when it is closed.
 
-A ledger is open to all if a run without credentials or another client has created it.
+A ledger is open to all if a run without credentials or another client has created it. After a rotation, the super
+user's former password is such a client too.
 """
 
 from __future__ import annotations
@@ -10,7 +11,19 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import TYPE_CHECKING, Any
 
 from zkprov.ensemble import acls
-from zkprov.model.security.acls import ANYONE, READ, WRITE, Acl, Identity, Right, is_open, writers, written_only_by
+from zkprov.model.security.acls import (
+    ANYONE,
+    READ,
+    WRITE,
+    Acl,
+    Identity,
+    Right,
+    has_former_password,
+    is_open,
+    with_password,
+    writers,
+    written_only_by,
+)
 from zkprov.model.security.ansible_mask import public_identities
 
 if TYPE_CHECKING:
@@ -23,10 +36,12 @@ SINCE = f"{CLOSED}/since"
 FOLDERS = (f"{ROOT}/members", f"{ROOT}/retired")
 ENTRIES = (
     *FOLDERS,
-    *(f"{ROOT}/{name}" for name in ("ensemble", "run", "lock", "clock", "canary", "paused", "brokers")),
+    *(f"{ROOT}/{name}" for name in ("ensemble", "run", "lock", "clock", "canary", "paused", "brokers", "history")),
 )
 MOST = 1000
 """How many entries of a folder are checked, as in a survey."""
+DEPTH = 2
+"""Only the canary has znodes further below the root, and their ACLs let no identity write."""
 
 
 def protected_since(client: KazooClient, ours: Set[Identity]) -> int | None:
@@ -61,15 +76,22 @@ def _protected_since(client: KazooClient, by_path: Mapping[str, acls.VersionedAc
     return int(stat.czxid)
 
 
-def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tuple[str, ...]:
+def close_ledger(
+    client: KazooClient, acl: list[Any], ours: Set[Identity], password: Identity | None
+) -> tuple[str, ...]:
     """Give the ACL `acl` to every znode of the ledger that identities without rights can write. Returns those znodes.
 
     Nothing is changed if zkprov lacks the right to do so, or if others have rights that only the super user can see,
     because they would lose them. Raises kazoo's exceptions.
+
+    `password`: that of the super user, if the session has it. It first gets the rights of former ones in the ledger.
     """
     from kazoo.exceptions import NoAuthError, NodeExistsError
 
     by_path = acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, *ENTRIES))
+    if password and any(has_former_password(by_path[path].acl, password) for path in by_path.keys() - {acls.CONFIG}):
+        stale = with_former_password(client, password)
+        replace_password(client, {path: stale[path] for path in stale if path != acls.CONFIG}, password)
     has_open_znode = any(_is_public(znode.acl, ours) for znode in by_path.values())
     if not has_open_znode and _protected_since(client, by_path, ours) is not None:
         return ()
@@ -98,6 +120,27 @@ def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tu
             correct(f"{folder}/{child}" for child in acls.children(client, folder)[:MOST])
         _create_record(client, acl)
     return tuple(corrected)
+
+
+def with_former_password(client: KazooClient, present: Identity) -> dict[str, acls.VersionedAcl]:
+    """The configuration and the znodes of the ledger, if their ACLs have another password of the super user.
+
+    Empty unless the session is the super user's, because `present` may be the former password itself.
+    """
+    if not acls.read_all(client, [acls.CONFIG]) or not acls.may_write(client, acls.CONFIG):
+        return {}
+    by_path = acls.read_all(client, (acls.CONFIG, *acls.down_to(client, ROOT, DEPTH)))
+    return {path: znode for path, znode in by_path.items() if has_former_password(znode.acl, present)}
+
+
+def replace_password(client: KazooClient, znodes: Mapping[str, acls.VersionedAcl], present: Identity) -> None:
+    """Children come first, so that `close_ledger` continues after an interruption.
+
+    The record must keep its first ACL. If that has a former password, `close_ledger` creates it again.
+    """
+    for path, znode in reversed(list(znodes.items())):
+        if not path.startswith(CLOSED):
+            acls.write(client, path, with_password(znode.acl, present), znode.version)
 
 
 def _is_public(acl: Acl, ours: Set[Identity]) -> bool:

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from zkprov.ensemble import lock
 from zkprov.ensemble.acls import CONFIG, LEDGER, acl_of, kazoo_acls
+from zkprov.inventory.super_user import HOW_TO_ROTATE
 from zkprov.model.errors import NoAnswerError, NotAllowed, NotHealthyError, ZkprovError
-from zkprov.model.security.acls import WRITE, writers
+from zkprov.model.security.acls import ALL, WRITE, Right, SuperLogin, with_password, writers
 from zkprov.model.suggestion import STATUS, Remedy, Verb, manual_step, only_if
 from zkprov.model.survey.server_settings import UPGRADING
 from zkprov.model.text.printable import printable
@@ -44,9 +45,17 @@ class LedgerZnode(NamedTuple):
 class LedgerRequests:
     """Raises `NotAllowed` without the right to write, and `NotHealthyError` if the ensemble does not answer in time."""
 
-    def __init__(self, client: KazooClient, has_identity: bool, stop: threading.Event | None, clock: Clock) -> None:
+    def __init__(
+        self,
+        client: KazooClient,
+        has_identity: bool,
+        stop: threading.Event | None,
+        clock: Clock,
+        login: SuperLogin | None = None,
+    ) -> None:
         self._client = client
         self._has_identity = has_identity
+        self.login = login
         self._clock = clock
         self._stop = stop or threading.Event()
         self._stopping_since: float | None = None
@@ -79,10 +88,14 @@ class LedgerRequests:
             return list(OPEN_ACL_UNSAFE)
 
         acl = [*READ_ACL_UNSAFE, *CREATOR_ALL_ACL]
+        if self.login and self.login.has_former:
+            # "the creator" would be both passwords
+            acl = [*READ_ACL_UNSAFE, *kazoo_acls((Right(self.login.identity, ALL),))]
         # 3.4 has no /zookeeper/config
         with contextlib.suppress(ZkprovError, NoNodeError), self.translating_errors(CONFIG):
             config_acl, _ = self.ask(lambda: self._client.get_acls_async(CONFIG))
-            acl += kazoo_acls(writers(acl_of(config_acl)))
+            granted = writers(acl_of(config_acl))
+            acl += kazoo_acls(with_password(granted, self.login.identity) if self.login else granted)
         return acl
 
     def get(self, path: str) -> LedgerZnode | None:
@@ -187,13 +200,13 @@ class LedgerRequests:
 
     def retry(self, work: Callable[[], T]) -> T:
         """The result of `work`, which begins again if a connection is lost, or if others change the same znodes."""
-        from kazoo.exceptions import NodeExistsError, NoNodeError
+        from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
 
         began = self._clock.monotonic()
         while True:
             try:
                 return work()
-            except (*lock.lost_connection_errors(), NodeExistsError, NoNodeError):
+            except (*lock.lost_connection_errors(), BadVersionError, NodeExistsError, NoNodeError):
                 if self.is_too_late(began):
                     raise
                 sleep(self._clock, RETRY_S)
@@ -231,8 +244,11 @@ class LedgerRequests:
 
     def _no_permission(self, what: str) -> NotAllowed:
         problem = f"the ensemble refused a write: zkprov has no permission (NoAuthError){self._name_writers()}"
+        credentials = [manual_step("set zkprov_auth_file in the inventory to the super user's credentials")]
+        if self.login:
+            credentials = [manual_step("if the super user's password is wrong or outdated, correct it"), HOW_TO_ROTATE]
         remedy = (
-            manual_step("set zkprov_auth_file in the inventory to the super user's credentials"),
+            *credentials,
             *only_if("the super user should permit it instead", Verb.GRANT.command()),
         )
         return NotAllowed(problem, place=what, remedy=remedy)

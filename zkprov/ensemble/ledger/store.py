@@ -17,12 +17,12 @@ from zkprov import __version__
 from zkprov.ensemble import lock
 from zkprov.ensemble.acls import IMPOSSIBLE_ZNODE_VERSION
 from zkprov.ensemble.ledger.approvals import LedgerApprovals
-from zkprov.ensemble.ledger.protection import close_ledger, protected_since
+from zkprov.ensemble.ledger.protection import close_ledger, protected_since, replace_password, with_former_password
 from zkprov.ensemble.ledger.requests import LedgerRequests
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.inventory.kafka import RegisteredBroker
-from zkprov.model.security.acls import Identity
+from zkprov.model.security.acls import Identity, SuperLogin
 from zkprov.model.suggestion import HISTORY, STATUS, Verb
 from zkprov.model.survey.client_look import LeaverClients
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired, how_to_clear, how_to_delete_manually
@@ -145,18 +145,19 @@ class Ledger:
     courtesy between runs.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - independent options, most with a default
         self,
         client: KazooClient,
         *,
         has_identity: bool,
+        login: SuperLogin | None = None,
         stop: threading.Event | None = None,
         fixed: Members | None = None,
         system: LedgerSystem = REAL_SYSTEM,
     ) -> None:
         """`fixed`: the static configuration, for a server that has none in `/zookeeper/config`."""
         self._client = client
-        self._requests = LedgerRequests(client, has_identity, stop, system.clock)
+        self._requests = LedgerRequests(client, has_identity, stop, system.clock, login)
         self.approvals = LedgerApprovals(client, self._requests)
         self._static_config = fixed
         self._system = system
@@ -170,7 +171,8 @@ class Ledger:
         cls, ensemble: Ensemble, client: KazooClient, stop: threading.Event | None = None, fixed: Members | None = None
     ) -> Ledger:
         system = LedgerSystem(ensemble.clock, ensemble.ids, ensemble.servers.take_lock)
-        return cls(client, has_identity=ensemble.credentials.has_identity, stop=stop, fixed=fixed, system=system)
+        own = ensemble.credentials
+        return cls(client, has_identity=own.has_identity, login=own.super_login, stop=stop, fixed=fixed, system=system)
 
     def patient_for(self, patience_s: float) -> contextlib.AbstractContextManager[None]:
         """Wait this long for each answer within the block."""
@@ -197,8 +199,21 @@ class Ledger:
         """
         if not ours:
             return ()
+        password = self._requests.login.identity if self._requests.login else None
         with self._requests.translating_errors(LEDGER):
-            return self._requests.retry(lambda: close_ledger(self._client, self.acl, ours))
+            return self._requests.retry(lambda: close_ledger(self._client, self.acl, ours, password))
+
+    def find_former_passwords(self, present: Identity) -> tuple[str, ...]:
+        """The znodes of `with_former_password`. `present`: the super user's password."""
+        with self._requests.translating_errors(LEDGER):
+            return tuple(self._requests.retry(lambda: with_former_password(self._client, present)))
+
+    def replace_former_passwords(self, present: Identity, ours: Set[Identity]) -> None:
+        """Give `present` the rights of the super user's former passwords, in the ledger and the configuration."""
+        client = self._client
+        with self._requests.translating_errors(LEDGER):
+            self._requests.retry(lambda: replace_password(client, with_former_password(client, present), present))
+        self.restrict_acls(ours)
 
     def check_writable(self) -> None:
         """Raises `NotAllowed` if the ledger exists, and this session may not write it. Nothing is changed."""

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 from weakref import WeakSet
 
@@ -50,6 +51,15 @@ class ChangeClients:
     def connect_as(self, identity: Identity, endpoints: Sequence[HostPort]) -> KazooClient:
         """Like `connect`, but authenticated only as `identity`, and by zkprov's certificate if it has one."""
         return self._connect(endpoints, self._credentials.for_identity(identity), stop=None)
+
+    @contextlib.contextmanager
+    def session_at(self, at: HostPort, *, with_former: bool = True) -> Iterator[KazooClient]:
+        """A client that stays on one server. `with_former`: whether it also sends the super user's former password."""
+        client = self._servers.connect([at], self._credentials.for_changes(with_former=with_former), None)
+        try:
+            yield client
+        finally:
+            self._servers.disconnect(client)
 
     def _connect(self, endpoints: Sequence[HostPort], keyring: Keyring, stop: threading.Event | None) -> KazooClient:
         client = self._servers.connect(endpoints, keyring, stop)

@@ -11,11 +11,11 @@ from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.connect.tls import Tls
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.inventory.identities import digest_of, known_identities
-from zkprov.inventory.super_user import acting_credential, credential_of
+from zkprov.inventory.super_user import acting_credential, acting_identity, credential_of, former_credential
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
-from zkprov.model.security.acls import Identity
+from zkprov.model.security.acls import Identity, SuperLogin
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import duration_text
@@ -63,6 +63,12 @@ class OwnCredentials:
         """zkprov's identities in the ensemble, including the super user's; empty without credentials."""
         return known_identities(self._inventory) if self.has_identity else frozenset()
 
+    @property
+    def super_login(self) -> SuperLogin | None:
+        """None unless zkprov sends the super user's password."""
+        identity = acting_identity(self._inventory)
+        return SuperLogin(identity, has_former=former_credential() is not None) if identity else None
+
     def check_valid_for(self, needed_s: float, again: Suggestion) -> None:
         """Raises `InterruptedRun` if a Kerberos ticket would expire within that time. `again`: what continues the run."""
         if not isinstance(self._sasl, Kerberos) or (left_s := self._sasl.left_s()) >= needed_s:
@@ -84,16 +90,16 @@ class OwnCredentials:
     def for_surveys(self) -> Keyring:
         return self._keyring(auth=None, sasl=self._sasl)
 
-    def for_changes(self) -> Keyring:
+    def for_changes(self, *, with_former: bool = True) -> Keyring:
         """Raises `BadInput` if the credentials cannot be read."""
-        return self._keyring(auth=acting_credential(self._inventory), sasl=self._sasl)
+        return self._keyring(auth=acting_credential(self._inventory), sasl=self._sasl, with_former=with_former)
 
     def for_identity(self, identity: Identity) -> Keyring:
         """The credentials that authenticate zkprov only as `identity`, and by its certificate if it has one."""
         digest = digest_of(self._inventory) if identity.scheme == "digest" else None
         auth = ("digest", digest) if digest else None
         uses_sasl = identity.scheme == "sasl" or not self._inventory.hosts[0].sasl_super
-        return self._keyring(auth=auth, sasl=self._sasl if uses_sasl else None)
+        return self._keyring(auth=auth, sasl=self._sasl if uses_sasl else None, with_former=False)
 
     def demanded_by(self, at: HostPort) -> Keyring | None:
         """The credentials for a survey's session, if the inventory says that this server demands their scheme."""
@@ -124,8 +130,12 @@ class OwnCredentials:
                 schemes.update(scheme.strip() for scheme in setting.split(","))
         return schemes - {""}
 
-    def _keyring(self, *, auth: tuple[str, str] | None, sasl: Sasl | Kerberos | None) -> Keyring:
+    def _keyring(
+        self, *, auth: tuple[str, str] | None, sasl: Sasl | Kerberos | None, with_former: bool = True
+    ) -> Keyring:
         credentials = Credentials(auth, sasl.pair) if isinstance(sasl, Sasl) else Credentials(auth, kerberos=sasl)
+        if auth and with_former and (former := former_credential()) and acting_identity(self._inventory):
+            credentials = credentials._replace(former_auth=former)
         return Keyring(credentials, self.may_be_sent_to)
 
     def may_be_sent_to(self, at: HostPort) -> bool:

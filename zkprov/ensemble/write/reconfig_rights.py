@@ -8,7 +8,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import RUN
 from zkprov.ensemble.write.reconfig import ReconfigBlocker, Reconfigurer, Rejection, find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
-from zkprov.inventory.super_user import ALGORITHM, credential_of
+from zkprov.inventory.super_user import ALGORITHM, HOW_TO_ROTATE, credential_of
 from zkprov.model.errors import NotAllowed, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
 from zkprov.model.rules import Rule
@@ -39,6 +39,7 @@ CORRECT_PASSWORD = (
         "it does not match DigestAuthenticationProvider.superDigest of the members, "
         "in zoo.cfg or by -Dzookeeper. on their command line"
     ),
+    HOW_TO_ROTATE,
     manual_step(f"if the members set {ALGORITHM}, add it to zkprov_settings"),
     Verb.ADOPT.suggest(purpose="if another program has changed or removed that digest"),
 )
@@ -99,7 +100,7 @@ def how_to_become_super_user(ensemble: Ensemble) -> Remedy:
         )
     if host.kerberos_service and credential_of(ensemble.inventory) is None:
         return LOG_IN_WITH_RIGHT
-    if ensemble.credentials.uses_tls:
+    if ensemble.credentials.uses_tls and ensemble.credentials.super_login is None:
         return CORRECT_SUBJECT
     if credential_of(ensemble.inventory) is not None:
         return CORRECT_PASSWORD

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Set
+from typing import NamedTuple
 
 import msgspec
 
@@ -58,6 +59,30 @@ class Right(msgspec.Struct, frozen=True, order=True):
 
 
 Acl = tuple[Right, ...]
+
+
+class SuperLogin(NamedTuple):
+    """A login by the super user's password. `has_former`: whether the session also has the former password."""
+
+    identity: Identity
+    has_former: bool = False
+
+
+def with_password(acl: Acl, present: Identity) -> Acl:
+    """The ACL with the digest `present` in place of other passwords of its user. All other rights stay.
+
+    A hash of another length is masked, or made by another algorithm, so it may belong to the same password.
+    """
+    user, _, _ = present.id.partition(":")
+
+    def is_of_user(who: Identity) -> bool:
+        return who.scheme == present.scheme and who.id.startswith(f"{user}:") and len(who.id) == len(present.id)
+
+    return tuple(dict.fromkeys(Right(present, right.perms) if is_of_user(right.who) else right for right in acl))
+
+
+def has_former_password(acl: Acl, present: Identity) -> bool:
+    return set(with_password(acl, present)) != set(acl)
 
 
 def with_right(acl: Acl, who: Identity, perms: int, *, replace: bool = False) -> Acl:

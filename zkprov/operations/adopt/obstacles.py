@@ -13,7 +13,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import STOPPED, SUPER_PASSWORD, Inventory
+from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, STOPPED, SUPER_PASSWORD, Inventory
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Verb, manual_step, step_then
@@ -117,7 +117,8 @@ def _refuse_no_right(topology: Topology, gaps: AdoptionGaps) -> Blocker | None:
         return None
     if gaps.other_password:
         if_lost = f"if it is lost, remove {SUPER_DIGEST} from every zoo.cfg: adopt then writes a new one"
-        password = f"give the password of that digest in {SUPER_PASSWORD}; {if_lost}"
+        to_rotate = f"to rotate it after the adoption, use {FORMER_SUPER_PASSWORD} and `zkprov sync`"
+        password = f"give the password of that digest in {SUPER_PASSWORD}; {to_rotate}; {if_lost}"
     elif any(SUPER_DIGEST in disk.settings for disk in member_disks(topology).values()):
         password = f"export the super user's password as {SUPER_PASSWORD}"
     else:

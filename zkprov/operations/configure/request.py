@@ -19,6 +19,7 @@ from zkprov.ensemble.server_files import render_checked
 from zkprov.ensemble.surveys.host_answers import ask_hosts
 from zkprov.ensemble.surveys.host_files import read_installed
 from zkprov.hosts.systemd_unit import OURS, render_unit
+from zkprov.inventory.super_user import former_credential
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import Flags
@@ -167,7 +168,7 @@ def _for_adopted_start(seen: ComparedHost, wanted: WantedFiles, there: Installed
     if reads_other_jaas and not (there.unit and there.unit.names(host.jaas_flag)):
         wanted = msgspec.structs.replace(wanted, optional=wanted.optional | {JAAS})
     given = dict(flags.settings)
-    if SUPER_DIGEST in host.settings:
+    if SUPER_DIGEST in host.settings or former_credential():
         given.pop(SUPER_DIGEST, None)  # the flag's value is hidden, and may be the one that the inventory replaces
     return msgspec.structs.replace(wanted, given=given)
 

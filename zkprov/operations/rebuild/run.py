@@ -33,6 +33,7 @@ from zkprov.hosts.backup_copies import BackupCopy, drop_received
 from zkprov.hosts.data_copy import salvage_source
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
+from zkprov.inventory.super_user import super_identity
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, StaleError, Unsafe, ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
@@ -340,6 +341,9 @@ class RebuildRun(FirstServerRun):
             # the first server has all data, so it is no newcomer
             member = LedgerMember(since_ms=0, disk=mark, confirmed=live.version, seasoned=True, season_s=season_s)
             self.write_entries(session, entries, member)
+            if password := super_identity(self.ensemble.inventory):
+                # the data may be from before a rotation
+                session.ledger.replace_former_passwords(password, self.ensemble.credentials.identities)
         for step in closing_advice(recovery):
             self.say(step.purpose)
 

@@ -13,6 +13,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once
 from zkprov.operations.remove_node.steps import servers_to_switch_off
+from zkprov.operations.sync.rotation import revoke
 from zkprov.plan.bounds import Bounds
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.parts import part_at
@@ -46,6 +47,7 @@ def complete(run: ActiveRun, step: Step) -> str:
 STEPS = {
     StepKind.FOUND: StepHandler(reject_quorumless_step, nothing_to_undo),
     StepKind.COMPLETE: StepHandler(complete, nothing_to_undo),
+    StepKind.REVOKE: StepHandler(revoke, nothing_to_undo),
 }
 
 
@@ -69,7 +71,10 @@ class SyncHandler(Handler):
 
     def summary(self, run: ActiveRun) -> Summary:
         release = target_release(run.whole_plan)
-        return Summary(f"all run {release}; in sync" if release else "in sync", next=servers_to_switch_off(run))
+        text = f"all run {release}; in sync" if release else "in sync"
+        if run.whole_plan.steps[-1].kind is StepKind.REVOKE:
+            text += "; the super user's former password is revoked"
+        return Summary(text, next=servers_to_switch_off(run))
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return (Suggestion(self.traits.command(plan)),)
@@ -85,4 +90,8 @@ def with_remainder_of_sync(result: Result, plan: Plan, head: int) -> Result:
     with_new_files = [step.host for step in plan.steps_before(head) if step.files or step.settings]
     if with_new_files:
         evidence.append(f"the new settings remain on {', '.join(dict.fromkeys(with_new_files))}")
+    if plan.steps[-1].kind is StepKind.REVOKE:
+        evidence.append(
+            "the super user's former password is not revoked; give both passwords until a sync has done that"
+        )
     return msgspec.structs.replace(result, evidence=tuple(evidence), next=each_once(*result.next, SHOW_REST))

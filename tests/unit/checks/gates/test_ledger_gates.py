@@ -20,6 +20,8 @@ from tests.support.surveys import (
 from zkprov.checks.gates.ledger import ledger_read, ledger_rights
 from zkprov.checks.verdict import Verdict
 from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.disclosure import HIDDEN, Withheld
 from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
@@ -33,6 +35,16 @@ class TestLedgerRights:
         for made in (healthy(3), healthy(3).ledger((1, 2, 3))):
             gate = ledger_rights(made.topology, True)
             assert gate.verdict is PASS and not gate.warnings
+
+    @pytest.mark.parametrize(("digests", "warns"), [("aaa", False), ("aab", True)])
+    def test_an_unfinished_rotation_is_a_warning(self, digests: str, warns: bool) -> None:
+        made = healthy(3).ledger((1, 2, 3))
+        for server_id, digest in enumerate(digests, 1):
+            withheld = Withheld({SUPER_DIGEST: f"super:{digest}"})
+            disk = disk_of(server_id, made.live, settings=SETTINGS | {SUPER_DIGEST: HIDDEN}, withheld=withheld)
+            made = made.having(server_id, disk=disk)
+        gate = ledger_rights(made.topology, True)
+        assert gate.verdict is PASS and bool(gate.warnings) is warns
 
     def test_a_ledger_that_any_client_can_write_stops_nothing(self) -> None:
         made = healthy(3).ledger((1, 2, 3), open=("/zkprov", "/zkprov/lock"))

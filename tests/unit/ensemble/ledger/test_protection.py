@@ -11,7 +11,7 @@ from tests.support.guarded_tree import SUPER, Client, Ensemble
 from tests.unit.ensemble.ledger.test_store import document
 from zkprov.ensemble.ledger.store import LOCK, RUN, Ledger
 from zkprov.model.errors import NotAllowed
-from zkprov.model.security.acls import ALL, READ, WRITE, Identity
+from zkprov.model.security.acls import ALL, READ, WRITE, Identity, Right, SuperLogin, has_former_password
 
 ROOT_USER = Identity("digest", "super:H1")
 OPS = Identity("digest", "ops:H2")
@@ -159,3 +159,65 @@ def test_what_kazoo_creates_by_itself_is_not_open_either(operator: Client) -> No
 
 def _pair(who: Identity) -> tuple[Any, ...]:
     return who.scheme, who.id
+
+
+NEW = Identity("digest", "super:H9")
+CONFIG = "/zookeeper/config"
+
+
+def with_login(client: Client, password: Identity, *, has_former: bool = False) -> Ledger:
+    return Ledger(client, has_identity=True, login=SuperLogin(password, has_former))  # type: ignore[arg-type]
+
+
+def used_ledger(ensemble: Ensemble, former: Client) -> None:
+    """With a granted operator, an identity that may only read, and znodes that `ENTRIES` does not list."""
+    ensemble.nodes[CONFIG].acl += [ACL(READ | WRITE, Id(*_pair(OPS)))]
+    acl = [*begin(former).acl, ACL(READ, Id(*_pair(KAFKA)))]
+    for path in ("/zkprov/approval-0123456789ab", "/zkprov/canary/a1", "/zkprov/members/1", "/zkprov/unknown"):
+        former.create_async(path, b"", acl, makepath=True).get()
+
+
+@pytest.mark.parametrize("was_super", [True, False], ids=["bootstrap", "adoption"])
+@pytest.mark.parametrize("has_former", [True, False])
+def test_any_change_with_a_new_password_takes_the_ledger_from_the_former(
+    ensemble: Ensemble, was_super: bool, has_former: bool
+) -> None:
+    used_ledger(ensemble, ensemble.client(*[SUPER] * was_super, ROOT_USER))
+    of_ops = ensemble.writable(ensemble.client(OPS))
+    mine = with_login(ensemble.client(SUPER, NEW, *[ROOT_USER] * has_former), NEW, has_former=has_former)
+    assert "/zkprov" in mine.find_former_passwords(NEW)
+
+    mine.restrict_acls({NEW})
+    mine.pause("creates a znode")
+    mine.read_run()
+    mine.claim(document())
+
+    assert not ensemble.writable(ensemble.client(ROOT_USER)) and not mine.find_former_passwords(NEW)
+    assert ensemble.writable(ensemble.client(OPS)) >= of_ops
+    assert ACL(READ, Id(*_pair(KAFKA))) in ensemble.nodes["/zkprov/members/1"].acl
+    assert mine.is_run_trusted({NEW})
+
+
+def test_a_former_password_with_a_grant_loses_that_too(ensemble: Ensemble, operator: Client) -> None:
+    ensemble.nodes[CONFIG].acl += [ACL(READ | WRITE, Id(*_pair(ROOT_USER)))]
+    used_ledger(ensemble, operator)
+
+    with_login(ensemble.client(SUPER, NEW), NEW).replace_former_passwords(NEW, {NEW})
+
+    former = ensemble.client(ROOT_USER)
+    assert not ensemble.writable(former) and not former.may(CONFIG, WRITE)
+    assert ensemble.client(OPS).may(CONFIG, WRITE)
+
+
+def test_an_operator_who_still_has_the_former_password_does_not_bring_it_back(ensemble: Ensemble) -> None:
+    used_ledger(ensemble, ensemble.client(SUPER, NEW))
+    outdated = with_login(ensemble.client(OPS, ROOT_USER), ROOT_USER)
+
+    outdated.restrict_acls({OPS, ROOT_USER})
+
+    assert not outdated.find_former_passwords(ROOT_USER) and not ensemble.writable(ensemble.client(ROOT_USER))
+
+
+@pytest.mark.parametrize("other", ["super:x", "super:of-another-algorithm", "superb:H", "ops:H222"])
+def test_other_digests_are_no_former_password(other: str) -> None:
+    assert not has_former_password((Right(Identity("digest", other), ALL),), NEW)

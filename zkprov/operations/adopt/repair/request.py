@@ -19,7 +19,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
 from zkprov.ensemble.surveys.checked_data import checked_server, with_signs_of_life
 from zkprov.ensemble.write.reconfig import Rejection, find_acl_blocker
-from zkprov.inventory.super_user import USER, acting_credential, algorithm_of, hashed, super_settings
+from zkprov.inventory.super_user import acting_identity, super_settings
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
@@ -75,9 +75,8 @@ def request_repair(
 
 def super_digest(inventory: Inventory) -> str:
     """The digest of the password with which zkprov acts as the super user; empty if it acts as another identity."""
-    scheme, credential = acting_credential(inventory) or ("", "")
-    is_super_user = scheme == "digest" and credential.startswith(f"{USER}:")
-    return hashed(credential, algorithm_of(inventory)) if is_super_user else ""
+    identity = acting_identity(inventory)
+    return identity.id if identity else ""
 
 
 def stranded_writes(ensemble: Ensemble, topology: Topology, names: Sequence[str]) -> dict[str, int]:
@@ -178,17 +177,13 @@ def _ask_rights(ensemble: Ensemble, facts: ServerFacts) -> _ServerRights | None:
         return None
     ledger = facts.ledger.value
     is_closed = ledger is not None and bool(ledger.uuid) and ledger.open == ()
+    failures: tuple[type[Exception], ...] = (ZkprovError, *request_errors())
     try:
-        client = ensemble.clients.connect([facts.client])
-    except ZkprovError:
+        with ensemble.clients.session_at(facts.client) as client:
+            blocker = find_acl_blocker(client)
+            if blocker is not None and blocker.rejection is not Rejection.NO_RIGHT:
+                return None
+            owns_ledger = is_closed and acls.may_write(client, acls.LEDGER)
+            return _ServerRights(may_reconfigure=blocker is None, owns_ledger=owns_ledger)
+    except failures:
         return None
-    try:
-        blocker = find_acl_blocker(client)
-        if blocker is not None and blocker.rejection is not Rejection.NO_RIGHT:
-            return None
-        owns_ledger = is_closed and acls.may_write(client, acls.LEDGER)
-        return _ServerRights(may_reconfigure=blocker is None, owns_ledger=owns_ledger)
-    except request_errors():
-        return None
-    finally:
-        ensemble.servers.disconnect(client)

@@ -1,0 +1,111 @@
+"""Asks each member which password of the super user it has. During a rotation, they have different ones.
+
+A server compares a password with its own digest, which it reads only at its start. So no file shows what is in force.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from zkprov.checks.blocker import Blocker
+from zkprov.checks.topology.topology import topology_of
+from zkprov.checks.verdict import listed
+from zkprov.ensemble import acls
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.lock import request_errors
+from zkprov.ensemble.write.reconfig import Rejection, find_acl_blocker
+from zkprov.inventory.super_user import former_credential
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.errors import NotAllowed, ZkprovError
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import manual_step
+from zkprov.model.survey.facts import Survey
+from zkprov.plan.plan import Plan
+from zkprov.plan.step_kinds import StepKind
+from zkprov.system.tasks import at_once
+
+if TYPE_CHECKING:
+    from kazoo.client import KazooClient
+
+GIVE_BOTH = manual_step(
+    f"give the new password as usual, such as in {SUPER_PASSWORD}, and the former one in {FORMER_SUPER_PASSWORD}"
+)
+REPEAT = manual_step("then repeat the command")
+
+
+def ask_for_present_password(ensemble: Ensemble, survey: Survey) -> dict[str, bool | None]:
+    """Name → whether the member takes zkprov for the super user without the former password; None without an answer."""
+    names = [facts.name for facts in topology_of(survey).members if facts.serving and not facts.accepts_no_clients]
+    return _ask(ensemble, survey, names, lambda client: acls.may_write(client, acls.CONFIG), with_former=False)
+
+
+def with_other_password(survey: Survey, answers: dict[str, bool | None]) -> list[str]:
+    """The members that have refused the present password, except those that are known to have none."""
+    refusing = {name: survey.disk(name) for name, accepts in answers.items() if accepts is False}
+    return [name for name, disk in refusing.items() if disk is None or SUPER_DIGEST in disk.effective]
+
+
+def refuse_unknown_password(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> Blocker | None:
+    """Refuses if a session on one of these members could not change the ensemble, although it has all credentials."""
+
+    def is_refused(client: KazooClient) -> bool:
+        blocker = find_acl_blocker(client)
+        return blocker is not None and blocker.rejection is Rejection.NO_RIGHT
+
+    answers = _ask(ensemble, survey, names, is_refused, with_former=True)
+    refusing = listed(name for name in names if answers[name])
+    if not refusing:
+        return None
+    if former_credential():
+        what = f"both the new and the former password of the super user are rejected by {refusing}"
+        advice = GIVE_BOTH
+    else:
+        what = f"the super user's password is rejected by {refusing}"
+        advice = manual_step(f"correct it; or, to rotate it, give the former one in {FORMER_SUPER_PASSWORD}")
+    return Blocker(Rule.NONE, what, next=(advice, REPEAT), code=ExitCode.NOT_HEALTHY)
+
+
+def check_passwords(ensemble: Ensemble, survey: Survey, plan: Plan, head: int) -> None:
+    """Raises `NotAllowed` if a rotation cannot run from step `head` with the passwords of this command.
+
+    A plan has no password, so `apply` and `resume` may be given other ones than it was made with.
+    """
+    last = plan.steps[-1]
+    if last.kind is not StepKind.REVOKE:
+        return
+    answers = ask_for_present_password(ensemble, survey)
+    if refusal := refuse_unknown_password(ensemble, survey, with_other_password(survey, answers)):
+        raise NotAllowed(refusal.what, place=plan.ensemble, remedy=refusal.next)
+
+    restarts = [step for step in plan.steps if step.kind is StepKind.RESTART]
+    restarted = {step.host for step in restarts if step.number < head or step.begun}
+    if unchanged := listed(name for name in last.hosts if name not in restarted and answers.get(name)):
+        problem = f"the given password of the super user is the one that the plan replaces on {unchanged}"
+        raise NotAllowed(problem, place=plan.ensemble, remedy=(GIVE_BOTH, REPEAT))
+
+
+def _ask(
+    ensemble: Ensemble,
+    survey: Survey,
+    names: Sequence[str],
+    question: Callable[[KazooClient], bool],
+    *,
+    with_former: bool,
+) -> dict[str, bool | None]:
+    """Name → the answer over a session on that member; None if there is none."""
+    failures: tuple[type[Exception], ...] = (ZkprovError, *request_errors())
+
+    def ask(name: str) -> bool | None:
+        facts = survey.by_name(name)
+        if facts is None or facts.client is None:
+            return None
+        try:
+            with ensemble.clients.session_at(facts.client, with_former=with_former) as client:
+                return question(client)
+        except failures:
+            return None
+
+    return dict(zip(names, at_once(ensemble.tasks, ask, names), strict=True))

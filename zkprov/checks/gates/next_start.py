@@ -118,7 +118,9 @@ def _result(
             passed = f"{count} can start again"
             sources += ("a trial start",)
 
-    are_files_read = bool(members) and all(_has_own_files(facts) for _, facts in members)
+    # rights do not help with a host that is lost
+    on_hosts = [facts for _, facts in members if facts is None or facts.up or facts.has_no_listener]
+    are_files_read = bool(members) and all(map(_has_own_files, on_hosts))
     return gate_result(
         Gate.NEXT_START,
         failed,

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from zkprov.checks.cluster.time_limits import number_of, tick_s
+from zkprov.checks.silence.leader_count import is_certainly_out
 from zkprov.checks.topology.server_reports import number_in
 from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.connect.dial import MORE_S, Dialer
@@ -121,6 +122,8 @@ def _connected_clients(answers: Mapping[str, Fact[tuple[ClientSession, ...]]]) -
 def _may_have_clients(topology: Topology) -> list[ServerFacts]:
     """A member that refused connections in the survey may have started since. A silent one would delay each read."""
     members = [facts for facts in topology.members if facts.serving or facts.srvr.outcome is not FactOutcome.TIMEOUT]
+    out = [facts for facts in topology.unasked if is_certainly_out(topology, topology.member_id(facts))]
+    members = [facts for facts in members if facts not in out]
     others = topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE)
     return [*members, *(facts for facts in others if facts.serving)]
 

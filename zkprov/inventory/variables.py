@@ -38,7 +38,7 @@ ESSENTIALS = (
     Variable(
         "zkprov_release",
         kinds.RELEASE,
-        "`bootstrap` installs this release, and `plan configure` expects it. A joiner gets the release that the members run. "
+        "`bootstrap` installs this release, and `plan configure` expects it. A new server gets the members' release. "
         "After you change this value, `sync` upgrades the members.",
         default="the release in the name of `zkprov_archive`",
     ),
@@ -52,13 +52,13 @@ ESSENTIALS = (
     Variable(
         "zkprov_archive_sha512",
         kinds.SHA512,
-        "zkprov checks the archive against this checksum before it unpacks anything. Set this variable or `zkprov_archive_keyring`.",
+        "The archive must have this checksum. Set this variable or `zkprov_archive_keyring`.",
     ),
     OtherVariable(
         "zkprov_super_password",
         "text",
-        "zkprov changes members as ZooKeeper's super user, with this password. `zkprov_auth_file` and `$ZKPROV_SUPER_PASSWORD` "
-        "override it. A certificate or SASL [can replace it](../security/logins.md#who-may-change-the-ensemble).",
+        "zkprov changes members as ZooKeeper's super user, with this password. A certificate or SASL "
+        "[can replace it](../security/logins.md#who-may-change-the-ensemble).",
     ),
 )
 
@@ -74,15 +74,13 @@ NEW_SERVER = (
     Variable(
         "zkprov_role",
         kinds.ROLE,
-        "The server is added with this role. `--role` overrides it. To change the role of a member, use "
-        "[`set-role`](../change/members.md#change-a-role) or `sync`.",
+        "The server is added with this role. `sync` also changes the role of a member.",
     ),
     Variable(
         "zkprov_state",
         kinds.STATE,
         "With `absent`, `sync` removes the host's server, and no command adds one there. Keep the host in the inventory until "
-        "then, so that zkprov can stop the server and move its data aside. Afterwards you can switch the machine off and delete "
-        "its line.",
+        "then, so that zkprov can stop the server.",
         default="`present`",
     ),
     Variable(
@@ -151,12 +149,12 @@ FOLDERS = (
     Variable(
         "zkprov_data_dir",
         kinds.FOLDER,
-        "This is ZooKeeper's `dataDir`. It has `myid`, the snapshots in `version-2`, and the mark by which zkprov recognizes the disk.",
+        "This is ZooKeeper's `dataDir`.",
     ),
     Variable(
         "zkprov_data_log_dir",
         kinds.FOLDER,
-        "This is ZooKeeper's `dataLogDir`. It has the transaction logs.",
+        "This is ZooKeeper's `dataLogDir`.",
         default="`zkprov_data_dir`",
     ),
     Variable(
@@ -175,8 +173,7 @@ CONFIGURATION = (
     Variable(
         "zkprov_settings",
         kinds.SETTINGS,
-        "zkprov adds these [settings](settings.md) to `zoo.cfg`. Server lines, and settings that a rule or another variable "
-        "decides, do not belong here.",
+        "zkprov adds these [settings](settings.md) to `zoo.cfg`.",
     ),
     Variable(
         "zkprov_kept_settings",
@@ -187,15 +184,13 @@ CONFIGURATION = (
     Variable(
         "zkprov_heap",
         kinds.HEAP,
-        "The JVM gets a heap of this size, as with `-Xmx`. Without this variable, a joiner takes the heap of most members, "
-        "if it fits.",
+        "The JVM gets a heap of this size, as with `-Xmx`. Without it, a new server takes the members' heap, if that fits.",
         default="a third of the memory, at most 4 GB",
     ),
     Variable(
         "zkprov_jvm_flags",
         kinds.JVM_FLAGS,
-        "zkprov writes these flags to the file `jvm_flags`. It refuses a password here, because every user of the host can read "
-        "a command line.",
+        "zkprov writes these flags to the file `jvm_flags`. It refuses a password here.",
     ),
     Variable("zkprov_unit", kinds.UNIT, "This unit runs the server."),
     Variable("zkprov_user", kinds.USER, "The server runs as this user."),
@@ -264,8 +259,7 @@ OWN_SETUP = (
     OtherVariable(
         "zkprov_stop_timeout",
         "seconds",
-        "If you run [a playbook](../change/hooks.md) manually, the server has this long to stop before it is killed. zkprov's "
-        "commands do not use this value.",
+        "If you run [a playbook](../change/hooks.md) manually, the server has this long to stop before it is killed.",
         default="`30`",
     ),
 )
@@ -316,9 +310,7 @@ TLS = (
     Variable(
         "zkprov_posture",
         kinds.TLS_MODE,
-        "This TLS mode decides which connections are encrypted. With `quorum-tls`, only those between servers are. With "
-        "`tls-optional`, clients may use TLS too. With `tls`, clients on other hosts must use it, and with `tls-only`, all "
-        "clients must.",
+        "This [TLS mode](../security/tls.md#tls-modes) decides which connections are encrypted.",
     ),
     Variable("zkprov_secure_client_port", kinds.PORT, "Clients connect to this port with TLS."),
     Variable(
@@ -351,7 +343,7 @@ SASL = (
     OtherVariable(
         "zkprov_quorum_sasl_password",
         "text",
-        "The servers authenticate with this password. Its environment variable is `ZKPROV_QUORUM_SASL_PASSWORD`.",
+        "The servers authenticate with this password.",
     ),
     OtherVariable(
         "zkprov_quorum_sasl_password_file",
@@ -367,7 +359,7 @@ SASL = (
     OtherVariable(
         "zkprov_sasl_password",
         "text",
-        "zkprov authenticates with this password. Its environment variable is `ZKPROV_SASL_PASSWORD`.",
+        "zkprov authenticates with this password.",
     ),
     OtherVariable(
         "zkprov_sasl_password_file",
@@ -393,7 +385,7 @@ CREDENTIALS = (
         "zkprov_auth_file",
         "absolute path",
         "This file on this machine has one line, `digest:USER:PASSWORD`, for a user that may change the members. It must have "
-        "mode 0600. `$ZKPROV_SUPER_PASSWORD` overrides it.",
+        "mode 0600.",
     ),
     Variable(
         "zkprov_super_dn",
@@ -412,18 +404,18 @@ ENSEMBLE = (
     OtherVariable(
         "zkprov_dependents",
         "list",
-        "These systems, [such as Kafka](../change/dependents.md), keep their state in the ensemble. zkprov watches them during a change.",
+        "These systems, [such as Kafka](../change/dependents.md), keep their state in the ensemble.",
     ),
     OtherVariable(
         "zkprov_ensemble",
         "name of a group",
-        "The host belongs to this ensemble. [`--all` and `--limit`](../change/fleet.md#which-groups-are-ensembles) need it if "
+        "The host belongs to this ensemble. [`--all` and `--limit`](../change/plans-and-ci.md#many-ensembles) need it if "
         "groups are nested or overlap. It cannot be a template or a vaulted value.",
     ),
     OtherVariable(
         "zkprov_canary",
         "true or false",
-        "If true, this is a canary ensemble: a [change of many ensembles](../change/fleet.md#change) begins with it.",
+        "If true, this is a canary ensemble: a [change of many ensembles](../change/plans-and-ci.md#many-ensembles) begins with it.",
         default="`false`",
     ),
     OtherVariable(

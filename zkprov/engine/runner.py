@@ -52,6 +52,7 @@ from zkprov.ensemble.surveys.moved_members import locate_moved_members, survey_a
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
+from zkprov.ensemble.write.super_password import check_passwords
 from zkprov.model.errors import NoAnswerError, NotHealthyError, UnreachableError, Unsafe, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME, STATUS, Verb, manual_step
@@ -179,6 +180,7 @@ class Runner:
             # a run that waits for the lock checks this afterwards, because the other run may have released the hosts by then
             self.check_hosts_unfenced(plan)
         check_rendering(self.ensemble, plan, survey)
+        check_passwords(self.ensemble, survey, plan, head=1)
 
         with open_write_access(self, survey) as access:
             self._check_may_reconfigure(plan, access)
@@ -299,7 +301,8 @@ class Runner:
                 check_later_members_read(topology_of(survey))
                 return None
             # this may ask the operator; no other run must wait for the lock meanwhile
-            self.acceptance.accept(ledger_run, access.ledger, run_id)
+            accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
+            check_passwords(self.ensemble, survey, accepted.plan, accepted.head)
             with locked(self, access, ledger_run.run):
                 return self._resume_with_lock(access, run_id)
 

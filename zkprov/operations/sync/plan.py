@@ -5,6 +5,7 @@
 3. Members restart with their new release and files. A new server can join only members that have both.
 4. Servers join, and observers get their vote.
 5. When the newcomer periods are over, absent members leave, and voters become observers.
+6. A former password of the super user loses its rights.
 
 If no server joins, the restarts come last, so that a member which leaves is not restarted.
 If the ensemble tolerates no failure until it has its new voters, the moves come after step 4.
@@ -40,6 +41,7 @@ from zkprov.operations.sync.member_parts import (
 )
 from zkprov.operations.sync.remaining import remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import plan_restarts
+from zkprov.operations.sync.rotation import Rotation, plan_revocation
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import COMMAND, sync_command
 from zkprov.operations.upgrade.advice import refuse_mixed, release_lines
@@ -63,6 +65,7 @@ class SyncRequest(Request, frozen=True, kw_only=True):
     """What all restarts have in common."""
     switch: SwitchRequest | None = None
     """The request for another release, if the members need one."""
+    rotation: Rotation = Rotation()
 
     @property
     def command(self) -> Command:
@@ -82,6 +85,7 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
     files = _plan_members_and_restarts(draft, request)
     if isinstance(files, Blocker):
         return files
+    plan_revocation(draft, request.rotation)
     # a sync needs every gate, also those that its parts can do without
     if refusal := draft.refuse_for_state():
         return refusal

@@ -44,6 +44,7 @@ from zkprov.operations.sync.dead_members import dead_by_id, refuse_living
 from zkprov.operations.sync.plan import SyncRequest, plan_sync, refuse_downgrade, refuse_unmanageable
 from zkprov.operations.sync.remaining import refuse_running_absent_host, remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import SyncDowngradeRequest, SyncRestartRequest, SyncUpgradeRequest
+from zkprov.operations.sync.rotation import find_rotation
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import COMMAND
 from zkprov.operations.sync.wrong_inventory import (
@@ -191,16 +192,21 @@ def _request_changes(
     health = observation.status()
     drift = compare_hosts(ensemble, health, comparison.restartable_hosts, release=str(comparison.release or ""))
     files = new_files(health.topology, drift, comparison, with_leavers=False)
+    rotation = find_rotation(ensemble, observation.survey, comparison, drift)
+    if isinstance(rotation, Blocker):
+        return rotation
     ledger = ledger_in(health.topology)
     is_founding = ledger is not None and ledger.founding
-    if files == NewFiles() and not comparison.differs and not is_founding:
+    if files == NewFiles() and not comparison.differs and not is_founding and not rotation.is_due:
         remaining = remaining_notes(health.topology, ensemble.inventory, comparison, drift)
         warnings = map(warning_note, remaining_warnings(comparison, drift))
         silence = refuse_silence(health.topology, request.options.accepted, COMMAND)
         return (
             silence
             or refuse_unapplied(drift.hosts)
-            or Unchanged((*unapplied_lines(drift.hosts), *remaining, *warnings, *_note_on_health(health)))
+            or Unchanged(
+                (*unapplied_lines(drift.hosts), *remaining, *rotation.notes, *warnings, *_note_on_health(health))
+            )
         )
 
     for moved in comparison.moved:
@@ -223,7 +229,13 @@ def _request_changes(
         {member.server.id for member in comparison.leaving} if with_leavers == NewFiles() and not switch else set()
     )
     sync = SyncRequest(
-        request.provenance, request.options, comparison=comparison, drift=drift, restart=restart, switch=switch
+        request.provenance,
+        request.options,
+        comparison=comparison,
+        drift=drift,
+        restart=restart,
+        switch=switch,
+        rotation=rotation,
     )
     plan = plan_sync(observation.judge(excused, accepted, leaving=leaving), ensemble.inventory, sync)
     plan = mention_removed_hosts(

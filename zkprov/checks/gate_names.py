@@ -82,7 +82,7 @@ class Gate(StrEnum):
     PACE = "pace"
     """After any stop, the remaining quorum logs writes as fast as now, and a new leader is ready in time."""
     PASSWORDS = "passwords"
-    """No `zoo.cfg` gives the super user the password `$REDACTED$`. Only `check` asks this, and it stops no change."""
+    """After a rotation, all members accept the super user's new password. In `check`, no member has the password `$REDACTED$`."""
     PREFLIGHT = "preflight"
     """The hosts can work together. They check each other before a server is added, replaced or moved.
 

@@ -42,6 +42,11 @@ class Jvm(msgspec.Struct, frozen=True):
         return flag in (*(self.flags or ()), *self.logins) or hashlib.sha256(flag.encode()).hexdigest() in self.digests
 
     @property
+    def named_heap(self) -> str:
+        """The value of its last `-Xmx`; empty if `flags` has none."""
+        return next((flag.removeprefix("-Xmx") for flag in reversed(self.flags or ()) if flag.startswith("-Xmx")), "")
+
+    @property
     def was_read(self) -> bool:
         """Whether the host answered. Every host that answers reports its memory."""
         return bool(self.memory_kb)

@@ -30,7 +30,7 @@ from zkprov.model.security.login_names import (
 )
 from zkprov.model.security.sasl import CONTEXTS, PROVIDER
 from zkprov.model.text.sizes import java_size
-from zkprov.operations.likeness.unit_flags import heap_fits, starts_by_own_command
+from zkprov.operations.likeness.unit_flags import for_any_java, heap_fits, may_be_flag, starts_by_own_command
 
 _NEVER_TAKEN = re.compile(
     r"(server|group|weight|quorum|observer|authProvider|enforce)\..*"
@@ -110,9 +110,7 @@ def with_properties(
         key = setting_of(name)
         if _is_decided(name, host) or HIDDEN in value or key in _NEED_KEY_STORE:
             continue
-        # all users of a host can see a flag
-        may_be_flag = not has_own_start and is_plain_value(value) and public_value(name, value) == value
-        if may_be_flag and key not in in_zoo_cfg:
+        if not has_own_start and may_be_flag(name, value) and key not in in_zoo_cfg:
             flags.append(f"-D{name}={value}")
         elif key:
             settings[key] = value
@@ -176,10 +174,7 @@ def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm)
 
     # the other flags about the heap fit only the members' heap
     left_out = (_MAX_HEAP,) if heap else _HEAP_FLAGS
-    flags = [flag for flag in offered if not flag.startswith(left_out)]
-    if any(flag.startswith("-XX:") for flag in flags):
-        flags.insert(0, IGNORE_UNKNOWN)
-    return _JavaOptions(tuple(flags), heap)
+    return _JavaOptions(for_any_java([flag for flag in offered if not flag.startswith(left_out)]), heap)
 
 
 def _offered_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> list[str]:
@@ -205,10 +200,7 @@ def heap_to_take(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) 
 
 def heap_of_member(member: Jvm, host: InventoryHost) -> str:
     """Empty if the member has the default that the host would get too: that of zkprov's unit, or else Java's."""
-    flags = member.flags or ()
-    if named := [flag.removeprefix(_MAX_HEAP) for flag in flags if flag.startswith(_MAX_HEAP)]:
-        return named[-1]
-    if not host.has_unit or member.has_default_heap:
-        return ""
-    by_java = heap_by(flags, member.memory_kb)
+    if member.named_heap or not host.has_unit or member.has_default_heap:
+        return member.named_heap
+    by_java = heap_by(member.flags or (), member.memory_kb)
     return f"{by_java >> 20}m" if by_java else ""

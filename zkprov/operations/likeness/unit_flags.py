@@ -28,6 +28,16 @@ def heap_fits(heap: int, memory_kb: int) -> bool:
     return heap // 1024 <= memory_kb * 3 // 4
 
 
+def for_any_java(flags: Sequence[str]) -> tuple[str, ...]:
+    """The members' flags, so that another release of Java starts with them too."""
+    return (IGNORE_UNKNOWN, *flags) if any(flag.startswith("-XX:") for flag in flags) else tuple(flags)
+
+
+def may_be_flag(name: str, value: str) -> bool:
+    """Whether a system property may stand in a command line, which all users of a host can see."""
+    return is_plain_value(value) and public_value(name, value) == value
+
+
 def flags_for_unit(
     new: NewServer, voters: Mapping[str, Profile], jvms: Sequence[Jvm], memory_kb: int
 ) -> tuple[str, ...]:
@@ -41,15 +51,13 @@ def flags_for_unit(
     if any(map(_COLLECTOR.fullmatch, names)) and any(map(_COLLECTOR.fullmatch, new.profile.traits)):
         # Java does not start with two collectors
         flags = [flag for flag in flags if not flag.startswith("-XX:")]
-    if any(flag.startswith("-XX:") for flag in flags):
-        flags.insert(0, IGNORE_UNKNOWN)
 
     for one in unwanted:
         if one.name == HEAP and one.weight is Weight.MATTERS:
             flags += _larger_heap(new, one, memory_kb)
         elif is_property(one.name) and one.name in one.model.traits:
             flags += _public_property(one.name, one.model.traits[one.name])
-    return tuple(flags)
+    return for_any_java(flags)
 
 
 def _larger_heap(new: NewServer, unlike: Unlike, memory_kb: int) -> list[str]:
@@ -62,5 +70,4 @@ def _larger_heap(new: NewServer, unlike: Unlike, memory_kb: int) -> list[str]:
 def _public_property(name: str, value: str) -> list[str]:
     """The gate `logins` asks the operator for the flags about logins, because they need files."""
     flag = f"-D{name}={value}"
-    is_public = is_plain_value(value) and public_value(name, value) == value
-    return [flag] if is_public and not is_login_flag(flag) else []
+    return [flag] if may_be_flag(name, value) and not is_login_flag(flag) else []

@@ -68,9 +68,8 @@ def with_former_setup(
     host = with_properties(completed, lacking, {*rendered, *former}, has_own_start=has_own_start).host
 
     # flags in the inventory replace the former ones, but they need not set the heap
-    heaps = [flag.removeprefix("-Xmx") for flag in jvm.flags or () if flag.startswith("-Xmx")]
     is_decided = host.heap or host.start_command or any(flag.startswith("-Xmx") for flag in host.jvm_flags)
-    return msgspec.structs.replace(host, heap=heaps[-1]) if heaps and not is_decided else host
+    return msgspec.structs.replace(host, heap=jvm.named_heap) if jvm.named_heap and not is_decided else host
 
 
 def read_hidden_settings(host: Host, keys: Sequence[str], label: str) -> dict[str, str]:

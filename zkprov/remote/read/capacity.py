@@ -12,18 +12,18 @@ from ..process.java_options import expanded, started_options
 from ..process.server_owner import server_users
 from ..process.server_processes import java_started_at, servers_on
 from ..process.systemd import unit_state
+from ..secrets.harmless_names import WHOLE_HEAP_FLAG
 
 if TYPE_CHECKING:
     from ..requests.parts import Container
     from ..requests.reads import ServerLookup
 
-HEAP_FLAG = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
 START_UNCERTAIN_S = 1.0
 
 
 def heap_flags(words: List[str]) -> List[str]:
     """The flags that decide the heap, also those in files that the words name. No other flag leaves the host."""
-    return [flag for word in words for flag in expanded(word) if HEAP_FLAG.fullmatch(flag)]
+    return [flag for word in words for flag in expanded(word) if WHOLE_HEAP_FLAG.fullmatch(flag)]
 
 
 def edited_since(words: List[str], started: float) -> bool:

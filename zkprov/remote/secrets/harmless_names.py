@@ -91,6 +91,7 @@ PROPERTY_FLAGS = (
 )  # fmt: skip
 """How the flags for ZooKeeper's own system properties begin."""
 HEAP_FLAGS = ("-Xmx", "-Xms", "-XX:MaxHeapSize=", "-XX:InitialHeapSize=", "-XX:MaxRAM")
+WHOLE_HEAP_FLAG = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
 GUARDING_FLAGS = ("-Djdk.tls.", "-Djava.security.properties=", "-Dsun.net.inetaddr.")
 """The same for the flags of Java that restrict its TLS, or let it notice a new address of another server."""
 

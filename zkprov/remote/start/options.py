@@ -6,6 +6,7 @@ import re
 from ..logins.names import properties_in
 from ..process.java_options import expanded
 from ..process.server_processes import java_started_at, started_at
+from ..secrets.harmless_names import WHOLE_HEAP_FLAG
 from ..shell.words import UNKNOWN
 from ..software.unit_command import CLASSPATH_FLAGS
 
@@ -15,7 +16,6 @@ if TYPE_CHECKING:
 
 
 START_UNCERTAIN_S = 1.0
-LIMITING = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
 HAS_EFFECTS = re.compile(
     r"-XX:[+-]?(?:On|Flags|AOT|CRaC|Perf|Pause|Manage|\w*(?:File|Path|Archive|Record|Dump|Log|Touch|Pages|Shared|Attach))"
 )
@@ -53,7 +53,7 @@ def running_options(server: "ServerCommand") -> "list[str] | None":
 
 def limiting_options(options: "list[str]") -> "list[str]":
     """Those that decide the heap. No other option leaves the host."""
-    return list(filter(LIMITING.fullmatch, options))
+    return list(filter(WHOLE_HEAP_FLAG.fullmatch, options))
 
 
 def for_trial(options: "list[str]", scratch: str) -> "tuple[list[str], dict[str, str]]":

@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 
+from zkprov.model.config.secrets import ANOTHER
 from zkprov.model.limits import DIFFERENCE_TEXT, PLAN_DIFFERENCES
 
 Sign = Literal["+", "-", "~"]
@@ -29,6 +30,15 @@ class Difference(msgspec.Struct, frozen=True):
     old: str = ""
     new: str = ""
     hosts: tuple[str, ...] = ()
+
+
+def difference_of(what: str, old: str | None, new: str | None, *, is_hidden: bool) -> Difference:
+    """None means that a value is not set. `is_hidden`: whether the two values differ in a part that is not shown."""
+    if old is None:
+        return Difference("+", what, new=new or "")
+    if new is None:
+        return Difference("-", what, old=old)
+    return Difference("~", what, old=old, new=ANOTHER if is_hidden else new)
 
 
 def merged(differences: Iterable[Difference]) -> tuple[Difference, ...]:

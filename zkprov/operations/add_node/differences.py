@@ -1,4 +1,8 @@
-"""How a new server will differ from the present members. Without this, a plan would show only that it joins."""
+"""How a new server will differ from the present members. Without this, a plan would show only that it joins.
+
+It compares lines and flags as they are written. The gate `properties` compares what they mean, and knows no agent, path or
+number of a port, so it cannot make this list.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,6 @@ import msgspec
 
 from zkprov.checks.changes.inventory_mismatch import common_settings, may_be_copied
 from zkprov.model.config.jvm_flags import is_for_any_start
-from zkprov.model.config.secrets import ANOTHER
 from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.config.zoo_cfg import OF_VOTERS
 from zkprov.model.disclosure import public_flag, public_value
@@ -16,7 +19,7 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.member_defaults import heap_of_member
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, flags_in
-from zkprov.plan.difference import Difference
+from zkprov.plan.difference import Difference, difference_of
 
 
 def differences_from_members(
@@ -46,7 +49,7 @@ def _of_settings(
             continue
         old = public_value(key, common[key]) if key in common else None
         new = public_value(key, zoo_cfg[key]) if key in zoo_cfg else None
-        yield _difference(f"{ZOO_CFG} {key}", old, new)
+        yield difference_of(f"{ZOO_CFG} {key}", old, new, is_hidden=old == new)
 
 
 def _of_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> Iterator[Difference]:
@@ -63,13 +66,4 @@ def _of_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> Iterator[Diffe
         if not running or not is_for_any_start(flag) or any(jvm.runs_with(flag) for jvm in member_jvms):
             continue
         for name, value in flags_in(public_flag(flag)).items():
-            yield _difference(f"{FLAGS} {name}", common.get(name), value)
-
-
-def _difference(what: str, old: str | None, new: str | None) -> Difference:
-    if old is None:
-        return Difference("+", what, new=new or "")
-    if new is None:
-        return Difference("-", what, old=old)
-    # values that look equal differ in a hidden part
-    return Difference("~", what, old=old, new=ANOTHER if new == old else new)
+            yield difference_of(f"{FLAGS} {name}", common.get(name), value, is_hidden=common.get(name) == value)

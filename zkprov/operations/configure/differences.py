@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
-from zkprov.model.config.secrets import ANOTHER
 from zkprov.model.disclosure import public_value
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.configure.assumed import listed_release
@@ -22,7 +21,7 @@ from zkprov.operations.configure.diff import (
     SettingDrift,
 )
 from zkprov.operations.configure.plan import Drift, HostDrift
-from zkprov.plan.difference import Difference, merged
+from zkprov.plan.difference import Difference, difference_of, merged
 
 TLS_MODE = "TLS mode"
 MOST_LINES_OF_NEW_FILE = 10
@@ -83,11 +82,7 @@ def _is_cut(setting: SettingDrift) -> bool:
 
 
 def _of_setting(what: str, setting: SettingDrift) -> Difference:
-    if setting.there is None:
-        return Difference("+", what, new=setting.wanted or "")
-    if setting.wanted is None:
-        return Difference("-", what, old=setting.there)
-    return Difference("~", what, old=setting.there, new=ANOTHER if setting.secret else setting.wanted)
+    return difference_of(what, setting.there, setting.wanted, is_hidden=setting.secret)
 
 
 def _changed_lines(file: FileDrift) -> Iterator[Difference]:

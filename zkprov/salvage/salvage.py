@@ -33,6 +33,7 @@ from zkprov.salvage.dead_letter import SETTLED, Fate, Origin
 from zkprov.salvage.dead_letter_file import DeadLetterFile, write
 from zkprov.salvage.extract import Extraction, KeptSide
 from zkprov.salvage.replay import ReplayedLetter, Replayer, safe_to_write
+from zkprov.system.whole_files import building_folder
 
 MOST_SHOWN = 1000
 """Writes that the result of `apply` lists. The file has all of them."""
@@ -216,22 +217,18 @@ def _check_existing_copy(copy: _DiskCopy) -> None:
 def _fetch(host: Host, copy: _DiskCopy, say: Callable[[str], None], meters: Meters) -> None:
     disk, files, folder = copy
     size = sum(file.size for file in files)
-    unfinished = folder.with_name(f".{folder.name}.part")
     try:
         folder.parent.mkdir(mode=0o700, exist_ok=True)
-        _check_disk_space(folder.parent, size)
-        shutil.rmtree(unfinished, ignore_errors=True)
-        unfinished.mkdir(mode=0o700)
-
-        say(f"{disk}: copying {size / 1e6:.1f} MB to {folder}")
-        meter = meters.start("fetching", disk.host)
-        data_copy.fetch(host, disk.data, files, unfinished, lambda done: meter.report("fetching", done, size, "bytes"))
-        unfinished.rename(folder)
+        with building_folder(folder) as unfinished:
+            _check_disk_space(folder.parent, size)
+            say(f"{disk}: copying {size / 1e6:.1f} MB to {folder}")
+            meter = meters.start("fetching", disk.host)
+            data_copy.fetch(
+                host, disk.data, files, unfinished, lambda done: meter.report("fetching", done, size, "bytes")
+            )
     except OSError as error:
         problem = f"cannot be written: {error.strerror}"
         raise BadInput(problem, place=str(error.filename or folder), remedy="give --out another folder") from None
-    finally:
-        shutil.rmtree(unfinished, ignore_errors=True)
 
 
 def _check_disk_space(folder: Path, size: int) -> None:

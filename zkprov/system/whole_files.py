@@ -1,8 +1,9 @@
-"""Writes a file on this machine completely, or not at all. A reader sees the old content or the new one."""
+"""Writes a file or a folder on this machine completely, or not at all. A reader sees the old content or the new one."""
 
 from __future__ import annotations
 
 import os
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -31,6 +32,19 @@ def replacing(path: Path, *, private: bool = False) -> Iterator[BinaryIO]:
         unfinished.replace(path)
     finally:
         unfinished.unlink(missing_ok=True)
+
+
+@contextmanager
+def building_folder(path: Path) -> Iterator[Path]:
+    """Yield an empty, private folder, which becomes `path` if the block ends without an exception. Raises `OSError`."""
+    unfinished = path.with_name(f".{path.name}.part")
+    try:
+        shutil.rmtree(unfinished, ignore_errors=True)
+        unfinished.mkdir(mode=0o700)
+        yield unfinished
+        unfinished.rename(path)
+    finally:
+        shutil.rmtree(unfinished, ignore_errors=True)
 
 
 def temporary_beside(path: Path) -> Path:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-import shutil
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -27,6 +25,7 @@ from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.operations.backup.steps import from_first_sound_source, make_backup
 from zkprov.plan.rules.backup import refuse_without_snapshot
+from zkprov.system.whole_files import building_folder
 
 SLOWEST_LOAD_BYTES_PER_S = 5_000_000
 """The time limit for loading a backup grows by a second for so many bytes."""
@@ -215,32 +214,16 @@ def fetch(
             say(f"{place} exists already")
             continue
 
-        unfinished = place.with_name(f".{part.host}.part")
-        with _building_folder(unfinished, place, within=into):
-            say(f"{part.host}: {part.name}, {part.what}")
-            meter = meters.start("fetching", part.host)
-            report_bytes = partial(meter.report, "fetching", total=part.size, unit="bytes")
-            backups.fetch(ensemble.host(part.host), part.name, unfinished, report_bytes)
+        try:
+            for folder in (into, place.parent):
+                folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            with building_folder(place) as unfinished:
+                say(f"{part.host}: {part.name}, {part.what}")
+                meter = meters.start("fetching", part.host)
+                report_bytes = partial(meter.report, "fetching", total=part.size, unit="bytes")
+                backups.fetch(ensemble.host(part.host), part.name, unfinished, report_bytes)
+        except OSError as error:
+            problem = f"cannot be written: {error.strerror}"
+            remedy = "free disk space there, or name another folder"
+            raise BadInput(problem, place=str(error.filename or place), remedy=remedy) from None
     return places
-
-
-@contextlib.contextmanager
-def _building_folder(unfinished: Path, place: Path, within: Path) -> Iterator[None]:
-    """Creates the empty folder `unfinished`, which becomes `place` if the block succeeds.
-
-    Raises BadInput instead of OSError.
-    """
-    try:
-        for folder in (within, place.parent):
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        shutil.rmtree(unfinished, ignore_errors=True)
-        unfinished.mkdir(mode=0o700)
-        yield
-        unfinished.rename(place)
-    except OSError as error:
-        remedy = "free disk space there, or name another folder"
-        raise BadInput(
-            f"cannot be written: {error.strerror}", place=str(error.filename or place), remedy=remedy
-        ) from None
-    finally:
-        shutil.rmtree(unfinished, ignore_errors=True)

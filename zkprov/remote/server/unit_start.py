@@ -74,17 +74,21 @@ def check_ports_free(arguments: "Startable") -> None:
 
     A server without its election port still follows and gets its vote, but ends seconds later (measured with 3.9.5).
     """
+    for variable, port in (arguments["ports"] or {}).items():
+        if not is_free(arguments["address"], int(port)):
+            remedy = f"free it, or correct {variable} in the inventory"
+            raise Problem("unhealthy", f"port {port} ({variable}) is taken", remedy)
+
+
+def is_free(host: str, port: int) -> bool:
+    """Whether no other socket listens there. Any other error counts as free."""
     import socket  # a program that stops the server first begins sooner without it
 
-    for variable, port in (arguments["ports"] or {}).items():
-        try:
-            family, kind, _, _, address = socket.getaddrinfo(arguments["address"], int(port), type=socket.SOCK_STREAM)[
-                0
-            ]
-            with socket.socket(family, kind) as probe:
-                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                probe.bind(address)
-        except OSError as error:
-            if error.errno == errno.EADDRINUSE:
-                remedy = f"free it, or correct {variable} in the inventory"
-                raise Problem("unhealthy", f"port {port} ({variable}) is taken", remedy) from None
+    try:
+        family, kind, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
+        with socket.socket(family, kind) as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            probe.bind(address)
+    except OSError as error:
+        return error.errno != errno.EADDRINUSE
+    return True

@@ -7,11 +7,10 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.verdict import Verdict
+from zkprov.checks.verdict import Verdict, listed
 
 SLOWER_AFTER = 10_000
 """With this many znodes, the canary writes half as often. A member that is down for hours must not make it write 1 MB of names."""
-SHOWN = 5
 LONGEST_DELAY_S = 2.0
 
 
@@ -153,9 +152,9 @@ class Numbers:
     def _reasons(self, problems: Sequence[str]) -> tuple[str, ...]:
         reasons = list(self._backwards.values())
         for members, numbers in _by_members(self._lost):
-            reasons.append(f"{members} lost write {_first_few(numbers)}")
+            reasons.append(f"{members} lost write {listed(map(str, numbers))}")
         for members, numbers in _by_members(self._twice):
-            reasons.append(f"{members} applied write {_first_few(numbers)} twice")
+            reasons.append(f"{members} applied write {listed(map(str, numbers))} twice")
         if self.open:
             writes = "write" if self.open == 1 else "writes"
             reasons.append(f"the outcome of {self.open} {writes} is unknown")
@@ -191,8 +190,3 @@ def _by_members(members_by_number: Mapping[int, Set[str]]) -> list[tuple[str, li
     for number, members in sorted(members_by_number.items()):
         groups.setdefault(", ".join(sorted(members)), []).append(number)
     return sorted(groups.items())
-
-
-def _first_few(numbers: Sequence[int]) -> str:
-    more = f" and {len(numbers) - SHOWN} more" if len(numbers) > SHOWN else ""
-    return ", ".join(map(str, numbers[:SHOWN])) + more

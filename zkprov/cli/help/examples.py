@@ -7,11 +7,21 @@ ANY_SCENARIO = ("lab", "break", "SCENARIO")
 
 
 def examples_of(path: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
-    """Pairs of what an example does, and its command. `path`: the words after `zkprov`."""
+    """Pairs of what an example does, and its command. `path`: the words after `zkprov`.
+
+    A command of `plan` that has no examples of its own plans the first example of its change.
+    """
     name = " ".join(("zkprov", *path))
     if name not in EXAMPLES and path[:-1] == ANY_SCENARIO[:-1]:
         shared = examples_of(ANY_SCENARIO)
         return tuple((purpose, line.replace(ANY_SCENARIO[-1], path[-1])) for purpose, line in shared)
+    if name not in EXAMPLES and path[:-1] == ("plan",):
+        _, change = examples_of(path[1:])[0]
+        line = change.replace("zkprov", "zkprov plan", 1).removesuffix(" --dry-run")
+        return ("Show the steps, and change nothing.", line), (
+            "Save the plan for `zkprov apply`.",
+            f"{line} --out plan.json",
+        )
     return tuple(EXAMPLES.get(name, {}).items())
 
 
@@ -93,12 +103,6 @@ EXAMPLES = {
             "zkprov sync -i hosts.yml --detailed-exitcode",
         "Sync all ensembles of the inventory, the canary ensemble first.":
             "zkprov sync -i fleet.yml --all",
-    },
-    "zkprov plan sync": {
-        "Show what differs from the inventory, and the steps that correct it.":
-            "zkprov plan sync -i hosts.yml",
-        "Save the plan, to apply it after an approval.":
-            "zkprov plan sync -i hosts.yml --out plan.json",
     },
     "zkprov bootstrap": {
         "Show what would be done on the hosts.":
@@ -234,30 +238,6 @@ EXAMPLES = {
         "In CI: save a plan, and exit 10 if a host is not a member yet.":
             "zkprov plan add-node --all-missing -i hosts.yml --out plan.json --detailed-exitcode",
     },
-    "zkprov plan remove-node": {
-        "Show the steps that would remove zk5.":
-            "zkprov plan remove-node zk5 -i hosts.yml",
-        "Save the plan for `zkprov apply`.":
-            "zkprov plan remove-node zk5 -i hosts.yml --out plan.json",
-    },
-    "zkprov plan replace-node": {
-        "Show the steps that would replace zk2 with zk4.":
-            "zkprov plan replace-node zk2 zk4 -i hosts.yml",
-        "Save a plan that brings zk2 back with an empty disk.":
-            "zkprov plan replace-node zk2 --same-host -i hosts.yml --out plan.json",
-    },
-    "zkprov plan set-role": {
-        "Show the steps that would give zk4 a vote.":
-            "zkprov plan set-role zk4 participant -i hosts.yml",
-        "Save a plan that makes zk5 an observer.":
-            "zkprov plan set-role zk5 observer -i hosts.yml --out plan.json",
-    },
-    "zkprov plan set-address": {
-        "Show how zk2 would get the address that the inventory has for it.":
-            "zkprov plan set-address zk2 -i hosts.yml",
-        "Save the plan for `zkprov apply`.":
-            "zkprov plan set-address zk2 -i hosts.yml --out plan.json",
-    },
     "zkprov plan restart": {
         "Show the order in which the members would restart.":
             "zkprov plan restart -i hosts.yml",
@@ -269,24 +249,6 @@ EXAMPLES = {
             "zkprov plan upgrade --to 3.9.7 -i hosts.yml",
         "In CI: save a plan, and exit 10 if there is something to upgrade.":
             "zkprov plan upgrade --to 3.9.7 -i hosts.yml --out plan.json --detailed-exitcode",
-    },
-    "zkprov plan downgrade": {
-        "Show how the ensemble would return to 3.8.4.":
-            "zkprov plan downgrade --to 3.8.4 -i hosts.yml --reason 'ticket 4711'",
-        "Save the plan for `zkprov apply`.":
-            "zkprov plan downgrade --to 3.8.4 -i hosts.yml --reason 'ticket 4711' --out plan.json",
-    },
-    "zkprov plan adopt": {
-        "Show what an adoption would change.":
-            "zkprov plan adopt -i hosts.yml",
-        "Save the plan for `zkprov apply`.":
-            "zkprov plan adopt -i hosts.yml --out plan.json",
-    },
-    "zkprov plan leave": {
-        "Show what would be removed, and what would stay.":
-            "zkprov plan leave -i hosts.yml",
-        "Save the plan for `zkprov apply`.":
-            "zkprov plan leave -i hosts.yml --out plan.json",
     },
     "zkprov plan heal": {
         "Compare the sides of the split.":

@@ -12,6 +12,7 @@ from tests.simulation.edges import host_software
 from tests.simulation.support.scene import Scene
 from tests.simulation.world import world
 from tests.simulation.world.unit import flags_of_start, unit_path
+from tests.simulation.world.withholding import QUESTIONS, Way
 from zkprov.hosts.systemd_unit import OURS
 from zkprov.model.config.zoo_cfg import DEFAULTS, OF_VOTERS
 from zkprov.model.survey.listening import ADMIN, CLIENT, METRICS, PORTS, SECURE
@@ -302,6 +303,29 @@ def test_a_joiner_that_runs_otherwise_than_its_files_said_gets_no_vote(
 
     scene.play("edit zk4 heap=64m")
     said(scene, command)
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("silent_s", "summary"),
+    [(10, "done; members {1,2,3,4}"), (3600, "failed at step 1: properties; undone; members {1,2,3}")],
+    ids=["for a moment", "for good"],
+)
+def test_a_joiner_whose_host_is_not_read_gets_no_vote_until_it_is(
+    silent_s: float, summary: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scene = Scene("adopted 3", "spare zk4", checked=False)
+    ask = scene.world.answers.ask
+
+    def lose_its_disk(question: str, name: str) -> Way | None:
+        is_lost = name == "zk4" and question in QUESTIONS["disk"] and scene["zk4"].server is not None
+        first_lost.extend([scene.world.now] * is_lost)
+        return Way.LOST if is_lost and scene.world.now < first_lost[0] + silent_s else ask(question, name)
+
+    first_lost: list[float] = []
+    monkeypatch.setattr(scene.world.answers, "ask", lose_its_disk)
+    scene.play("add zk4")
+    assert scene.summary == summary, scene.last.text
 
 
 def test_a_small_heap_does_not_stop_a_rebuild_halfway(monkeypatch: pytest.MonkeyPatch) -> None:

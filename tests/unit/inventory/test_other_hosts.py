@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 from ansible.parsing.vault import VaultLib, VaultSecret
 
@@ -52,6 +54,18 @@ def test_a_fleet_has_the_variables_of_all_hosts_of_its_ensembles(write) -> None:
 def test_a_locked_vault_of_the_chosen_group_is_an_error(write) -> None:
     write(LOCKED, "group_vars/zookeeper.yml")
     assert "Ansible cannot read the inventory" in str(refused(write("[zookeeper]\nzk1\n[web]\nweb1\n")))
+
+
+@pytest.mark.parametrize("group", ["web", "zookeeper"])
+def test_an_unreadable_file_of_variables_matters_only_for_its_own_group(write, group: str) -> None:
+    path = write("[zookeeper]\nzk1\n[web]\nweb1\n")
+    unreadable = Path(write("", f"group_vars/{group}.yml"))
+    unreadable.unlink()
+    unreadable.symlink_to("/proc/self/mem")  # not even root can read its beginning
+    if group == "web":
+        assert [host.name for host in read_inventory(path).hosts] == ["zk1"]
+    else:
+        assert "Ansible cannot read the inventory" in str(refused(path))
 
 
 def test_own_variables_for_ids_are_rendered_only_where_they_count(write) -> None:

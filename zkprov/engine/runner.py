@@ -45,6 +45,7 @@ from zkprov.engine.run.signals import early_signal_error
 from zkprov.engine.run.step_admission import check_time
 from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.engine.run.time_limit import NewLimits
+from zkprov.engine.shared_runs import SharedRuns
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.ensemble.ledger.store import Ledger, RunDocument
@@ -117,6 +118,7 @@ class Runner:
         ensemble.surveys.read_last_members = lambda survey: with_recorded_members(journal, survey)
         self.acceptance = Acceptance(ensemble, journal, handlers)
         """Checks a run from the ledger before it is trusted, and may ask the operator: another client may have written it."""
+        self.shared_runs = SharedRuns(ensemble, journal, self.traits_of)
         self._current_run_id: str | None = None
         self._executor: Executor | None = None
         self._process_lock = journal.process_lock()
@@ -143,6 +145,11 @@ class Runner:
             with contextlib.suppress(ZkprovError):
                 self._record_as_stopped(self._own_attempts.pop())
         self._process_lock.close()
+        # a run that began without a quorum may have ended without the lock
+        with contextlib.suppress(ZkprovError):
+            if not self.stop.is_set() and self.shared_runs.changed():
+                with open_write_access(self, self.ensemble.survey(clients=False)) as access:
+                    self.shared_runs.share(access)
 
     def _record_as_stopped(self, ended: _Attempt) -> None:
         record = self.journal.get_run(ended.run_id)
@@ -481,6 +488,7 @@ class Runner:
         if was_killed:
             self._own_attempts.add(_Attempt(run_id, attempt))
         self._current_run_id = run_id
+        self.shared_runs.ids.add(run_id)
 
     def _take_over(self, ledger_run: RunDocument, ledger: Ledger, attempt: int) -> Plan:
         """Records another attempt at a run here, before anything is done. Returns its plan, with the new time limits."""
@@ -493,6 +501,7 @@ class Runner:
         self, plan: Plan, access: WriteAccess, head: int, attempt: int, clients: LeaverClients | None = None
     ) -> Executor:
         """Records in the ledger that the run is in progress. Returns the executor of this attempt."""
+        self.shared_runs.share(access)
         executor = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
         executor.clients.recall(clients or LeaverClients())
         access.ledger.claim(executor.document(State.RUNNING, head))

@@ -13,6 +13,7 @@ from zkprov.remote.secrets.disclosure import (
     HIDDEN,
     hidden_in_comment,
     hide,
+    hints_at_secret,
     is_harmless,
     masked_from,
     names_password,
@@ -42,6 +43,7 @@ __all__ = [
     "public_value",
     "slow_digest",
     "without_passwords",
+    "without_secrets",
 ]
 SHORTEST_SEARCHED = 6
 """A shorter value, such as `10`, is part of too many sentences."""
@@ -88,6 +90,11 @@ def without_passwords(settings: Mapping[str, str]) -> dict[str, str]:
 
 
 @lru_cache(maxsize=64)
+def without_secrets(words: str) -> str:
+    """An operator's own words, which may quote a command or a URL with a login. A plain link to a ticket stays whole."""
+    return public_text(words) if hints_at_secret(words) or "@" in words or " -u " in words else words
+
+
 def slow_digest(whole: bytes, public: bytes) -> str:
     """A digest of `whole` that may be stored, although `whole` has hidden values: 64 hex digits.
 

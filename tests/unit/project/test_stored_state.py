@@ -21,7 +21,7 @@ STORED = Path(__file__).parents[2] / "stored/0.1.0.dev831"
 def said(*arguments: str) -> str:
     done = CliRunner().invoke(zkprov, arguments)
     assert done.exit_code == 0, done.output
-    return done.output
+    return done.stdout
 
 
 @pytest.fixture

@@ -15,6 +15,7 @@ from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.search import ListedRun
 from zkprov.model.release.release import TABLE
 from zkprov.model.repair.split_brain import SideEvidence, SideSeen, SideServer, Split
 from zkprov.model.rules import Rule
@@ -230,7 +231,8 @@ class TestRun:
         told.ended(State.STOPPED, 7, LONG, evidence=[LONG], stands=LONG, next=[COMMAND])
         shown = screen(lambda: show_report(run_report(told.record(State.STOPPED, 6), told.events, "/var/journal.db")))
         assert "FAILED" in shown and "write pause" in shown and f"next      {COMMAND}\n" in shown
-        listed = screen(lambda: show_runs([told.record(State.STOPPED, 6), finished_run().record()]))
+        runs = [told.record(State.STOPPED, 6), finished_run().record()]
+        listed = screen(lambda: show_runs([ListedRun(**msgspec.structs.asdict(run)) for run in runs]))
         assert all(word in listed for word in ("zk1", "zk7", "stopped", "6/6", "done", "you@here"))
 
 

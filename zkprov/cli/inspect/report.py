@@ -1,4 +1,4 @@
-"""The command `report`, which shows one run from this machine's journal."""
+"""The command `report`, which shows one run from this machine's journal, or from its record in the ledger."""
 
 from __future__ import annotations
 
@@ -11,18 +11,20 @@ from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import print_document
 from zkprov.cli.common.suggested import completed, remember_ensemble
+from zkprov.cli.common.team_runs import TeamOptions, read_team_runs, run_in_ledger, team_options
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.statefulset import ensemble_in_journal
 from zkprov.model.errors import BadInput
 from zkprov.system.whole_files import replace_file
 
 if TYPE_CHECKING:
+    from zkprov.engine.journal.store import Journal, Run
     from zkprov.reports.run.document import RunReport
 
 
 class ReportArguments(NamedTuple):
     run: str
-    ensemble: str | None
+    team: TeamOptions
     html: Path | None
     md: bool
     output: str
@@ -30,7 +32,7 @@ class ReportArguments(NamedTuple):
 
 @click.command()
 @click.argument("run")
-@click.option("-E", "--ensemble", metavar="GROUP", help="With `last`: the last run of this ensemble.")
+@team_options("With `last`: the last run of this ensemble.")
 @click.option(
     "--html",
     type=click.Path(path_type=Path),
@@ -44,19 +46,18 @@ def report(args: ReportArguments) -> None:
 
     The report has the steps, leaders, write pauses, gates with their evidence, the operator, and data that was moved aside.
 
-    RUN is an id from `zkprov history`, the beginning of one, or `last`. zkprov reads only the journal on this machine.
+    RUN is an id from `zkprov history`, the beginning of one, or `last` for the last run from this machine. For
+    a run from another machine, it shows the ensemble's short record, and where the journal is.
     """
     from msgspec.structs import replace
 
-    from zkprov.reports.run.build import run_report
     from zkprov.reports.run.text import markdown, show
 
     prints_json = args.output == "json"
     if args.md and prints_json:
         raise BadInput("both print to stdout", place="--md, --output json", remedy="use only one of them")
     with open_journal() as journal:
-        record = journal.with_actual_state(journal.find_run(args.run, ensemble_in_journal(args.ensemble)))
-        document = run_report(record, journal.events(record.id), str(journal.path))
+        record, document = _find(journal, args)
     if record.inventory and not prints_json:
         remember_ensemble(record.inventory, record.ensemble)
         attempts = [replace(attempt, next=completed(attempt.next)) for attempt in document.attempts]
@@ -70,6 +71,26 @@ def report(args: ReportArguments) -> None:
         print_document(document, args.output, show)
     if args.html is not None:
         click.echo(f"{args.html}: run {document.run}, {document.state}", err=args.md or prints_json)
+
+
+def _find(journal: Journal, args: ReportArguments) -> tuple[Run, RunReport]:
+    """The ledger is read only if the journal lacks the run, or if another machine may have continued it."""
+    from zkprov.engine.journal.search import continued_elsewhere
+    from zkprov.plan.run_state import State
+    from zkprov.reports.run.build import record_report, run_report
+
+    ensemble = ensemble_in_journal(args.team.ensemble)
+    try:
+        run = journal.with_actual_state(journal.find_run(args.run, ensemble))
+    except BadInput as error:
+        other = run_in_ledger(args.run, args.team, error)
+        return other, record_report(other)
+
+    document = run_report(run, journal.events(run.id), str(journal.path))
+    for in_ledger in read_team_runs(args.team).runs if run.state is not State.DONE else ():
+        if in_ledger.id == run.id and (later := continued_elsewhere(journal, in_ledger)):
+            document = record_report(later, own=document)
+    return run, document
 
 
 def _write_page(path: Path, document: RunReport) -> None:

@@ -28,6 +28,8 @@ from zkprov.plan.run_state import OPEN_STATES
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
+    from zkprov.engine.shared_runs import SharedRuns
+
 
 WAIT_S = SESSION_S * 2
 """How long the lock of a killed run may last, unless the servers prolong sessions."""
@@ -39,6 +41,7 @@ MOST_ZNODES = 5
 
 class _Locking(RunContext, Protocol):
     lock_timeout_s: float
+    shared_runs: SharedRuns
 
 
 class WriteAccess(NamedTuple):
@@ -94,6 +97,7 @@ def locked(
             events.emit(Fixing(what=_corrected_acls_text(corrected)))
         yield
     finally:
+        runner.shared_runs.share(access)
         ledger.unlock()
 
 

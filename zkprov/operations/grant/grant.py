@@ -18,10 +18,13 @@ from zkprov.engine.journal.event_kinds import Acting, RunBegun
 from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.result import RunOutcome
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.preconditions.write_access import WriteAccess
 from zkprov.engine.run.ending import end_without_steps
+from zkprov.engine.shared_runs import SharedRuns
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.protection import CLOSED
+from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig import ReconfigBlocker, Reconfigurer
 from zkprov.inventory.identities import identities_of
@@ -32,6 +35,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
 from zkprov.model.suggestion import STATUS, Suggestion, Verb, as_super_user
 from zkprov.model.survey.facts import Survey
+from zkprov.operations.registry import traits_of
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance, Request, plan_of
@@ -201,6 +205,9 @@ class GrantRun:
                 with self._translating_errors(change.path):
                     acls.write(self.client, change.path, change.after, change.version)
             self._check_may_write_config(granting.who)
+        shared = SharedRuns(self.ensemble, journal, traits_of)
+        shared.ids.add(plan.id)
+        shared.share(WriteAccess(self.client, Ledger.of(self.ensemble, self.client), self._survey))
 
     def _check_may_write_config(self, who: Identity) -> None:
         with self._translating_errors(acls.CONFIG):

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from zkprov.checks.readiness.risks import NEVER_CHECKED
 from zkprov.engine.journal.event_kinds import Acting, Undoing
 from zkprov.engine.journal.events import Event, longest_write_pause_s, rfc3339
+from zkprov.engine.journal.search import ListedRun
 from zkprov.engine.journal.store import Run
 from zkprov.model.repair.recovery import ADDING
 from zkprov.model.suggestion import Verb
@@ -24,6 +27,7 @@ from zkprov.reports.run.document import (
     StepRow,
     Tone,
 )
+from zkprov.reports.run.listing import state_text
 from zkprov.reports.run.reader import BEGUN, RunReader
 from zkprov.reports.run.reboots import reboots_of
 from zkprov.reports.writes import milliseconds
@@ -98,6 +102,31 @@ def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
         weakest=weakest_text(plan),
         title=_title(plan),
         names={s.id: plan.name_of(s.id) for s in (*plan.base.servers, *plan.final.servers)},
+    )
+
+
+def record_report(run: ListedRun, own: RunReport | None = None) -> RunReport:
+    """The report of a run whose last attempt only the ledger has. `own`: that of the earlier attempts in this journal."""
+    record = run.record
+    assert record is not None  # noqa: S101 - the run comes from the ledger
+    where = f" at step {run.head} of {record.steps}" if record.steps and run.state is not State.DONE else ""
+    verdict = f"{state_text(run).capitalize()}{where}. The details are in the journal of {run.who}"
+    verdict += "; the steps below are as this journal has them." if own else "."
+    artifacts = [Artifact(f"journal of {operator.who}", operator.journal) for operator in record.operators]
+    if own is None:
+        own = replace(run_report(run, (), ""), title=record.command, list_before=record.members_before, artifacts=[])
+        own = replace(own, list_after=record.members_after or "unknown", base_version="", weakest="")
+    return replace(
+        own,
+        state=str(run.state),
+        tone=TONES.get(run.state, Tone.OPEN),
+        verdict=verdict,
+        ended=rfc3339(run.ended) if run.ended else own.ended,
+        carried_out_by=list(dict.fromkeys(operator.who for operator in record.operators)),
+        # their advice is out of date
+        attempts=[replace(attempt, next=(), stands="") for attempt in own.attempts],
+        artifacts=[*own.artifacts, *artifacts],
+        record=record,
     )
 
 

@@ -7,6 +7,7 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.ensemble.canary.numbers import Account
+from zkprov.ensemble.ledger.history import RunRecord
 from zkprov.model.suggestion import Suggestions
 from zkprov.plan.plan import Options
 
@@ -166,6 +167,7 @@ class RunReport(msgspec.Struct, frozen=True):
     `differences`: what the plan was to change, as lines that begin with `+`, `-` or `~`.
     `title`: what the run changes, in a few words.
     `weakest`: what the plan said about its weakest moment. During a step, fewer voters may fail than its `may_fail_after`.
+    `record`: what the ledger has, if the last attempt is in another journal. Without `events`, nothing more is known.
     """
 
     run: str
@@ -207,6 +209,11 @@ class RunReport(msgspec.Struct, frozen=True):
     weakest: str = ""
     title: str = ""
     warnings: list[str] = []
+    record: RunRecord | None = None
+
+    @property
+    def is_only_record(self) -> bool:
+        return self.record is not None and not self.events
 
     def name_of(self, server_id: int | None) -> str:
         return "none" if server_id is None else self.names.get(server_id, f"server {server_id}")

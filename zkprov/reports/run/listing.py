@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 
-from zkprov.engine.journal.store import Run
+from zkprov.engine.journal.search import ListedRun, hosts_of
+from zkprov.model.disclosure import without_secrets
 from zkprov.plan.run_state import State
 from zkprov.reports.text import console, table_of_names
 
+LONGEST_REASON = 60
 
-def show_runs(runs: Sequence[Run], earlier: Mapping[str, Sequence[State]] | None = None) -> None:
+
+def show_runs(runs: Sequence[ListedRun], earlier: Mapping[str, Sequence[State]] | None = None) -> None:
     """Print a line for each run. A run that is not done has the step that it reached.
 
     `earlier`: run → how it had ended before its plan was applied again
@@ -24,15 +27,24 @@ def show_runs(runs: Sequence[Run], earlier: Mapping[str, Sequence[State]] | None
     table_of_names(console(), head, rows, right=())
 
 
-def _row(run: Run, earlier_ends: Sequence[State]) -> list[str]:
+def _row(run: ListedRun, earlier_ends: Sequence[State]) -> list[str]:
     began = datetime.fromtimestamp(run.began, UTC).strftime("%Y-%m-%d %H:%M")
-
-    # a run that was killed has no end
-    state = "interrupted" if run.state is State.STOPPED and run.ended is None else str(run.state)
+    state = state_text(run)
     if earlier_ends:
         state += f" ({' and '.join(earlier_ends)} before)"
 
-    step = "" if run.state is State.DONE or not run.plan.steps else f"{run.head}/{len(run.plan.steps)}"
-    without_host = [str(leaver.server.id) for leaver in run.plan.leavers if not leaver.host]
-    hosts = " ".join(dict.fromkeys((*run.plan.hosts, *without_host)))
-    return [run.id, began, run.ensemble, run.kind, state, step, run.who, hosts]
+    record = run.record
+    steps = record.steps if record else len(run.plan.steps)
+    step = "" if run.state is State.DONE or not steps else f"{run.head}/{steps}"
+    who = ", ".join(dict.fromkeys(operator.who for operator in record.operators)) if record else run.who
+    hosts = record.hosts if record else hosts_of(run.plan)
+    if reason := without_secrets(run.plan.options.reason):
+        hosts += f" ({reason})" if len(reason) <= LONGEST_REASON else f" ({reason[:LONGEST_REASON]}…)"
+    return [run.id, began, run.ensemble, run.kind, state, step, who, hosts]
+
+
+def state_text(run: ListedRun) -> str:
+    if run.is_end_unknown:
+        return "end unknown"
+    # a run that was killed has no end
+    return "interrupted" if run.state is State.STOPPED and run.ended is None else str(run.state)

@@ -74,7 +74,10 @@ def _longest_word(text: str) -> int:
 def extra_rows(report: RunReport) -> Iterator[LabelledText]:
     """What the reports say besides the steps."""
     period = f"{date_and_time(report.began)} to {date_and_time(report.ended)} UTC"
-    yield "time", f"{period}; active for {took(report.took_s)}"
+    if report.is_only_record:
+        yield "time", period if report.ended != report.began else f"began {date_and_time(report.began)} UTC"
+    else:
+        yield "time", f"{period}; active for {took(report.took_s)}"
     yield "members", _members_text(report)
     yield "by", f"planned by {report.planned_by}; run by {', '.join(report.carried_out_by)}"
     if not report.steps:
@@ -84,7 +87,8 @@ def extra_rows(report: RunReport) -> Iterator[LabelledText]:
         yield name, " → ".join(values)
     if report.weakest:
         yield "weakest", f"by the plan, {report.weakest}"
-    yield from _client_rows(report)
+    if not report.is_only_record:
+        yield from _client_rows(report)
     if report.reboots:
         yield "reboots", reboots_text(report.reboots)
     yield from _reason_rows(report)
@@ -97,7 +101,8 @@ def extra_rows(report: RunReport) -> Iterator[LabelledText]:
     yield from (("warning", one.what) for one in report.happenings if one.kind == ClientWarning.kind())
     if report.last is not None:
         yield from _result_rows(report.last)
-    yield "journal", report.artifacts[0].where
+    journals = [operator.journal for operator in report.record.operators] if report.record else []
+    yield from (("journal", where) for where in dict.fromkeys(journals or [report.artifacts[0].where]))
 
 
 def _client_rows(report: RunReport) -> Iterator[LabelledText]:
@@ -147,7 +152,8 @@ def markdown(report: RunReport) -> str:
     steps = first_and_last(report.steps, MOST_STEPS)
     rows = [[str(s.number), s.title, ending_text(s.ending), *_figures(s), s.list_after, s.proof, s.said] for s in steps]
     head = ("#", "step", "outcome", "took", "write pause", "members after", "proof", "result")
-    parts.append(markdown_table(head, rows))
+    if rows:
+        parts.append(markdown_table(head, rows))
     if len(steps) < len(report.steps):
         parts.append(f"{len(report.steps) - len(steps)} more steps are not shown.")
     lines = list(extra_rows(report))

@@ -58,7 +58,7 @@ def context(**typed: str) -> click.Context:
         ("zkprov salvage zk5:/data -o dead-letters-B", f"zkprov salvage zk5:/data -o dead-letters-B{ADDED}"),
         ("zkprov runbook run night.yml", f"zkprov runbook run night.yml{ADDED}"),
         ("zkprov restart --only zk1,zk2", f"zkprov restart --only zk1,zk2{ADDED}"),
-        ("zkprov history", "zkprov history -E kafka"),
+        ("zkprov history", f"zkprov history{ADDED}"),
         ("zkprov lab up", "zkprov lab up"),
         ("zkprov status -i other.yml", "zkprov status -i other.yml"),
         ("zkprov status, then zkprov resume", "zkprov status, then zkprov resume"),

@@ -285,7 +285,7 @@ class TestHistory:
     def ids(self, journal: Path, *arguments: str) -> list[str]:
         done = ran(journal, "history", "--output", "json", *arguments)
         assert done.exit_code == 0, done
-        return [r.id for r in msgspec.json.decode(done.output, type=list[Run])]
+        return [r.id for r in msgspec.json.decode(done.stdout, type=list[Run])]
 
     def test_filters_select_runs(self, journal: Path) -> None:
         assert self.ids(journal) == ["9a0b22", "4f2d11", "4f1c00"]
@@ -306,7 +306,7 @@ class TestHistory:
         assert "c00017" in done.stdout and "4f2d11" in done.stdout and "4f1c00" not in done.stdout
         assert "the newest 20 runs" in done.stderr
         whole = ran(journal, "history", "--last", "30")
-        assert "4f1c00" in whole.stdout and not whole.stderr
+        assert "4f1c00" in whole.stdout and "the newest" not in whole.stderr
         assert len(self.ids(journal)) == 21
 
     def test_runs_are_filtered_by_time(self, journal: Path) -> None:

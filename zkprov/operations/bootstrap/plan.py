@@ -26,6 +26,7 @@ from zkprov.model.suggestion import Verb, manual_step, only_if, step_then
 from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.operations.bootstrap import advice
 from zkprov.plan.rules.admission import empty_host_blocker, folders_text
+from zkprov.plan.rules.refusals import DECOMMISSION
 
 FENCE = "bootstrap-"
 """Begins the fences of a bootstrap. The host of the first server follows."""
@@ -66,10 +67,8 @@ class BootstrapPlan(msgspec.Struct, frozen=True):
 def check_has_voter(inventory: Inventory) -> None:
     """Raises `BadInput` if no host should be a voter."""
     if not inventory.present_hosts:
-        remedy = (
-            f"remove {STATE}: {ABSENT} from the hosts that should be members; zkprov never removes a whole ensemble"
-        )
-        raise BadInput("all hosts of the group are absent", place=inventory.path, remedy=remedy)
+        keep = manual_step(f"otherwise remove {STATE}: {ABSENT} from the hosts that should be members")
+        raise BadInput("all hosts of the group are absent", place=inventory.path, remedy=(DECOMMISSION, keep))
     if not any(host.role is Role.PARTICIPANT for host in inventory.present_hosts):
         remedy = "give at least one present host zkprov_role: participant"
         raise BadInput("no host of the group is a voter", place=inventory.path, remedy=remedy)

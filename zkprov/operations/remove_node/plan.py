@@ -43,7 +43,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
-from zkprov.plan.rules.refusals import AGAIN, refuse_maybe_running, with_advice
+from zkprov.plan.rules.refusals import ADD_VOTER_FIRST, AGAIN, DECOMMISSION, refuse_maybe_running, with_advice
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
 
@@ -150,7 +150,8 @@ def _refuse_servers(draft: Draft, servers: Sequence[NamedServer]) -> Blocker | N
     voters = [server for server in servers if server.id in draft.members.voters]
     if len(voters) == len(draft.members.voters):
         # no override allows the removal of all voters
-        return with_advice(last_voter(voters[-1].name), draft.command)
+        ways = (DECOMMISSION,) if len(voters) > 1 else (ADD_VOTER_FIRST, DECOMMISSION)
+        return last_voter(voters[-1].name)._replace(next=ways)
     return None
 
 

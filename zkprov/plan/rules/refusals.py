@@ -45,6 +45,7 @@ SHOW_MEMBERS = Verb.STATUS.suggest(purpose="shows the members")
 SHOW_GATES = Verb.CHECK.suggest(purpose="shows all that is wrong")
 SHOW_QUORUMS = Verb.PROVE.suggest(purpose="shows which servers could elect a leader")
 ADD_VOTER_FIRST = Verb.ADD_NODE.suggest("HOST", purpose="adds another voter first")
+DECOMMISSION = manual_step("to stop the whole ensemble, see `zkprov help change/members decommission-an-ensemble`")
 
 
 def refuse_for_state(health: Health, command: Command, unneeded: Set[Gate] = frozenset()) -> Blocker | None:

@@ -219,6 +219,8 @@ def _headline_of_parts(plan: Plan) -> str:
         for step in steps:
             names_by_kind.setdefault(part.kind, {})[plan.name_of(step.server)] = None
     changes = [f"{CHANGES.get(kind, kind)} {_named_or_counted(list(names))}" for kind, names in names_by_kind.items()]
+    if plan.steps[-1].kind is StepKind.REVOKE:
+        changes.append("rotate the super user's password")
     return "; ".join(changes) or "complete the new ensemble"
 
 

@@ -41,7 +41,7 @@ from zkprov.operations.sync.member_parts import (
 )
 from zkprov.operations.sync.remaining import remaining_notes, remaining_warnings
 from zkprov.operations.sync.restart_parts import plan_restarts
-from zkprov.operations.sync.rotation import Rotation, plan_revocation
+from zkprov.operations.sync.rotation_plan import Rotation, plan_revocation
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import COMMAND, sync_command
 from zkprov.operations.upgrade.advice import refuse_mixed, release_lines

@@ -7,8 +7,6 @@ that every member has the new one, and only then replaces the former one in the 
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import GateResult, failed_gate, listed, unknown_gate
@@ -33,30 +31,15 @@ from zkprov.model.suggestion import STATUS, Suggestion, Verb, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.sync.comparison import Comparison
-from zkprov.operations.sync.draft import SyncDraft
+from zkprov.operations.sync.rotation_plan import Rotation
 from zkprov.operations.sync.traits import COMMAND
-from zkprov.plan.difference import Difference
-from zkprov.plan.kinds import PlanKind
 from zkprov.plan.rules.refusals import AFTER_THAT
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import StepKind
 
 GIVE_DIGEST = manual_step(
     f"remove {SUPER_DIGEST} from zkprov_settings, and give the new password without zkprov_auth_file; "
     "if zkprov does not write zoo.cfg, as in many containers, put the new digest where the servers get it"
 )
-
-
-class Rotation(NamedTuple):
-    """Where a former password of the super user still counts. `hosts`: members that stay. `znodes`: by their ACLs."""
-
-    hosts: tuple[str, ...] = ()
-    znodes: tuple[str, ...] = ()
-    notes: tuple[str, ...] = ()
-
-    @property
-    def is_due(self) -> bool:
-        return bool(self.hosts or self.znodes)
 
 
 def find_rotation(ensemble: Ensemble, survey: Survey, comparison: Comparison, drift: Drift) -> Rotation | Blocker:
@@ -106,17 +89,6 @@ def _notes_on_flags(survey: Survey, names: tuple[str, ...]) -> tuple[str, ...]:
     if not with_flag:
         return ()
     return (f"{with_flag}: zoo.cfg overrides the flag -Dzookeeper.{SUPER_DIGEST}; remove that flag afterwards",)
-
-
-def plan_revocation(draft: SyncDraft, rotation: Rotation) -> None:
-    """Call it after all other parts."""
-    draft.notes += rotation.notes
-    if not rotation.is_due:
-        return
-    with draft.part(PlanKind.SYNC):
-        step = draft.next_step(StepKind.REVOKE, min(draft.members.voters), "", draft.members)
-        draft.append(step, hosts=rotation.hosts)
-    draft.differences.append(Difference("~", "super user in zkprov's ACLs", "former password", "new password"))
 
 
 def revoke(run: ActiveRun, step: Step) -> str:

@@ -12,12 +12,14 @@ and has this output:
       } }
     }
 
-So a new host is known before the first login. Never take its key from `ssh-keyscan`, which believes whoever answers.
-If Terraform has replaced the host of server 2: `zkprov sync -i terraform-inventory.py --dead 2='replaced by Terraform'`.
+This program writes those keys into a file, so a new host is known before the first login. Never take its key from
+`ssh-keyscan`, which believes whoever answers. Name the file in the environment, so that a saved plan fits any checkout:
+
+    export ANSIBLE_SSH_COMMON_ARGS="-o UserKnownHostsFile=$PWD/known_hosts.terraform"
+    zkprov sync -i terraform-inventory.py --dead 2='replaced by Terraform'    # after the loss of server 2
 """
 
 import json
-import shlex
 import subprocess
 import tempfile
 from pathlib import Path
@@ -29,12 +31,9 @@ output = subprocess.check_output(["terraform", "output", "-json", "zookeeper"], 
 hosts = json.loads(output)
 
 # the file is replaced as a whole, because a cloud reuses addresses, and a running zkprov may read it
-known_hosts = folder / "known_hosts.terraform"
 with tempfile.NamedTemporaryFile("w", dir=folder, delete=False) as new:
     new.writelines(f"{host['address']} {host['host_key'].strip()}\n" for host in hosts.values())
-Path(new.name).replace(known_hosts)
+Path(new.name).replace(folder / "known_hosts.terraform")
 
-ssh_options = ["-o", "StrictHostKeyChecking=yes", "-o", f'UserKnownHostsFile="{known_hosts}"']
-group = {"hosts": list(hosts), "vars": {"ansible_ssh_common_args": shlex.join(ssh_options)}}
 addresses = {name: {"ansible_host": host["address"]} for name, host in hosts.items()}
-print(json.dumps({"zookeeper": group, "_meta": {"hostvars": addresses}}))
+print(json.dumps({"zookeeper": {"hosts": list(hosts)}, "_meta": {"hostvars": addresses}}))

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+from itertools import takewhile
 
 from ..process.proc import ProcessStatus, list_pids, open_by, owner_of, proc_path
 from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, UID, readable, split_endpoint
@@ -57,28 +58,20 @@ def program_of(pid: int) -> str:
 
 def lasting_rows(pid: int) -> "List[List[str]]":
     """The listening sockets, without those with which a zkprov tests links at this moment."""
-
-    def read_rows() -> "List[List[str]]":
-        return listening_rows(proc_path(pid, "net/tcp")) + listening_rows(proc_path(pid, "net/tcp6"))
-
     # if a listener of zkprov is there before and after, its mark is there in between
-    earlier = {row[INODE] for row in read_rows()}
+    earlier = {row[INODE] for row in listening_rows(pid)}
     with open(proc_path(pid, "net/unix"), errors="replace") as table:
         names = {line.rpartition("@")[2].strip() for line in table}
-    return [row for row in read_rows() if row[INODE] in earlier and MARK % split_endpoint(row[LOCAL])[1] not in names]
+    rows = listening_rows(pid)
+    return [row for row in rows if row[INODE] in earlier and MARK % split_endpoint(row[LOCAL])[1] not in names]
 
 
-def listening_rows(table: str) -> "List[List[str]]":
-    rows = []
-    try:
-        with open(table) as file:
+def listening_rows(pid: int) -> "List[List[str]]":
+    rows = []  # type: List[List[str]]
+    for name in ("net/tcp", "net/tcp6"):
+        # a host may have no IPv6
+        with contextlib.suppress(FileNotFoundError), open(proc_path(pid, name)) as file:
             next(file, None)
-            for fields in map(str.split, file):
-                # the kernel lists them first, and a busy server has thousands of other sockets
-                if fields[STATE] != LISTENS:
-                    break
-                rows.append(fields)
-    except FileNotFoundError:
-        # no IPv6
-        pass
+            # the kernel lists them first, and a busy server has thousands of other sockets
+            rows += takewhile(lambda fields: fields[STATE] == LISTENS, map(str.split, file))
     return rows

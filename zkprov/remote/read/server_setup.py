@@ -14,6 +14,7 @@ import socket
 
 from ..files.safe_files import may_read, open_file
 from ..files.zoo_cfg import properties
+from ..links.ports import listeners_beside, listening_rows
 from ..logins.jaas import QUORUM_LEARNER, SERVER, JaasSyntaxError, kerberos_options, parse_jaas
 from ..logins.names import is_login_flag, jaas_path
 from ..process.java import find_java
@@ -39,7 +40,7 @@ from ..process.started_by import (
     unit_of_server,
 )
 from ..process.supervisor import supervised_by
-from ..process.tcp_peers import LISTENS, LOCAL, STATE, readable, socket_table, split_endpoint
+from ..process.tcp_peers import INODE, LOCAL, readable, split_endpoint
 from ..secrets.disclosure import hidden_in_comment, masked_from, public_flag
 from ..secrets.disclosure_files import is_public_variable
 from ..shell.words import UNKNOWN
@@ -157,8 +158,6 @@ def release_of_open_jar(pid: int) -> str:
 
 def own_sockets(pid: int) -> "list[tuple[str, int]] | None":
     """Where a process listens in its own network; None if that cannot be seen."""
-    from ..links.ports import listeners_beside
-
     try:
         return [(one["address"], one["port"]) for one in listeners_beside(pid, open_by(pid)) if one["own"]]
     except OSError:
@@ -405,9 +404,7 @@ def listening_ports(pid: int) -> "list[tuple[str, int]] | None":
         return []
     if links is None:
         return None
-    table = socket_table(proc_path(pid, "net"))
-    rows = [table[link] for link in links if link in table]
-    endpoints = {split_endpoint(row[LOCAL]) for row in rows if row[STATE] == LISTENS}
+    endpoints = {split_endpoint(row[LOCAL]) for row in listening_rows(pid) if "socket:[%s]" % row[INODE] in links}
     return sorted({(readable(address), port) for address, port in endpoints})
 
 

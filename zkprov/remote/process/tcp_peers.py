@@ -4,6 +4,10 @@ import sys
 
 from .proc import descriptors_of, proc_path, targets_of
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Iterator
+
 DEFAULT_PORTS = (2888, 3888)
 """The default ports between servers."""
 MOST_PEERS = 256
@@ -40,6 +44,16 @@ def readable(address: str) -> str:
     return socket.inet_ntop(socket.AF_INET6, raw)
 
 
+def socket_rows(folder: str) -> "Iterator[list[str]]":
+    for name in ("tcp", "tcp6"):
+        try:
+            with open(folder + "/" + name) as file:
+                next(file, None)
+                yield from map(str.split, file)
+        except OSError:
+            continue
+
+
 def established(
     own: "list[int]", folder: str = "/proc/net", users: "set[int] | None" = None
 ) -> "set[tuple[str, int, str, int]]":
@@ -49,22 +63,12 @@ def established(
     """
     ports = frozenset(own) | frozenset(DEFAULT_PORTS)
     connections = set()  # type: set[tuple[str, int, str, int]]
-    for name in ("tcp", "tcp6"):
-        try:
-            with open(folder + "/" + name) as file:
-                next(file, None)
-                for line in file:
-                    if " " + ESTABLISHED + " " not in line[:120]:
-                        continue
-                    fields = line.split()
-                    if fields[STATE] != ESTABLISHED or (users is not None and int(fields[UID]) not in users):
-                        continue
-                    address, port = split_endpoint(fields[LOCAL])
-                    remote_address, remote_port = split_endpoint(fields[REMOTE])
-                    if port in ports or remote_port in ports:
-                        connections.add((readable(address), port, readable(remote_address), remote_port))
-        except OSError:
-            continue
+    for fields in socket_rows(folder):
+        if fields[STATE] == ESTABLISHED and (users is None or int(fields[UID]) in users):
+            address, port = split_endpoint(fields[LOCAL])
+            remote_address, remote_port = split_endpoint(fields[REMOTE])
+            if port in ports or remote_port in ports:
+                connections.add((readable(address), port, readable(remote_address), remote_port))
     return connections
 
 
@@ -85,16 +89,7 @@ def connected(own: "list[int]", among: "set[tuple[str, int, str, int]]") -> "lis
 
 def socket_table(folder: str = "/proc/net") -> "dict[str, list[str]]":
     """`socket:[INODE]` → the columns of each socket up to `STATE`. A server may have thousands of clients."""
-    table = {}
-    for name in ("tcp", "tcp6"):
-        try:
-            with open(folder + "/" + name) as file:
-                next(file, None)
-                for fields in map(str.split, file):
-                    table["socket:[%s]" % fields[INODE]] = fields[: STATE + 1]
-        except OSError:
-            continue
-    return table
+    return {"socket:[%s]" % fields[INODE]: fields[: STATE + 1] for fields in socket_rows(folder)}
 
 
 def sockets_of(pid: int, table: "dict[str, list[str]] | None" = None) -> "dict[str, list[int]] | None":

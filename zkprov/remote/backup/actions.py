@@ -14,7 +14,7 @@ import os
 from typing import TYPE_CHECKING, Any, BinaryIO, Dict, List, Optional
 
 from ..files.data_format import CHUNK
-from ..files.data_needs import data_needs
+from ..files.data_needs import Search
 from ..files.file_changes import (
     create_file,
     discard,
@@ -472,7 +472,7 @@ def identify_history(request: "DataPlace") -> Dict[str, Any]:
 def ttl_properties(request: "DataPlace") -> Dict[str, Any]:
     snapshots = os.path.join(request["data_dir"], "version-2")
     logs = os.path.join(request["data_log_dir"] or request["data_dir"], "version-2")
-    needs = data_needs(snapshots, logs, with_acls=False)
+    needs = Search(snapshots, logs, with_acls=False).finish()
     examples = needs["examples"]
     properties = {}
     if "ttl" in examples or "old-ttl" in examples:

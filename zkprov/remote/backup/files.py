@@ -1,6 +1,7 @@
 """The files of a server that a backup needs, and what its snapshots and transaction logs contain."""
 
 import errno
+import io
 import os
 import re
 import stat
@@ -15,7 +16,7 @@ from ..files.data_format import (
     record_of,
 )
 from ..files.file_changes import create_file
-from ..files.jute import DELETES, PLAIN_CREATES, SET_DATA, Transaction
+from ..files.jute import DELETES, HEADER, PLAIN_CREATES, SET_DATA, Fields, changes_in
 from ..files.safe_files import Refused, entries, is_same_place, is_there, may_read, open_file, status_of
 from ..files.snapshots import NO_OWNER, UNREADABLE, SnapshotReader
 from ..files.vote_barrier import without_barrier
@@ -310,7 +311,7 @@ def read_history(request: "DataPlace") -> Dict[str, Any]:
     for log in logs:
         for zxid, body in records(log):
             last = max(last, zxid)
-            apply_transaction(Transaction(body), zxid, known, retired)
+            apply_transaction(body, zxid, known, retired)
 
     path = next((path for path in (*LASTING, *sorted(known)) if path in known), b"")
     czxid, ctime_ms = known.get(path, (0, 0))
@@ -337,19 +338,17 @@ def creations_in_newest(snapshots: List[str]) -> Tuple[Creations, Values, int]:
     raise ValueError("; ".join(problems))
 
 
-def apply_transaction(transaction: Transaction, zxid: int, known: Creations, retired: Values) -> None:
-    for kind, fields in transaction.changes:
+def apply_transaction(body: bytes, zxid: int, known: Creations, retired: Values) -> None:
+    for kind, path, rest in changes_in(body):
         if kind in DELETES:
-            path = fields.buffer()
             known.pop(path, None)
             retired.pop(path, None)
-        elif kind in PLAIN_CREATES or kind == SET_DATA:
-            path = fields.buffer()
-            value = fields.buffer()
-            if path.startswith(RETIRED):
-                retired[path] = value
-            elif kind != SET_DATA and identifies_history(path):
-                fields.acl()
-                is_ephemeral = fields.take(1) != b"\0"
-                if not is_ephemeral:
-                    known.setdefault(path, (zxid, transaction.time_ms))
+        elif path.startswith(RETIRED) and kind in (*PLAIN_CREATES, SET_DATA):
+            retired[path] = Fields(io.BytesIO(rest)).buffer()
+        elif kind in PLAIN_CREATES and identifies_history(path):
+            fields = Fields(io.BytesIO(rest))
+            fields.buffer()  # its value
+            fields.acl()
+            is_ephemeral = fields.take(1) != b"\0"
+            if not is_ephemeral:
+                known.setdefault(path, (zxid, HEADER.unpack_from(body)[1]))

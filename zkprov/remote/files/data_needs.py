@@ -3,17 +3,19 @@
 The answer has the fields of `zkprov.model.host.data_settings.DataNeeds`. No value and no identity leaves the host.
 """
 
+import io
 import os
+import re
 
 from .data_format import LogReader, is_gap
-from .history import has_log_header, list_data_files
-from .jute import CLOSE_SESSION, CREATE_SESSION, CREATE_TTL, CREATES, DELETES, SET_ACL, Fields, Transaction
+from .history import has_log_header, list_data_files, replayed_logs
+from .jute import CLOSE_SESSION, CREATE_SESSION, CREATE_TTL, CREATES, DELETES, HEADER, SET_ACL, Fields, changes_in
 from .safe_files import entries, open_file
-from .snapshots import SEAL_BYTES, UNREADABLE, SnapshotReader
+from .snapshots import NO_OWNER, SEAL_BYTES, UNREADABLE, SnapshotReader
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, FrozenSet, List, Set, Tuple
+    from typing import Any, Dict, FrozenSet, Iterator, List, Set, Tuple
 
     from .jute import Acl
 
@@ -26,6 +28,8 @@ CONTAINER = b"\x80" + bytes(7)
 TTL_MARK = b"\xff\0\0"
 TTL_OWNERS = {TTL_MARK: "ttl", b"\x80\0\0": "old-ttl"}
 """The sessions of the servers 255 and 128 begin alike, if they were started within 4.6 hours after the boot."""
+MAY_CREATE_TTL = re.compile(rb"\x15(?<=\0\0\0\x15)[^/](.{3}|.{7})/", re.DOTALL)
+"""`CREATE_TTL`, one or two lengths, and a path. Searching for that is much faster than taking a `MULTI` apart."""
 OWN_ZNODES = (b"/zkprov/", b"/zookeeper/")
 
 
@@ -48,9 +52,12 @@ def shown(text: bytes) -> str:
 
 
 class Search:
-    """`with_acls`: whether to keep the znodes with ACLs too, which may be all of them."""
+    """Reads the snapshot at once, and the logs in `read_along` or `finish`. `snapshots`, `logs`: the folders `version-2`.
 
-    def __init__(self, with_acls: bool) -> None:
+    `with_acls`: whether to keep the znodes with ACLs too, which may be all of them
+    """
+
+    def __init__(self, snapshots: str, logs: str, with_acls: bool) -> None:
         self.with_acls = with_acls
         self.ttl_owners: "Dict[bytes, bytes]" = {}
         self.closed_sessions: "Set[bytes]" = set()
@@ -60,9 +67,21 @@ class Search:
         self.largest = 0
         self.records = 0
         self.size = 0
+        self.why_incomplete = ""
+        try:
+            self.last = self.read_newest_snapshot(snapshots)
+            entries(logs)
+            # the newest log has no header until its first write
+            self.unread = [log.path for log in replayed_logs(logs, self.last) if has_log_header(log.path)]
+        except (Incomplete, OSError, ValueError) as error:
+            self.give_up(error)
+
+    def give_up(self, error: Exception) -> None:
+        self.why_incomplete = str(error) if isinstance(error, Incomplete) else "it cannot be read"
+        self.unread = []
 
     def count(self, size: int) -> None:
-        self.largest = max(self.largest, size)
+        self.largest = size if size > self.largest else self.largest
         self.records += 1
         self.size += size
         if self.records > MOST_RECORDS or self.size > MOST_BYTES:
@@ -92,7 +111,7 @@ class Search:
         acls = {number: forms_of(acl) for number, acl in snapshot.acls.items()}
         for path, value, (number, _, _, owner) in snapshot.znodes():
             self.count(len(value))
-            if owner[:3] in TTL_OWNERS and owner != CONTAINER:
+            if owner != NO_OWNER and owner[:3] in TTL_OWNERS and owner != CONTAINER:
                 self.ttl_owners[path] = owner
             if self.with_acls and acls.get(number):
                 self.acls[path] = acls[number]
@@ -102,49 +121,48 @@ class Search:
             has_only_zxid = len(end) == SEAL_BYTES + 8 + SEAL_BYTES
             self.of_snapshot["only-zxid" if has_only_zxid else "digest"] = os.path.basename(name)
 
-    def read_logs(self, folder: str, last: int) -> None:
-        entries(folder)
-        logs = list_data_files(folder, b"log.")
-        replayed = [log for log in logs if log.zxid <= last][-1:] + [log for log in logs if log.zxid > last]
-        # the newest log has no header until its first write
-        for path in filter(has_log_header, (log.path for log in replayed)):
-            with open_file(path) as file:
-                reader = LogReader(file)
-                for _, zxid, body in reader:
-                    self.count(len(body))
-                    if is_gap(last, zxid):
-                        raise Incomplete("its logs have a gap")
-                    if zxid > last:
-                        last = zxid
-                        self.read_transaction(body)
+    def read_along(self, path: bytes, reader: LogReader) -> "Iterator[Tuple[int, int, bytes]]":
+        """Yields the records of a log, and searches them if that log is the next unread one."""
+        is_next = self.unread[:1] == [path]
+        for at, zxid, body in reader:
+            try:
+                if is_next and self.unread:
+                    self.read_transaction(zxid, body)
+            except (Incomplete, ValueError) as error:
+                self.give_up(error)
+            yield at, zxid, body
+        if is_next and self.unread:
+            del self.unread[0]
             if reader.fails_start:
-                raise Incomplete("a log is damaged")
+                self.give_up(Incomplete("a log is damaged"))
 
-    def read_transaction(self, body: bytes) -> None:
-        # most searches need no ACL, and most data has no TTL znode
-        transaction = Transaction(body, (CREATE_TTL,))
-        if self.with_acls or self.ttl_owners or transaction.changes:
-            transaction = Transaction(body)
-        if transaction.kind == CREATE_SESSION:
-            self.sessions.add(transaction.session)
-        elif transaction.kind == CLOSE_SESSION:
-            self.closed_sessions.add(transaction.session)
-        for kind, fields in transaction.changes:
-            self.apply(kind, fields)
+    def read_transaction(self, zxid: int, body: bytes) -> None:
+        self.count(len(body))
+        if is_gap(self.last, zxid):
+            raise Incomplete("its logs have a gap")
+        if zxid <= self.last:
+            return
+        self.last = zxid
+        session, _, kind = HEADER.unpack_from(body)
+        if kind == CREATE_SESSION:
+            self.sessions.add(session)
+        elif kind == CLOSE_SESSION:
+            self.closed_sessions.add(session)
+        elif self.with_acls or self.ttl_owners or MAY_CREATE_TTL.search(body):
+            for change in changes_in(body):
+                self.apply(*change)
 
-    def apply(self, kind: int, fields: Fields) -> None:
+    def apply(self, kind: int, path: bytes, rest: bytes) -> None:
         if kind in DELETES:
-            path = fields.buffer()
             self.ttl_owners.pop(path, None)
             self.acls.pop(path, None)
-        elif kind in CREATES or kind == SET_ACL:
-            path = fields.buffer()
-            if kind == CREATE_TTL:
-                self.ttl_owners[path] = TTL_MARK
+        elif kind == CREATE_TTL:
+            self.ttl_owners[path] = TTL_MARK
+        if self.with_acls and (kind in CREATES or kind == SET_ACL):
+            fields = Fields(io.BytesIO(rest))
             if kind != SET_ACL:
                 fields.buffer()  # its value
-            if self.with_acls:
-                self.acls[path] = forms_of(fields.acl())
+            self.acls[path] = forms_of(fields.acl())
 
     def examples(self) -> "Dict[str, str]":
         sessions = self.sessions | self.closed_sessions
@@ -168,15 +186,15 @@ class Search:
             for (scheme, hash_length, separators), path in paths.items()
         ]
 
-
-def data_needs(snapshots: str, logs: str, with_acls: bool) -> "Dict[str, Any]":
-    """`snapshots`, `logs`: the folders `version-2`."""
-    search = Search(with_acls)
-    why = ""
-    try:
-        search.read_logs(logs, search.read_newest_snapshot(snapshots))
-    except Incomplete as incomplete:
-        why = str(incomplete)
-    except (OSError, ValueError):
-        why = "it cannot be read"
-    return {"examples": search.examples(), "acls": search.acl_uses(), "largest": search.largest, "why_incomplete": why}
+    def finish(self) -> "Dict[str, Any]":
+        """Reads the logs that are left, and returns the answer."""
+        try:
+            while self.unread:
+                with open_file(self.unread[0]) as file:
+                    for _ in self.read_along(self.unread[0], LogReader(file)):
+                        if self.why_incomplete:
+                            break
+        except OSError as error:
+            self.give_up(error)
+        found = {"examples": self.examples(), "acls": self.acl_uses(), "largest": self.largest}
+        return dict(found, why_incomplete=self.why_incomplete)

@@ -148,6 +148,12 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
     return sorted(files, key=lambda file: (file.zxid, file.path))
 
 
+def replayed_logs(folder: str, last: int) -> "list[DatedFile]":
+    """The logs that a start reads after the snapshot with the zxid `last`. The snapshot was begun during the first one."""
+    logs = list_data_files(folder, b"log.")
+    return [log for log in logs if log.zxid <= last][-1:] + [log for log in logs if log.zxid > last]
+
+
 def has_log_header(path: "str | bytes") -> bool:
     with open_file(path) as file:
         return is_log_header(file.read(LOG_HEADER_BYTES))

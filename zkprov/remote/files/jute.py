@@ -1,13 +1,12 @@
 """Reads jute, the format of the records in ZooKeeper's snapshots and transactions."""
 
-import io
 import struct
 
 from .data_format import LARGEST_RECORD
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Container, List, Tuple
+    from typing import Any, Iterator, List, Tuple
 
     Acl = List[Tuple[bytes, bytes]]
 
@@ -29,6 +28,7 @@ MULTI = 14
 ERROR = -1
 CREATE_SESSION = -10
 CLOSE_SESSION = -11
+CHANGES = frozenset((*CREATES, *DELETES, SET_DATA, SET_ACL))
 
 
 class Fields:
@@ -62,20 +62,16 @@ class Fields:
         return entries
 
 
-class Transaction:
-    """`changes`: the type and the fields of each operation. A `MULTI` has several, or none if one of them has failed.
-
-    `kinds`: if given, operations of other types are left out, which saves most of the time
-    """
-
-    def __init__(self, body: bytes, kinds: "Container[int] | None" = None) -> None:
-        if len(body) < HEADER.size:
-            raise ValueError(INCOMPLETE)
-        self.session, self.time_ms, self.kind = HEADER.unpack_from(body)
-        self.changes = []  # type: List[Tuple[int, Fields]]
-        for kind, begin, end in parts_of(body) if self.kind == MULTI else [(self.kind, HEADER.size, len(body))]:
-            if kinds is None or kind in kinds:
-                self.changes.append((kind, Fields(io.BytesIO(body[begin:end]))))
+def changes_in(body: bytes) -> "Iterator[Tuple[int, bytes, bytes]]":
+    """The type, the path and the other fields of each change of a znode in a transaction. A `MULTI` may have several."""
+    whole = HEADER.unpack_from(body)[2]
+    for kind, begin, end in parts_of(body) if whole == MULTI else [(whole, HEADER.size, len(body))]:
+        if kind in CHANGES:
+            path_begin = begin + LENGTH.size
+            path_end = path_begin + int.from_bytes(body[begin:path_begin], "big")
+            if path_end > end:
+                raise ValueError(INCOMPLETE)
+            yield kind, body[path_begin:path_end], body[path_end:end]
 
 
 def parts_of(multi: bytes) -> "List[Tuple[int, int, int]]":

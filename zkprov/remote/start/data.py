@@ -9,7 +9,7 @@ import re
 import time
 
 from ..files.data_format import DAMAGE, FRAME_BYTES, LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_gap
-from ..files.history import has_log_header, list_data_files, read_epochs
+from ..files.history import has_log_header, list_data_files, read_epochs, replayed_logs
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
 from ..files.snapshots import has_right_seal
 from ..process.proc import open_by
@@ -19,6 +19,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Tuple
 
+    from ..files.data_needs import Search
     from ..files.history import DatedFile
 
 
@@ -41,7 +42,8 @@ class Fault(Exception):
 class DataReading:
     """One pass over the two folders `version-2`. `pid`: the running server; 0 if there is none."""
 
-    def __init__(self, snapshots: str, logs: str, pid: int) -> None:
+    def __init__(self, snapshots: str, logs: str, pid: int, search: "Search | None") -> None:
+        self.search = search
         self.snapshots = snapshots
         self.logs = logs
         self.pid = pid
@@ -121,10 +123,8 @@ class DataReading:
         """Follows the logs from the snapshot with the zxid `last`. Returns the last zxid that was seen."""
         bytes_left = MOST_LOG_BYTES
         transactions_left = MOST_TRANSACTIONS
-        logs = list_data_files(self.logs, b"log.")
-        # ZooKeeper also reads the whole log in which the snapshot was begun
-        replayed = [log for log in logs if log.zxid <= last][-1:] + [log for log in logs if log.zxid > last]
-        for log in replayed:
+        logs = replayed_logs(self.logs, last)
+        for log in logs:
             path = os.fsdecode(log.path)
             if not has_log_header(path):
                 self.note_no_header(log, is_newest=log is logs[-1])
@@ -132,7 +132,7 @@ class DataReading:
             with open_file(path) as file:
                 begin = 0
                 reader = LogReader(file)
-                for at, zxid, body in reader:
+                for at, zxid, body in self.search.read_along(log.path, reader) if self.search else reader:
                     end = at + len(body) + FRAME_BYTES
                     self.largest = max(self.largest, end - begin)
                     begin = end
@@ -204,17 +204,19 @@ def looks_complete(path: str) -> bool:
         return has_snapshot_end(file)
 
 
-def read_data(snapshots: str, logs: str, pid: int) -> "Tuple[Dict[str, Any], List[str], List[str]]":
+def read_data(
+    snapshots: str, logs: str, pid: int, search: "Search | None" = None
+) -> "Tuple[Dict[str, Any], List[str], List[str]]":
     """The fields of `DataFacts`, what zkprov does not check, and what it has tried without a result.
 
-    A fault counts only if two readings in a row find it.
+    A fault counts only if two readings in a row find it. `search` gets the transactions, so that it need not read them again.
     """
-    reading = DataReading(snapshots, logs, pid)
+    reading = DataReading(snapshots, logs, pid, search)
     for _ in range(MOST_READINGS - 1):
         if reading.is_plain:
             break
         time.sleep(PAUSE_S)
-        earlier, reading = reading, DataReading(snapshots, logs, pid)
+        earlier, reading = reading, DataReading(snapshots, logs, pid, search)
         if earlier.findings == reading.findings:
             break
     else:

@@ -2,7 +2,7 @@
 
 import os
 
-from ..files.data_needs import data_needs
+from ..files.data_needs import Search
 from ..files.data_properties import OF_ACLS, public, relevant
 from ..process.java_options import expanded, started_options
 from ..shell.words import UNKNOWN
@@ -11,20 +11,20 @@ from .options import start_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List
+    from typing import Any, Dict, List, Optional, Tuple
 
     from .command import StartCommand
 
 
-def read_data_settings(command: "StartCommand") -> "Dict[str, Any]":
-    """The fields of `DataSettings`. The data is searched only if the next start may differ from the last one."""
+def read_data_settings(command: "StartCommand") -> "Tuple[Dict[str, Any], Optional[Search]]":
+    """The fields of `DataSettings`, and the search for its `needs`, if the next start may differ from the last one."""
     wanted = command.wanted
     server = command.server
     next_flags = command.next_flags() if command.start.classpath else None
     if server:
         started = started_options(server)
     elif next_flags is None:
-        return {}
+        return {}, None
     else:
         started = next_flags + (["@" + wanted["config_dir"] + "/jvm_flags"] if "jvm_flags" in command.planned else [])
 
@@ -40,8 +40,8 @@ def read_data_settings(command: "StartCommand") -> "Dict[str, Any]":
     may_differ = changed or wanted["release"] or not server or (may_be_edited and not wanted["is_routine"])
     folders = data_folders_in(lines)
     if may_differ and folders and (wanted["is_tried"] or wanted["is_routine"]):
-        facts["needs"] = data_needs(folders[0], folders[1], with_acls=any(map(OF_ACLS.fullmatch, changed)))
-    return facts
+        return facts, Search(folders[0], folders[1], with_acls=any(map(OF_ACLS.fullmatch, changed)))
+    return facts, None
 
 
 def with_known_values(next_flags: "List[str]", flags: "List[str]") -> "List[str]":

@@ -64,6 +64,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Tuple
 
+    from ..files.data_needs import Search
     from ..requests.reads import NextStart
     from .access import Account
 
@@ -85,6 +86,7 @@ class StartSurvey(StartCommand):
         super().__init__(wanted)
         self.account: "Optional[Account]" = None
         self.logins: "Optional[LoginFiles]" = None
+        self.search: "Optional[Search]" = None
         self.lacked_sandbox = False
 
     def read(self) -> "Dict[str, Any]":
@@ -92,7 +94,7 @@ class StartSurvey(StartCommand):
         if self.wanted["is_tried"] or self.wanted["is_routine"]:
             parts.append(self.try_start)
         if not self.wanted["is_new"]:
-            parts += [self.read_ports, self.read_history, self.read_settings, self.read_places, self.read_flags]
+            parts += [self.read_ports, self.read_settings, self.read_history, self.read_places, self.read_flags]
         if self.server:
             parts += [self.read_unit, self.read_limits, self.read_lost_flags]
         for read_part in parts:
@@ -351,19 +353,21 @@ class StartSurvey(StartCommand):
         if re.fullmatch(r"[0-9]{1,9} [0-9]{1,9}", tick + " " + limit):
             self.facts["sync_limit_ms"] = int(tick) * int(limit)
 
+    def read_settings(self) -> None:
+        self.facts["settings"], self.search = read_data_settings(self)
+
     def read_history(self) -> None:
         folders = data_folders_in(self.present_settings())
         if folders is None:
             self.add_unknown("its data is not checked, because zoo.cfg has no absolute dataDir and dataLogDir")
             return
-        self.facts["data"], unknown, unanswered = read_data(folders[0], folders[1], self.pid)
+        self.facts["data"], unknown, unanswered = read_data(folders[0], folders[1], self.pid, self.search)
+        if self.search:
+            self.facts["settings"]["needs"] = self.search.finish()
         for text in unanswered:
             self.add_obstacle("unanswered", text)
         for text in unknown:
             self.add_unknown(text)
-
-    def read_settings(self) -> None:
-        self.facts["settings"] = read_data_settings(self)
 
     def read_places(self) -> None:
         jars = [jar["path"] for jar in self.facts.get("jars", ())]

@@ -14,7 +14,8 @@ from tests.support import zookeeper_files as zk
 from tests.unit.remote.start.test_next_start import BY_SCRIPT, Host, files, host, read, server_port, with_options
 from zkprov.model.host.data_settings import AclUse, Content, DataNeeds
 from zkprov.remote.files import data_needs
-from zkprov.remote.files.jute import Transaction
+from zkprov.remote.files.jute import parts_of
+from zkprov.remote.start.data import DataReading
 from zkprov.storage.transactions import CONTAINER, TTL_MARK
 
 __all__ = ["files", "host", "server_port"]
@@ -25,8 +26,10 @@ TTL = "zookeeper.extendedTypesEnabled"
 
 def needs_in(folder: Path) -> DataNeeds:
     data = str(folder / "version-2")
-    needs = data_needs.data_needs(data, data, with_acls=True)
-    assert data_needs.data_needs(data, data, with_acls=False) == {**needs, "acls": []}
+    needs = data_needs.Search(data, data, with_acls=True).finish()
+    along = data_needs.Search(data, data, with_acls=False)
+    DataReading(data, data, 0, along)
+    assert along.finish() == {**needs, "acls": []}
     return msgspec.convert(needs, DataNeeds)
 
 
@@ -91,7 +94,18 @@ def test_an_incomplete_multi_is_not_read_as_a_whole_one() -> None:
     end = whole.rindex(b"/lease")
     for size in range(end):
         with pytest.raises(ValueError, match="middle of a record"):
-            Transaction(whole[:size], kinds=())
+            parts_of(whole[:size])
+
+
+@pytest.mark.parametrize(("checked", "left"), [(3, 0), (1, 1)])
+def test_reads_a_log_again_only_if_the_check_has_left_it(tmp_path: Path, monkeypatch, checked: int, left: int) -> None:
+    monkeypatch.setattr("zkprov.remote.start.data.MOST_TRANSACTIONS", checked)
+    bodies = [zk.body(1, zk.create("/a")), zk.body(2, zk.create("/b")), zk.body(3, zk.ttl("/lease"))]
+    data = str(zk.disk(tmp_path, bodies) / "version-2")
+    search = data_needs.Search(data, data, with_acls=False)
+    DataReading(data, data, 0, search)
+    assert len(search.unread) == left
+    assert search.finish()["examples"]["ttl"] == "/lease"
 
 
 def test_says_what_it_has_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

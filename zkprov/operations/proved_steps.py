@@ -25,7 +25,6 @@ def make_step(  # noqa: PLR0913, PLR0917 - one parameter for each field of the s
     after: Members,
     in_sync_after: Set[int],
     proofs: Iterable[tuple[str, prove.ProofResult]] = (),
-    undo: str = "",
     number: int = 1,
 ) -> Step:
     """A step that asks all gates of `health`. `Step` explains the parameters that have the names of its fields.
@@ -43,7 +42,6 @@ def make_step(  # noqa: PLR0913, PLR0917 - one parameter for each field of the s
         spare_after=tolerated_failures(after.quorums, in_sync_after),
         proofs=as_proofs(proofs),
         asks=tuple(gate.gate for gate in health.gates),
-        undo=undo,
     )
 
 

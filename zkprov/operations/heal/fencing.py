@@ -21,7 +21,7 @@ from zkprov.checks.incidents.sides import SplitSide
 from zkprov.checks.silence.unheard import sign_of_another_server
 from zkprov.checks.topology.identities import is_on_host
 from zkprov.checks.topology.names import listed, names_in, quorum_size
-from zkprov.checks.topology.server_reports import member_at
+from zkprov.checks.topology.server_reports import member_at, same_server
 from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.checks.vote.giving import vote_without_data
@@ -147,7 +147,7 @@ class Fencing:
 
     def _belongs_to_kept_side(self, server: Server, facts: ServerFacts | None, other: Members) -> bool:
         """Whether the server is a member of the kept side, and has neither other data nor the `other` configuration."""
-        if not _shares_address(self.members.get(server.id), server):
+        if not same_server(self.members.get(server.id), server):
             return False
         copy = self.found.copies.named(facts.name) if facts else None
         if copy is not None and would_lose_data(copy, self.kept, self.found.copies):
@@ -451,10 +451,6 @@ class Fencing:
         """The same request. `also_off`: other servers to confirm as off; `without`: one not to confirm."""
         fenced = [name for name in dict.fromkeys((*self.request.attested, *also_off)) if name != without]
         return Verb.HEAL.command(keep=keep_value(self.kept), fenced=fenced, reason=... if fenced else False)
-
-
-def _shares_address(one: Server | None, other: Server) -> bool:
-    return one is not None and bool(set(one.addresses) & set(other.addresses))
 
 
 def _has_on_disk(facts: ServerFacts, members: Members) -> bool:

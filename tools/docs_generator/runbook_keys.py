@@ -23,7 +23,8 @@ def page() -> str:
 
 A step has one verb. These verbs run the [command](../commands/index.md) of the same name:
 {_command_verbs(known)}.
-They take its options without `--`, as in `add-node: {{hosts: [zk4]}}`. `backup` runs `zkprov backup create`.
+They take its options without `--`, as in `add-node: {{hosts: [zk4]}}`. `backup` runs `zkprov backup create`,
+`backup-verify` runs `zkprov backup verify`, and `backup-fetch: {{folder: DIR}}` runs `zkprov backup fetch DIR`.
 
 These verbs exist only in runbooks:
 

@@ -9,12 +9,14 @@ import sys
 from html.parser import HTMLParser
 from pathlib import Path
 
+import msgspec
 import pytest
 from click.testing import CliRunner
 
 from tests.support.surveys import healthy
 from tools.docs_generator import man_page, variables
 from tools.docs_generator.commands import shared_options
+from zkprov.checks.health import check_health
 from zkprov.cli import zkprov
 from zkprov.inventory.variables import VARIABLES
 from zkprov.model.release.release import TABLE
@@ -131,7 +133,8 @@ def test_no_page_names_an_unknown_variable() -> None:
     more.add("zkprov_connect_string")
     more |= {module.stem for module in (ROOT / "playbooks/library").glob("*.py")}
     playbooks = (ROOT / "playbooks/roles/zkprov/defaults/main.yml").read_text()
-    figures = metrics(status_document(healthy(3).health()), 0.0, selection="-E main").decode()
+    zoned = check_health(msgspec.structs.replace(healthy(3).survey, zones={"zk1": "a"}))
+    figures = metrics(status_document(zoned), 0.0, selection="-E main").decode()
     more |= set(re.findall(r"^# TYPE (\w+)", figures, re.MULTILINE))
     known = VARIABLES | more | set(re.findall(r"^(zkprov_\w+):", playbooks, re.MULTILINE))
     for path in written_pages():

@@ -49,6 +49,7 @@ class Verb(StrEnum):
     ADOPT = "adopt"
     APPLY = "apply"
     BACKUP_CREATE = "backup create"
+    BACKUP_FETCH = "backup fetch"
     BACKUP_LIST = "backup list"
     BACKUP_RESTORE = "backup restore"
     BACKUP_VERIFY = "backup verify"

@@ -16,7 +16,8 @@ from zkprov.runbooks.document import Runbook, RunbookStep
 from zkprov.runbooks.notify import receivers_of
 from zkprov.runbooks.verbs import StepVerb, VerbKind, as_list, is_true
 
-_WITHOUT_PLAYBOOKS = ("restart", "remove", "remove-node", "backup")
+_OF_BACKUPS = ("backup", "backup-verify", "backup-fetch")
+_WITHOUT_PLAYBOOKS = ("restart", "remove", "remove-node", *_OF_BACKUPS)
 """These verbs run a playbook only for a reboot, or if the operator has hooks or commands."""
 
 
@@ -38,7 +39,7 @@ def first_checks(book: Runbook, verbs: Mapping[str, StepVerb]) -> Iterator[Runbo
         verb = verbs[step.verb]
         if verb.changes_ensemble:
             return
-        only_reads = verb.kind is VerbKind.LOOK and step.verb != "backup"
+        only_reads = verb.kind is VerbKind.LOOK and step.verb not in _OF_BACKUPS
         if only_reads and step.when is None and not step.continues_on_failure:
             yield step
 
@@ -47,7 +48,9 @@ def missing_access(
     book: Runbook, verbs: Mapping[str, StepVerb], ensemble: Ensemble, plans: Sequence[Plan]
 ) -> Iterator[ZkprovError]:
     """What changes and backups would be denied, even if they have nothing to do now."""
-    acting = [step for step in book.steps if step.verb == "backup" or verbs[step.planned_verb].kind is VerbKind.CHANGE]
+    acting = [
+        step for step in book.steps if step.verb in _OF_BACKUPS or verbs[step.planned_verb].kind is VerbKind.CHANGE
+    ]
     if not acting:
         return
     survey = ensemble.survey(clients=False)

@@ -83,8 +83,8 @@ def test_a_name_may_have_a_joined_emoji() -> None:
     assert book.steps[0].name == book.steps[1].when.step == "Site 👨🔬 ✅"
 
 
-def test_there_are_seven_examples() -> None:
-    assert len(EXAMPLES) == 7
+def test_there_are_eight_examples() -> None:
+    assert len(EXAMPLES) == 8
 
 
 def test_each_verb_and_its_options_are_in_the_schema() -> None:

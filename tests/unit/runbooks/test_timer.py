@@ -105,6 +105,9 @@ class TestTimer:
         ("check: {}", "", 4, "no leader"),
         ("{check: {}, on_failure: continue}", "", 0, "has passed"),
         ("restart: {}", "", 4, "refused"),
+        ("backup-verify: {}", "", 0, "has passed"),  # there may be no backup yet
+        ("backup-fetch: {folder: fetched}", "", 0, "has passed"),
+        ("backup-fetch: {folder: /proc/sys/fetched}", "", 4, "/proc/sys: cannot be written"),
     ],
 )
 def test_the_trial_fails_for_what_would_fail_in_the_window(tmp_path, monkeypatch, step, top, code, text):

@@ -46,7 +46,9 @@ def try_timer(book: Runbook, inventory: Inventory, timeline: Timeline, preview: 
 def _problems(book: Runbook, inventory: Inventory, preview: Preview) -> Iterator[ZkprovError]:
     with open_records() as records:
         journal = records.journal.path
-        for path in (journal, journal.parent, runbooks_folder(records)):
+        fetched = [Path(str(step.values["folder"])).absolute() for step in book.steps if step.verb == "backup-fetch"]
+        nearest = [next(filter(os.path.exists, (folder, *folder.parents))) for folder in fetched]
+        for path in (journal, journal.parent, runbooks_folder(records), *nearest):
             if path.exists() and not os.access(path, os.W_OK):
                 yield BadInput("cannot be written", place=str(path), remedy="give it to the timer's user")
     yield from missing_programs(book)

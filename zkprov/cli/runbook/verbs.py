@@ -19,6 +19,8 @@ READ_ONLY_VERBS = {
     "ok-to-stop": ("ok-to-stop",),
     "ok-to-remove": ("ok-to-remove",),
     "backup": ("backup", "create"),
+    "backup-verify": ("backup", "verify"),
+    "backup-fetch": ("backup", "fetch"),
 }
 """StepVerb → the path of its command. These verbs do not change the ensemble."""
 

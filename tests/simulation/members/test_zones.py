@@ -8,8 +8,11 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.simulation.support.scene import Scene
+from tests.support.surveys import healthy
 from zkprov.model.errors import StaleError
+from zkprov.reports.status.live_page import live_page
 from zkprov.reports.status.monitoring import metrics
+from zkprov.reports.status.watch_update import Surveyed, WatchUpdate
 
 OVERRIDE = "--override R4 --reason test"
 
@@ -55,6 +58,19 @@ def test_status_counts_the_voters_that_serve(zones, members, faults, survives, c
 def test_status_names_the_zone_and_keeps_its_verdict():
     outcome = zoned("aab").play("status")
     assert outcome.exit_code == 0 and "writes stop if zone a (zk1, zk2) fails" in outcome.text
+
+
+def test_the_name_of_a_zone_stays_text():
+    name = '<b>[red]"'
+    scene = zoned("abc")
+    scene.set_variables("zk1", zone=name)
+    outcome = scene.play("status")
+    page = live_page(
+        WatchUpdate(outcome.status, [Surveyed(healthy(3).health(), outcome.status)]), "", 0.0, is_stale=False
+    )
+
+    assert f"any zone ({name}, b, c)" in outcome.text
+    assert "any zone (&lt;b&gt;[red]" in page
 
 
 def test_nothing_is_said_without_the_variable():

@@ -72,6 +72,7 @@ class Restore(msgspec.Struct, frozen=True):
     `fence`: the name in its fences. A plan has one only if it replaces an unfinished restore, whose fences it keeps
     `emptied`: host → the label with which a replaced restore has moved its data aside
     `could_start`: whether the ensemble was only down when the restore was planned
+    `is_drill`: whether a test ensemble gets the backup of another one, whose servers must not be asked
     """
 
     backup: Backup
@@ -86,6 +87,7 @@ class Restore(msgspec.Struct, frozen=True):
     fence: str = ""
     emptied: dict[str, str] = {}
     could_start: bool = False
+    is_drill: bool = False
 
     @property
     def needs_name(self) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.health import Health
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.data_copy import where_moved
@@ -18,6 +19,7 @@ from zkprov.operations.rebuild.advice import suggest_former_data
 from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.first_server import FirstSession
 from zkprov.operations.rebuild.later_losses import is_stranded
+from zkprov.operations.rebuild.progress import health_without_unrelated
 from zkprov.operations.rebuild.retired import retired_after
 from zkprov.operations.rebuild.run import RebuildRun
 
@@ -26,6 +28,13 @@ class FromBackup(RebuildRun):
     @property
     def restore(self) -> Restore:
         return self.recovery.restored_from
+
+    def _survey(self) -> Health:
+        if not self.restore.is_drill:
+            return super()._survey()
+        # a full survey would ask the removed servers in the restored ledger
+        names = [host.name for host in self.ensemble.inventory.hosts]
+        return health_without_unrelated(self.recovery, self.ensemble.survey(names))
 
     def provide_copy(self) -> BackupCopy:
         first = self.first

@@ -11,6 +11,7 @@ from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step
 from zkprov.plan.rules.refusals import SHOW_SERVERS
 
 OTHER_BACKUPS = Verb.BACKUP_LIST.suggest(purpose="shows other backups")
+SEE_DRILL = manual_step("for a drill beside the running ensemble: `zkprov help repair/backup restore-drill`")
 NEW_ENSEMBLE = manual_step(
     "create a new ensemble, and restore into it: `zkprov help repair/quorum-loss all-hosts-are-gone`"
 )

@@ -25,11 +25,12 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.repair.recovery import Recovery, Restore, needs_sending
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Verb, manual_step
+from zkprov.model.suggestion import Suggestion, Verb, manual_step, only_if
 from zkprov.model.survey.facts import HistoryIdentity
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.rebuild.clearing import is_unrelated, order_of_start, plan_clearing
+from zkprov.operations.rebuild.confirmations import OTHER_HISTORY
 from zkprov.operations.rebuild.first_epoch import highest_epoch
 from zkprov.operations.rebuild.one_quorum import prove_one_quorum
 from zkprov.operations.rebuild.progress import serves, surveyed_config
@@ -49,6 +50,9 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     is_foreign = bool(foreign_signs)
     if refusal := _refuse_backup(health, request, foreign_signs):
         return refusal
+    is_own = request.content.identity in _comparable_histories(request).values()
+    if request.other_history and is_own and not (inventory.lab or request.replaces):
+        return _refuse_own_backup(request, inventory)
 
     base = newest_known_config(health, inventory, request, is_foreign=is_foreign)
     if base is None:
@@ -95,6 +99,17 @@ def _refuse_backup(health: Health, request: RestoreRequest, foreign_signs: tuple
             code=ExitCode.UNSAFE,
         )
     return None
+
+
+def _refuse_own_backup(request: RestoreRequest, inventory: Inventory) -> Blocker:
+    """The command of a drill must not restore production, if it selects that by mistake."""
+    own = msgspec.structs.replace(request, other_history=False)
+    return Blocker(
+        Rule.NONE,
+        f"--accept {OTHER_HISTORY} is given, but the backup is of {inventory.ensemble} itself",
+        next=only_if(f"{inventory.ensemble} is to lose all writes since the backup", own.command),
+        code=ExitCode.WRONG_USAGE,
+    )
 
 
 class _RestorePlanner:

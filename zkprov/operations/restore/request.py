@@ -38,7 +38,8 @@ from zkprov.operations.rebuild.reading import decode_retired, read_beyond_survey
 from zkprov.operations.rebuild.release import with_release
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.operations.recover.request import release_on
-from zkprov.operations.restore.advice import suggest_leaving_out
+from zkprov.operations.restore import drill
+from zkprov.operations.restore.advice import SEE_DRILL, suggest_leaving_out
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.plan import plan_restore
 from zkprov.plan.rules.readiness import refuse_risk
@@ -58,11 +59,22 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Blo
         fences = read_fences(ensemble, reachable_hosts(asked.replaces.recovery, survey))
         check_replaceable(asked.replaces, health, fences)
 
+    is_drill = drill.is_drill(asked.content, ensemble.inventory)
+    if is_drill:
+        alone = drill.drill_request(asked, health, ensemble.inventory, ensemble.machines.addresses)
+        if isinstance(alone, Blocker):
+            return alone
+        asked = alone
+
     retired = _retired_servers(asked, health)
     request = _with_host_facts(asked, ensemble, survey, health, retired)
     recovery = plan_restore(health, ensemble.inventory, request)
     if isinstance(recovery, Blocker):
-        return recovery
+        # this comes before any advice to switch the backup's members off
+        hint = (SEE_DRILL,) if asked.other_history and not is_drill else ()
+        return recovery._replace(next=(*hint, *recovery.next))
+    if is_drill:
+        recovery = drill.as_drill(recovery)
 
     check_configurable(ensemble, (recovery.host, *recovery.others))
     if serves(health):

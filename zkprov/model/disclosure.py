@@ -89,12 +89,12 @@ def without_passwords(settings: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-@lru_cache(maxsize=64)
 def without_secrets(words: str) -> str:
     """An operator's own words, which may quote a command or a URL with a login. A plain link to a ticket stays whole."""
     return public_text(words) if hints_at_secret(words) or "@" in words or " -u " in words else words
 
 
+@lru_cache(maxsize=64)
 def slow_digest(whole: bytes, public: bytes) -> str:
     """A digest of `whole` that may be stored, although `whole` has hidden values: 64 hex digits.
 

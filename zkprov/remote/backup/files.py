@@ -327,7 +327,7 @@ def creations_in_newest(snapshots: List[str]) -> Tuple[Creations, Values, int]:
         retired = {}
         with opened(snapshot) as file:
             try:
-                for path, value, (_, czxid, ctime_ms, owner) in SnapshotReader(file, snapshot).znodes():
+                for path, value, _, czxid, ctime_ms, owner in SnapshotReader(file, snapshot).znodes():
                     if owner == NO_OWNER and identifies_history(path):
                         known[path] = (czxid, ctime_ms)
                     if path.startswith(RETIRED):

@@ -109,7 +109,7 @@ class Search:
     def read_snapshot(self, snapshot: SnapshotReader, name: str) -> None:
         self.sessions.update(snapshot.sessions)
         acls = {number: forms_of(acl) for number, acl in snapshot.acls.items()}
-        for path, value, (number, _, _, owner) in snapshot.znodes():
+        for path, value, number, _, _, owner in snapshot.znodes():
             self.count(len(value))
             if owner != NO_OWNER and owner[:3] in TTL_OWNERS and owner != CONTAINER:
                 self.ttl_owners[path] = owner

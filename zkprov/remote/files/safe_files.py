@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     Path = Union[str, bytes, "os.PathLike[str]"]
 
 MOST_LINKS = 40
+BUFFER_BYTES = 1 << 16
 LARGEST_FILE = 16000000
 """Bytes of a file that is read whole, in order to copy, compare or edit it."""
 OPEN_FOLDER = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -295,7 +296,7 @@ def open_file(path: "Path") -> "BinaryIO":
             if status.st_nlink > 1 and is_foreign(status, os.fstat(folder)):
                 remedy = "if it is needed, replace it by a copy"
                 raise Refused("it is a hard link, possibly to another user's file", remedy, full_path_of(folder, name))
-            return os.fdopen(file, "rb")
+            return os.fdopen(file, "rb", BUFFER_BYTES)
         except BaseException:
             os.close(file)
             raise

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from typing import Any, BinaryIO, Iterator, Tuple
 
 SEAL_BYTES = 8 + len(SNAPSHOT_END)
-STAT = struct.Struct(">8sq8xq20x8s8x")
-"""The number of a znode's ACL, its czxid, its ctime in ms, and its owner."""
+STAT = struct.Struct(">8sq8xq20x8s8xi")
+"""The number of a znode's ACL, its czxid, its ctime in ms, and its owner. Then the length of the next path."""
 NO_OWNER = bytes(8)
 UNREADABLE = (OSError, ValueError, EOFError, zlib.error)
 """What a damaged or incomplete snapshot raises."""
@@ -47,8 +47,8 @@ class SnapshotReader:
             number = fields.take(8)
             self.acls[number] = fields.acl()
 
-    def znodes(self) -> "Iterator[Tuple[bytes, bytes, Tuple[bytes, int, int, bytes]]]":
-        """The path of each znode, its value, and its `STAT`."""
+    def znodes(self) -> "Iterator[Tuple[bytes, bytes, bytes, int, int, bytes]]":
+        """The path of each znode, its value, and its four fields of `STAT`."""
         # `Fields` would take twice as long
         read = self._stream.read
         try:
@@ -61,8 +61,8 @@ class SnapshotReader:
                 if size > LARGEST_RECORD:
                     break
                 value = read(size) if size > 0 else b""
-                yield path, value, STAT.unpack(read(STAT.size))
-                (size,) = LENGTH.unpack(read(LENGTH.size))
+                acl, czxid, ctime_ms, owner, size = STAT.unpack(read(STAT.size))
+                yield path, value, acl, czxid, ctime_ms, owner
         except struct.error:
             raise ValueError(INCOMPLETE) from None
         raise ValueError(f"a record of {size} bytes")

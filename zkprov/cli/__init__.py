@@ -74,7 +74,7 @@ SECTIONS = {
         "abort": ("zkprov.cli.change.resume:abort", "End an interrupted run and undo what is safe to undo."),
         "pause": ("zkprov.cli.change.pause:pause", "Block all changes by zkprov."),
         "unpause": ("zkprov.cli.change.pause:unpause", "Allow changes by zkprov again."),
-        "history": ("zkprov.cli.inspect.history:history", "List the runs started from this machine."),
+        "history": ("zkprov.cli.inspect.history:history", "List the runs of the whole team."),
         "report": ("zkprov.cli.inspect.report:report", "Show what a run did."),
         "runbook": ("zkprov.cli.runbook.command:runbook", "Run maintenance steps in scheduled windows."),
     },

@@ -133,6 +133,10 @@ class Runner:
     def traits_of(self, plan: Plan) -> Traits:
         return traits_in(self.handlers, plan)
 
+    def share_runs(self, access: WriteAccess) -> None:
+        """Records in the ledger's history what has become of this runner's runs."""
+        self.shared_runs.share(access)
+
     def survey_after_run(self) -> Survey:
         """The survey that has ended the last run of this runner; a new one if that run had no gates."""
         return self._executor.judged_survey if self._executor else self.ensemble.survey(clients=False)

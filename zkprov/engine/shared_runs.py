@@ -9,6 +9,7 @@ from collections.abc import Callable
 from zkprov.engine.journal.search import hosts_of
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.preconditions.write_access import WriteAccess
+from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.history import LONGEST_TEXT, PATIENCE_S, LedgerHistory, Operator, RunRecord
 from zkprov.model.disclosure import without_secrets
@@ -46,7 +47,7 @@ class SharedRuns:
 
     def share(self, access: WriteAccess) -> None:
         """Raises nothing, and waits only briefly."""
-        with contextlib.suppress(ZkprovError):
+        with contextlib.suppress(ZkprovError, GateFailed):
             runs = self.changed()
             self._tried |= {(run.id, run.attempt, run.state) for run in runs}
             if not runs or not access.client.connected:

@@ -103,6 +103,10 @@ def test_restored_data_does_not_claim_to_know_the_end_of_the_run_that_made_the_b
     assert outcomes(listed(scene, "--kind upgrade", machine="")) == ["upgrade done"]
 
 
+def test_a_statefulset_has_the_list_too() -> None:
+    assert outcomes(listed(scene_of("static 3|in pods|restart"))) == ["restart done"]
+
+
 def test_leave_leaves_no_list() -> None:
     scene = scene_of("healthy 3|restart zk1|zkprov leave")
     assert client_of(scene).exists("/zkprov") is None

@@ -11,7 +11,7 @@ from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.journal import open_journal
 from zkprov.cli.common.output import print_document
 from zkprov.cli.common.suggested import completed, remember_ensemble
-from zkprov.cli.common.team_runs import TeamOptions, read_team_runs, run_in_ledger, team_options
+from zkprov.cli.inspect.team_runs import TeamOptions, read_team_runs, run_in_ledger, team_options
 from zkprov.cli.options.general import output_option
 from zkprov.cli.options.statefulset import ensemble_in_journal
 from zkprov.model.errors import BadInput

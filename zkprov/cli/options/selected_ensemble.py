@@ -180,7 +180,7 @@ def _explicit_inventory(typed: str | None) -> str | None:
 def _changes_ensemble(ctx: click.Context) -> bool:
     """Whether the command may write to the ensemble or its hosts. A new command counts as one that does."""
     words = command_path(ctx)
-    if words[0] in (*SECTIONS[LOOKING], "status", "plan", "lab"):
+    if words[0] in (*SECTIONS[LOOKING], "status", "plan", "lab", "history", "report"):
         return False
     return " ".join(words) not in ONLY_READ
 

@@ -28,8 +28,6 @@ from zkprov.plan.run_state import OPEN_STATES
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-    from zkprov.engine.shared_runs import SharedRuns
-
 
 WAIT_S = SESSION_S * 2
 """How long the lock of a killed run may last, unless the servers prolong sessions."""
@@ -41,7 +39,8 @@ MOST_ZNODES = 5
 
 class _Locking(RunContext, Protocol):
     lock_timeout_s: float
-    shared_runs: SharedRuns
+
+    def share_runs(self, access: WriteAccess) -> None: ...
 
 
 class WriteAccess(NamedTuple):
@@ -97,7 +96,7 @@ def locked(
             events.emit(Fixing(what=_corrected_acls_text(corrected)))
         yield
     finally:
-        runner.shared_runs.share(access)
+        runner.share_runs(access)
         ledger.unlock()
 
 

@@ -53,7 +53,7 @@ def read_team_runs(options: TeamOptions) -> TeamRuns:
 
 
 def _read(ensemble: Ensemble) -> tuple[ListedRun, ...]:
-    """It reads no host, and needs no right in the ensemble. Raises `NotHealthyError`, and as `decode_history`."""
+    """It needs no right in the ensemble, and usually no host. Raises `NotHealthyError`, and as `decode_history`."""
     from msgspec.structs import replace
 
     from zkprov.checks.cluster.newcomers import is_ledger_known, ledger_in
@@ -66,6 +66,10 @@ def _read(ensemble: Ensemble) -> tuple[ListedRun, ...]:
     questions = ensemble.surveys.questions(clients=False)
     questions = questions._replace(targets=[replace(target, disk=None, admin=None) for target in questions.targets])
     topology = topology_of(ensemble.surveys.targets.identify(ensemble.servers.survey(questions, ensemble.timeout_s)))
+    others = [facts for facts in topology.survey.servers if facts not in topology.members]
+    if not is_ledger_known(topology) and any(facts.serving or facts.is_closed_here for facts in others):
+        # only their files may tell which members these are
+        topology = topology_of(ensemble.survey(clients=False))
     ledger = ledger_in(topology)
     if ledger is None:
         if not is_ledger_known(topology):

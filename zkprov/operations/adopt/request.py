@@ -26,8 +26,10 @@ from zkprov.operations.adopt.layout_request import read_layouts
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt
 from zkprov.operations.adopt.repair.request import request_repair
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
+from zkprov.operations.adopt.stale_inventory import stale_inventory_warnings
 from zkprov.operations.member_arguments import live_members
 from zkprov.operations.restart.releases import accept_running, judge_with_any_release
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 
@@ -50,6 +52,8 @@ def request_adopt(
         or request_repair(ensemble, survey, provenance, options)
         or _plan_adoption(ensemble, observation, provenance, options, keep_unit=keep_unit)
     )
+    if isinstance(plan, Plan) and plan.kind != PlanKind.REPAIR:
+        plan = plan.with_warnings(*stale_inventory_warnings(observation.topology, ensemble.inventory))
     return Decision(plan, observation)
 
 

@@ -241,7 +241,7 @@ def _release_values(members: Sequence[Member], unfit: Unfit, gaps: list[Gap]) ->
 def _setting_values(members: Sequence[Member], wish: Wish, security: Security, unfit: Unfit, gaps: list[Gap]) -> Values:
     """The members' settings in zoo.cfg, for new servers. Of those with hidden values, only the names are written."""
     common = common_settings(members) | implied_settings(members, security)
-    settings = new_server_settings(common, wish.usual, security.values)
+    settings = new_server_settings(common, wish.usual, security.settings)
     settings = {key: value for key, value in settings.items() if HIDDEN not in value}
     hidden = sorted({*hidden_settings(members), *unequal_settings(members)})
 
@@ -506,7 +506,8 @@ def comparisons(
     members = [member for _, member in hosts]
     security = security_of(members, given)
     real_settings = common_settings(members) | without_passwords(common_withheld(members))
-    settings = new_server_settings(real_settings, usual, security.values)
+    # a usual value counts too, because the inventory may have another
+    settings = new_server_settings(real_settings, {}, security.settings)
 
     security_values: Values = {}
     if any(member.settings for member in members) and not security.gaps:

@@ -120,6 +120,11 @@ class Security(msgspec.Struct):
     def tls_mode(self) -> TlsMode:
         return TlsMode(self.values.get("posture", TlsMode.PLAIN))
 
+    @property
+    def settings(self) -> dict[str, str]:
+        """The lines that zkprov writes to zoo.cfg for `values`."""
+        return InventoryHost("", "", **self.values).posture_settings
+
     def add_gap(self, what: str, how: str) -> None:
         self.gaps.append(Gap((), what, how))
 
@@ -284,21 +289,21 @@ def running_release(member: Member) -> str:
 def common_settings(members: Sequence[Member]) -> dict[str, str]:
     """The settings that all members have whose files were read, or that they report."""
     if in_files := [member.settings for member in members if member.settings]:
-        return _equal_in_all(in_files)
+        return equal_in_all(in_files)
     reported = [member.reported_settings for member in members if member.reported_settings is not None]
-    return {key: value for key, value in _equal_in_all(reported).items() if key in _REPORTED}
+    return {key: value for key, value in equal_in_all(reported).items() if key in _REPORTED}
 
 
 def common_withheld(members: Sequence[Member]) -> dict[str, str]:
     """The real values of the hidden settings that all members have alike. Print them only through `public_value`."""
-    return _equal_in_all([setup.withheld.revealed() for setup in _setups_with_settings(members)])
+    return equal_in_all([setup.withheld.revealed() for setup in _setups_with_settings(members)])
 
 
 def _setups_with_settings(members: Sequence[Member]) -> list[ServerSetup]:
     return [member.setup for member in members if member.setup and member.setup.settings]
 
 
-def _equal_in_all(settings: Sequence[Mapping[str, str]]) -> dict[str, str]:
+def equal_in_all(settings: Sequence[Mapping[str, str]]) -> dict[str, str]:
     if not settings:
         return {}
     first, *others = settings
@@ -323,7 +328,7 @@ def unequal_settings(members: Sequence[Member]) -> list[str]:
 def implied_settings(members: Sequence[Member], security: Security) -> dict[str, str]:
     """The lines that the members' zoo.cfg lacks, but without which a new server or release would behave differently."""
     setups = _setups_with_settings(members)
-    common = _equal_in_all([setup.effective for setup in setups])
+    common = equal_in_all([setup.effective for setup in setups])
     # zkprov's template has this line, which would override the flag
     implied = {WHITELIST: common[WHITELIST]} if WHITELIST in common else {}
     has_passwords = security.own_jaas and not any(setup.kerberos for setup in setups)
@@ -333,12 +338,13 @@ def implied_settings(members: Sequence[Member], security: Security) -> dict[str,
     return implied
 
 
-def new_server_settings(common: Mapping[str, str], usual: Mapping[str, str], security: Values) -> dict[str, str]:
+def new_server_settings(
+    common: Mapping[str, str], usual: Mapping[str, str], by_security: Mapping[str, str]
+) -> dict[str, str]:
     """What a new server needs to have the members' settings. Hidden values stay as they are in `common`.
 
-    `usual`: the settings that zkprov's template writes. `security`: see `security_of`
+    `usual`: the settings that zkprov's template writes. `by_security`: those that TLS and SASL add
     """
-    by_security = InventoryHost("", "", **security).posture_settings
     written = {**usual, **by_security}
 
     def is_written_anyway(key: str, value: str) -> bool:
@@ -412,7 +418,7 @@ def _add_tls(security: Security, members: Sequence[Member], common: Mapping[str,
         how = "set zkprov_posture, zkprov_key_store and zkprov_trust_store"
         security.add_gap("the key and trust stores of the members", how)
         return
-    security.values |= {"posture": TlsMode.QUORUM, **_equal_in_all(stores)}
+    security.values |= {"posture": TlsMode.QUORUM, **equal_in_all(stores)}
     if not any(client_tls(member.setup.settings) for member in members if member.setup):
         return
 

@@ -187,3 +187,11 @@ def test_the_log_folder_may_be_named_with_or_without_its_link(in_inventory: str,
 def test_old_lines_in_the_log_of_zkprov_s_unit_add_no_flag() -> None:
     """Its flags say how it logs. The journal may be from a time with other flags."""
     assert new_host(members("-Xmx1g -Dzkprov.log.dir=/var/log/zk", logs_info=True, logs_to_file=True)).jvm_flags == ()
+
+
+def test_a_setting_that_has_returned_to_its_usual_value_is_wrong_in_the_inventory() -> None:
+    host = new_host(members(OF_DEBIAN, {"syncLimit": "9"}))
+    found = members(OF_DEBIAN, {"syncLimit": USUAL["syncLimit"]})
+    listed = [(msgspec.structs.replace(host, name=member.name, address=member.reach), member) for member in found]
+    wrong = {(one.variable, one.inventory, one.running) for one in wrong_values(listed, LIVE, GivenAccess(), USUAL)}
+    assert wrong == {("zkprov_settings: syncLimit", "9", "5")}

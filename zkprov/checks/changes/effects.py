@@ -5,7 +5,7 @@ A command or a playbook of the operator may succeed and do nothing, for example 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.topology.server_reports import uptime_s
@@ -13,9 +13,9 @@ from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.model.host.capacity import HostCapacity, heap_by
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.server_settings import settings_not_in_force
 from zkprov.model.text.sizes import short_size
 
-SHOWN_BY_CONF = ("tickTime", "initLimit", "syncLimit", "maxClientCnxns", "minSessionTimeout", "maxSessionTimeout")
 UPTIME_TOLERANCE_S = 1.0
 
 
@@ -76,18 +76,6 @@ def why_not_in_force(facts: ServerFacts) -> GateResult | None:
     for key, running, written in settings_not_in_force(facts):
         return _without_effect(facts.name, f"{key}={running}", written)
     return None
-
-
-def settings_not_in_force(facts: ServerFacts) -> Iterator[tuple[str, str, str]]:
-    """Each setting that `conf` shows with another value than zoo.cfg: its name, the running value, and the written one."""
-    if facts.conf.value is None or facts.disk.value is None:
-        return  # `conf` may be forbidden; the gates do not pass while an answer is lost
-    for key in SHOWN_BY_CONF:
-        written = facts.disk.value.settings.get(key, "")
-        running = facts.conf.value.settings.get(key, "")
-        # a negative value stands for a default
-        if written.isdecimal() and running.isdecimal() and int(written) != int(running):
-            yield key, running, written
 
 
 def why_other_heap(name: str, seen: HostCapacity) -> GateResult | None:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
+from zkprov.checks.cluster.due_restart import warnings_about_due_restart
 from zkprov.checks.cluster.volatile_places import suggest_moving, volatile_evidence
 from zkprov.checks.cluster.weak_setup import warnings_about_log
 from zkprov.checks.gate_names import Gate
@@ -86,6 +87,7 @@ def next_start(
             warnings += [Evidence(facts.name, line) for line in on_host.only(StartPart.STARTER).lines]
             warnings += [Hazard(facts.name, line, HazardKind.NEXT_START) for line in harmful.lines]
             weaknesses += [*on_host.weaknesses, *warnings_about_log(facts.name, facts.disk.value)]
+            weaknesses += warnings_about_due_restart(facts)
             unknown += [OutOfReach(facts.name, why) for why in on_host.unknown]
 
     least_needed_first = sorted(topology.members, key=lambda member: (member.serving, leads(member)))

@@ -2,15 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from zkprov.model.config.starting import integer
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
+SHOWN_BY_CONF = ("tickTime", "initLimit", "syncLimit", "maxClientCnxns", "minSessionTimeout", "maxSessionTimeout")
 UPGRADING = "localSessionsUpgradingEnabled"
 OBSERVER_DELAYS = ("observer.reconnectDelayMs", "observer.election.DelayMs")
 DEFAULT_OUTSTANDING_LIMIT = 1000
 AMPLE_CONNECTIONS = 10
 """From one address: the three sessions of a run, the four words of a survey, two passing sessions, and a pod's own probe."""
 _ADMIN_ANSWERED = frozenset({FactOutcome.OK, FactOutcome.NOT_SERVING})
+
+
+def settings_not_in_force(facts: ServerFacts) -> Iterator[tuple[str, str, str]]:
+    """Each setting that `conf` shows with another value than zoo.cfg: its name, the running value, and the written one."""
+    if facts.conf.value is None or facts.disk.value is None:
+        return  # `conf` may be forbidden; the gates do not pass while an answer is lost
+    for key in SHOWN_BY_CONF:
+        written = facts.disk.value.settings.get(key, "")
+        running = facts.conf.value.settings.get(key, "")
+        # a negative value stands for a default
+        if written.isdecimal() and running.isdecimal() and int(written) != int(running):
+            yield key, running, written
 
 
 def forbids_ephemeral_znodes(facts: ServerFacts) -> bool:

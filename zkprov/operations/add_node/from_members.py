@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
-from zkprov.checks.changes.effects import settings_not_in_force
 from zkprov.checks.changes.inventory_mismatch import common_settings, may_be_copied
 from zkprov.checks.cluster.likeness import shared_by
 from zkprov.checks.cluster.profiles import of_running_voters
@@ -24,6 +23,7 @@ from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, may_be_adopte
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import setting_of
 from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.server_settings import settings_not_in_force
 from zkprov.observe.host.disk import ZOO_CFG
 from zkprov.operations.add_node.member_defaults import (
     heap_to_take,

@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterator
 
 import msgspec
 
-from zkprov.checks.changes.effects import settings_not_in_force
 from zkprov.checks.cluster.likeness import DECIDE_ON_DATA
 from zkprov.model.disclosure import public_flag
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import InventoryHost, variable_of
 from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.server_settings import settings_not_in_force
 from zkprov.operations.configure.diff import FLAGS, UNIT, ZOO_CFG, WantedFiles
 
 GENERATED_UNITS = "/run/systemd/generator"

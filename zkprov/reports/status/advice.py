@@ -10,6 +10,7 @@ from zkprov.checks.changes.removed_servers import (
     suggest_switching_off,
 )
 from zkprov.checks.cluster.client_ports import suggest_unmixing
+from zkprov.checks.cluster.due_restart import due_for_restart
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.reinstalled import steps_after_reinstall
 from zkprov.checks.copies.returned import void_confirmations
@@ -247,6 +248,8 @@ def _about_warnings(health: Health) -> list[Suggestion]:
     warnings = [manual_step(str(warning)) for of_gate in shown for warning in of_gate]
     if health.condition is Condition.SAFE:
         warnings += suggest_unmixing(health.topology)
+        if due := due_for_restart(health.topology):
+            warnings.append(Verb.RESTART.suggest(only=",".join(due), purpose="applies zoo.cfg"))
     start = health.gate(Gate.NEXT_START)
     # the advice for a failure has its own place, or a cause has replaced it
     return [*warnings, *start.next] if start.warnings and not start.stops else warnings

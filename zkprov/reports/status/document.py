@@ -6,6 +6,7 @@ import re
 
 import msgspec
 
+from zkprov.checks.cluster.due_restart import uncompared_notes
 from zkprov.checks.cluster.newcomers import ledger_of, pause_reason
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.gate_names import label_of
@@ -191,7 +192,7 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
         time=rfc3339(survey.began),
         trees=trees,
         dependents=dependent_rows(topology),
-        notes=shared_address_notes(survey) + table_age_notes(survey.began),
+        notes=shared_address_notes(survey) + table_age_notes(survey.began) + uncompared_notes(topology),
         open_run=run_row(health),
     )
 

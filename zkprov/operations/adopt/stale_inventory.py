@@ -9,6 +9,7 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import public_value, without_passwords
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.adopted_settings import WHITELIST
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.inventory.sources import selecting
 from zkprov.model.release.release import Release
@@ -45,6 +46,6 @@ def _other_settings(host: InventoryHost, disk: Disk, common: dict[str, str]) -> 
     running = new_server_settings(common, {}, host.posture_settings)
     for key, listed in wrong_settings(host, running, USUAL).items():
         yield f"{key} {listed} (members: {public_value(key, running[key])})"
-    # the adoption itself adds these two settings
-    for key in sorted(host.settings.keys() - disk.effective.keys() - {FIPS, SUPER_DIGEST}):
+    # the adoption itself adds these settings
+    for key in sorted(host.settings.keys() - disk.effective.keys() - {FIPS, SUPER_DIGEST, WHITELIST}):
         yield f"{key} {public_value(key, host.settings[key])} (members: not set)"

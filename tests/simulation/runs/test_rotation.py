@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
+from tests.simulation.edges.client import SimulatedClient
 from tests.simulation.support.scene import Scene
 from zkprov.inventory.super_user import hashed
 from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
@@ -28,3 +31,19 @@ def test_a_killed_rotation_leaves_no_former_password(monkeypatch: pytest.MonkeyP
     assert digests == {"anyone", hashed("super:new")}
     scene.play("sync")
     assert scene.summary.startswith("nothing to do")
+
+
+def test_no_znode_is_given_to_its_creator_who_has_both_passwords(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = Scene("healthy 3")
+    monkeypatch.setenv(SUPER_PASSWORD, "new")
+    monkeypatch.setenv(FORMER_SUPER_PASSWORD, "former")
+    stored = SimulatedClient._stored
+    schemes: set[str] = set()
+
+    def noting_schemes(client: SimulatedClient, acl: Any) -> Any:
+        schemes.update(entry.id.scheme for entry in acl or ())
+        return stored(client, acl)
+
+    monkeypatch.setattr(SimulatedClient, "_stored", noting_schemes)
+    assert scene.play("restart zk1").exit_code == 0
+    assert schemes == {"world", "digest"}

@@ -135,7 +135,8 @@ class LedgerHistory:
 
     def __init__(self, ensemble: Ensemble, client: KazooClient, stop: threading.Event | None = None) -> None:
         self._client = client
-        self._requests = LedgerRequests(client, ensemble.credentials.has_identity, stop, ensemble.clock)
+        own = ensemble.credentials
+        self._requests = LedgerRequests(client, own.has_identity, stop, ensemble.clock, own.super_login)
 
     def add(self, records: list[RunRecord]) -> list[RunRecord]:
         """Returns the new list. Nothing is written without a ledger, or over the list of a newer zkprov."""

@@ -46,6 +46,14 @@ class TestLedgerRights:
         gate = ledger_rights(made.topology, True)
         assert gate.verdict is PASS and bool(gate.warnings) is warns
 
+    def test_a_password_in_a_flag_is_not_taken_for_another_one(self) -> None:
+        made = healthy(3).ledger((1, 2, 3))
+        flags = flags_of([f"-Dzookeeper.{SUPER_DIGEST}=super:a"])
+        withheld = Withheld({SUPER_DIGEST: "super:a"})
+        added = disk_of(3, made.live, settings=SETTINGS | {SUPER_DIGEST: HIDDEN}, withheld=withheld)
+        made = made.having(1, disk=disk_of(1, made.live, flags=flags)).having(3, disk=added)
+        assert not ledger_rights(made.topology, True).warnings
+
     def test_a_ledger_that_any_client_can_write_stops_nothing(self) -> None:
         made = healthy(3).ledger((1, 2, 3), open=("/zkprov", "/zkprov/lock"))
         gate = ledger_rights(made.topology, True)

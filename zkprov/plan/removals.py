@@ -17,9 +17,10 @@ def removals_in(plan: Plan) -> dict[int, Step]:
 
 
 def successors_in(plan: Plan, entries: Mapping[int, LedgerMember]) -> tuple[int, ...]:
-    """The members that clients may not know. An observer has no entry, and is one if it gets a vote."""
-    recorded = {member for member, entry in entries.items() if entry.is_successor}
-    return tuple(sorted(plan.base.ids & (recorded | plan.final.voters - plan.base.voters)))
+    """The members that clients may not know. An observer has no entry: it is one if it gets a vote, or if a voter is one."""
+    voters = {member for member, entry in entries.items() if entry.is_successor} & plan.base.voters
+    observers = plan.base.observers if voters else plan.base.observers & plan.final.voters
+    return tuple(sorted(voters | observers))
 
 
 def clients_move_before(plan: Plan) -> Step | None:

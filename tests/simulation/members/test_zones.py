@@ -95,6 +95,7 @@ LOST = (*DEAD, "unlist zk3")
         ("abc -", (), "replace-node zk3 zk4", REFUSED),
         ("abc a", DEAD, "replace-node zk3 zk4", REFUSED),
         ("abc -", DEAD, "replace-node zk3 zk4", WARNED),
+        ("abc", DEAD, "remove-node zk3", WARNED),
         ("abc a", LOST, "replace-node 3 zk4", WARNED),
         ("abc c", LOST, "replace-node 3 zk4", PASSED),
         ("aab a", (), "replace-node zk3 zk4", PASSED),
@@ -144,6 +145,12 @@ def test_the_risk_names_the_steps_between(zones, members, command, risk):
     for view in ("", "--details"):
         text = scene.play(f"zkprov show plan.json {view}").text
         assert risk in text if risk else "zone" not in text
+
+
+def test_the_advice_after_the_loss_of_a_zone_is_accepted():
+    scene = zoned("aabbc", "power off zk1, zk2", members="healthy 5")
+    assert "zkprov remove-node zk1 zk2" in scene.play("status").text
+    assert scene.play("zkprov remove-node zk1 zk2").exit_code == 0
 
 
 def test_a_saved_plan_is_stale_if_a_zone_has_changed():

@@ -45,9 +45,11 @@ def check_zones(topology: Topology, command: Command, plan: Plan) -> Plan | Bloc
         what = f"cannot determine whether the ensemble will survive the loss of a zone: no zone is known for {unplaced}"
         remedy = (inventory_edit(f"set zkprov_zone for {unplaced}"),)
 
-    replaces_dead = any(not leaver.up and leaver.server.votes for leaver in plan.leavers)
+    dead = {leaver.server.id for leaver in plan.leavers if not leaver.up and leaver.server.votes}
+    # the voters that serve gain by the removal of dead ones, and several dead ones must go before any is replaced
+    only_drops_dead = plan.final.voters == plan.base.voters - dead
     # a static configuration changes by one server at a time, and some servers have the new one already
-    is_necessary = plan.other_members is not None or (replaces_dead and not after.critical)
+    is_necessary = plan.other_members is not None or (dead and (only_drops_dead or not after.critical))
     if before.is_survived is None or is_necessary or Rule.SPARE_VOTER in plan.options.overrides:
         return plan.with_warnings(what)
     by_zone = ids_by_zone(zones, plan.final.voters)

@@ -67,6 +67,7 @@ class Search:
         self.largest = 0
         self.records = 0
         self.size = 0
+        self.counted_before: "Dict[bytes, Tuple[int, int]]" = {}
         self.why_incomplete = ""
         try:
             self.last = self.read_newest_snapshot(snapshots)
@@ -124,6 +125,8 @@ class Search:
     def read_along(self, path: bytes, reader: LogReader) -> "Iterator[Tuple[int, int, bytes]]":
         """Yields the records of a log, and searches them if that log is the next unread one."""
         is_next = self.unread[:1] == [path]
+        if is_next:  # a log that was left halfway must not count twice
+            self.records, self.size = self.counted_before.setdefault(path, (self.records, self.size))
         for at, zxid, body in reader:
             try:
                 if is_next and self.unread:

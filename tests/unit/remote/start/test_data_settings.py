@@ -108,6 +108,19 @@ def test_reads_a_log_again_only_if_the_check_has_left_it(tmp_path: Path, monkeyp
     assert search.finish()["examples"]["ttl"] == "/lease"
 
 
+def test_a_log_that_is_read_again_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    bodies = [zk.body(1, zk.create("/a")), zk.body(2, zk.create("/b")), zk.body(3, zk.ttl("/lease"))]
+    data = str(zk.disk(tmp_path, bodies) / "version-2")
+    alone = data_needs.Search(data, data, with_acls=False)
+    needs = alone.finish()
+    monkeypatch.setattr(data_needs, "MOST_RECORDS", alone.records)
+    monkeypatch.setattr("zkprov.remote.start.data.MOST_TRANSACTIONS", 1)
+
+    along = data_needs.Search(data, data, with_acls=False)
+    DataReading(data, data, 0, along)
+    assert along.finish() == needs
+
+
 def test_says_what_it_has_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "gap" in needs_in(zk.disk(tmp_path, [zk.body(5, zk.opened())])).why_incomplete
     monkeypatch.setattr(data_needs, "MOST_RECORDS", 0)

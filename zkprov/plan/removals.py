@@ -23,10 +23,14 @@ def successors_in(plan: Plan, entries: Mapping[int, LedgerMember]) -> tuple[int,
     return tuple(sorted(voters | observers))
 
 
+def keeps_old_member(plan: Plan) -> bool:
+    removed = {step.server for step in plan.steps if step.kind is StepKind.REMOVE}
+    return bool(plan.base.ids.difference(removed, plan.successors))
+
+
 def clients_move_before(plan: Plan) -> Step | None:
     """If no old member stays, the first step that may disconnect clients for a removal."""
-    removed = {step.server for step in plan.steps if step.kind is StepKind.REMOVE}
-    if plan.base.ids.difference(removed, plan.successors):
+    if keeps_old_member(plan):
         return None
     removals = removals_in(plan)
     return next((step for step in plan.steps if step.kind in TAKING_VOTE and step.server in removals), None)

@@ -12,10 +12,10 @@ from zkprov.checks.topology.topology import Topology
 from zkprov.connect.tunnels import Tunnels
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines.protocol import DiskReader, Machines
-from zkprov.model.cluster.server import HostPort
+from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
-from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, Survey
+from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, MARKED_OBSERVER, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.survey.traits import asked_by, public_text_of
 from zkprov.observe.target import Target
@@ -97,5 +97,5 @@ class SurveyTargets:
 
 def _known_as(host: InventoryHost) -> tuple[str, ...]:
     if not host.is_absent:
-        return ("inventory",)
+        return ("inventory", MARKED_OBSERVER) if host.role is Role.OBSERVER else ("inventory",)
     return ("inventory", MARKED_ABSENT, BEYOND_REPLICAS) if host.is_pod else ("inventory", MARKED_ABSENT)

@@ -36,6 +36,8 @@ KEEPER = "ClickHouse Keeper is not supported"
 """The detail of `srvr` for a server that is Keeper, and not ZooKeeper."""
 MARKED_ABSENT = "marked absent"
 """An entry of `known_as` for a host with `zkprov_state: absent`."""
+MARKED_OBSERVER = "marked observer"
+"""An entry of `known_as` for a host with `zkprov_role: observer`."""
 BEYOND_REPLICAS = "beyond replicas"
 """An entry of `known_as`, besides `MARKED_ABSENT`, for a pod that its StatefulSet no longer wants."""
 AVOID_BALANCER = (

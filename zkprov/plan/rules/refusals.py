@@ -133,7 +133,8 @@ def refuse_static(topology: Topology, command: Command) -> Blocker | None:
     gate = dynamic(topology, Purpose.LOOK)
     if gate.verdict is not Verdict.FAIL:
         return None
-    return refuse_until_passed(gate, "ZooKeeper cannot change members here yet", command, Rule.DYNAMIC_CONFIG)
+    refusal = refuse_until_passed(gate, "ZooKeeper cannot change members here yet", command, Rule.DYNAMIC_CONFIG)
+    return refusal._replace(next=rebuild_static_members(topology) or refusal.next)  # `adopt` needs all members
 
 
 def refuse_until_passed(gate: GateResult, what: str, command: Command, rule: Rule = Rule.ASK_EVERY_SERVER) -> Blocker:

@@ -22,6 +22,7 @@ from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.checks.vote.taking import ok_to_remove
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, Verb, manual_step, step_then
+from zkprov.model.survey.facts import MARKED_OBSERVER, ServerFacts
 from zkprov.model.text.durations import duration_text, in_whole_minutes
 
 
@@ -53,12 +54,8 @@ def _do_without_broken(health: Health) -> Suggestions:
     broken = [facts for facts in topology.members if not facts.serving or facts.name in unanswered]
     names = [facts.name for facts in broken]
     may_return = any(facts.up and not facts.serving for facts in broken)
-    # a dynamic inventory drops a lost host, but may also omit one that serves
-    unlisted = [topology.member_id(facts) for facts in broken if "inventory" not in facts.known_as]
-    are_lost = all(is_certainly_out(topology, server_id) for server_id in unlisted)
-    if not broken or may_return or not are_lost or topology.survey.from_connect:
-        return ()
-    if quorum_allows_stop(health, names).spare_after < 0:
+    are_known = all("inventory" in facts.known_as or _has_vanished(topology, facts) for facts in broken)
+    if not broken or may_return or not are_known or quorum_allows_stop(health, names).spare_after < 0:
         return ()
 
     if outsiders := _silent_outsiders(health):
@@ -87,6 +84,11 @@ def rebuild_static_members(topology: Topology, name: str = "") -> Suggestions:
         return ()
     for facts in (member for member in topology.members if name in ("", member.name)):
         line = topology.live_server(topology.member_id(facts))
+        if line is not None and _has_vanished(topology, facts):
+            return (
+                manual_step(f"if its host is lost, give the inventory a new one at {line.address.host}"),
+                Verb.STATUS.suggest(purpose="after that: shows how to start it"),
+            )
         has_lost_host = not facts.up and facts.disk.is_unanswered
         if line is None or facts.has_container or not (facts.has_empty_disk or has_lost_host):
             continue
@@ -98,6 +100,12 @@ def rebuild_static_members(topology: Topology, name: str = "") -> Suggestions:
             steps = (manual_step(give_up), *steps)
         return steps
     return ()
+
+
+def _has_vanished(topology: Topology, member: ServerFacts) -> bool:
+    """Whether the member is down, and the inventory has dropped it. An inventory may also omit one that serves."""
+    is_dropped = "inventory" not in member.known_as and not topology.survey.from_connect
+    return is_dropped and not member.up and is_certainly_out(topology, topology.member_id(member))
 
 
 def _without_silent_leader(health: Health) -> Suggestions:
@@ -150,7 +158,7 @@ def _replace(health: Health, names: Sequence[str]) -> Suggestions:
     words = [name if name in listed else str(member_named(topology, name).id) for name in names]
     fate = "cannot be repaired" if topology.survey.disk(names[0]) else "is lost"
     replace = Verb.REPLACE_NODE.suggest(words[0], "NEW", purpose=f"if its host {fate}; NEW is another host")
-    if names[0] not in listed and (successor := _new_host(topology)):
+    if names[0] not in listed and (successor := _successor(topology, names[0])):
         replace = Verb.REPLACE_NODE.suggest(words[0], successor, purpose="if its host is lost")
     # `replace-node` needs all other members
     remove = Verb.REMOVE_NODE.suggest(words, purpose="if their hosts are lost; then add new ones")
@@ -167,12 +175,14 @@ def _replace(health: Health, names: Sequence[str]) -> Suggestions:
     return (command,)
 
 
-def _new_host(topology: Topology) -> str | None:
-    """The first empty host of the inventory that has never been a member."""
+def _successor(topology: Topology, name: str) -> str | None:
+    """The first empty host of the inventory that has the role of this member, and has never been one."""
+    is_observer = member_named(topology, name).id not in topology.live_voters
     ledger = ledger_in(topology)
     removed = {retired.host for retired in ledger.retired} if ledger else set()
     empty = [facts for facts in topology.with_standing(ServerStanding.DOWN) if facts.has_empty_disk]
-    return next((facts.name for facts in empty if not facts.is_marked_absent and facts.name not in removed), None)
+    fitting = [facts for facts in empty if (MARKED_OBSERVER in facts.known_as) == is_observer]
+    return next((facts.name for facts in fitting if not facts.is_marked_absent and facts.name not in removed), None)
 
 
 def _must_await_newcomers(health: Health, name: str) -> bool:

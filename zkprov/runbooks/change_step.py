@@ -229,7 +229,7 @@ class Changes:
         if not plan_id:
             return None
         journal = self._runner.records.journal
-        run = next((run for run in journal.runs() if run.id == plan_id), None)
+        run = journal.get_run(plan_id)
         if run is not None and run.state is RunState.ABORTED and not journal.events(plan_id):
             return None
         return run

@@ -303,7 +303,7 @@ def _identity_of(history: DataHistory | None) -> HistoryIdentity | None:
 def histories_known(journal: Journal, ensemble: str) -> frozenset[str]:
     """The histories (`path@czxid/ctime`) in the journal's runs; empty if the journal cannot be read."""
     try:
-        return frozenset(run.plan.history for run in journal.runs(ensemble) if run.plan.history)
+        return frozenset(run.plan.history for run in journal.iter_runs(ensemble) if run.plan.history)
     except ZkprovError:
         return frozenset()
 

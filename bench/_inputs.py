@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import shutil
 import sqlite3
 import subprocess
 from collections.abc import Iterator, Sequence
@@ -61,6 +62,13 @@ def lab_of(zkprov: Sequence[str], size: Size, folder: Path) -> Iterator[dict[str
         }
     finally:
         run(f"lab down --name {LAB}")
+
+
+def wipe(inventory: Path, host: str) -> None:
+    """Empties the disks of a server that is down."""
+    variables = yaml.safe_load(inventory.read_text())["all"]["children"][LAB]["hosts"][host]
+    for name in ("zkprov_data_dir", "zkprov_data_log_dir"):
+        shutil.rmtree(variables[name])
 
 
 def _repeat_last_run(journal: Path, count: int) -> None:

@@ -16,23 +16,29 @@ from pathlib import Path
 from string import Template
 from typing import NamedTuple
 
-from bench._inputs import LAB, NEWER, OLDER, SIZES, lab_of
+from bench._inputs import LAB, NEWER, OLDER, SIZES, lab_of, wipe
 from bench._usage import Usage, usage_of
 
 MEMORY_MB = 100
 SYNC_RATIO = 1.5
 CHANGE = "--yes --settle 0"
+KEEP = "--keep zk1,zk2,zk3"
 REFUSED = 3
-NOT_HEALTHY = 4
 
 
 class Row(NamedTuple):
-    """`command` and `arguments` are typed. `variant` tells rows of one command apart. `code`: the expected exit code."""
+    """`command` and `arguments` are typed. `variant` tells rows of one command apart. `code`: the expected exit code.
+
+    `wiped`: a host that loses its data before
+    `attempts`: how often it may run until it has that exit code, because an election may still last
+    """
 
     command: str
     arguments: str = ""
     variant: str = ""
     code: int = 0
+    wiped: str = ""
+    attempts: int = 1
 
     @property
     def name(self) -> str:
@@ -89,18 +95,23 @@ ROWS = (
     Row("bootstrap", "--dry-run", "--dry-run", REFUSED),
     Row("resume"),
     Row("abort"),
-    Row("add-node", f"zk4 {CHANGE}"),
+    Row("add-node", f"zk9 {CHANGE}"),
     Row("restart", CHANGE),
-    Row("plan set-role", "zk4 observer"),
-    Row("plan remove-node", "zk4 --settle 0 --drain 0 --out removal.json"),
+    Row("plan set-role", "zk9 observer"),
+    Row("plan remove-node", "zk9 --settle 0 --drain 0 --out removal.json"),
     Row("apply", "removal.json --yes"),
     Row("lab load", f"--name {LAB} --rate 10 --sessions $SESSIONS"),
     Row("status", variant="with clients"),
-    Row("plan add-node", "zk5", "with clients"),
+    Row("plan add-node", "zk4", "with clients"),
+    Row("lab break pair", f"--name {LAB}"),
+    Row("plan heal", KEEP, "of a split"),
+    Row("heal", f"{KEEP} {CHANGE}"),
     Row("lab break kill", f"zk1 --name {LAB}"),
-    Row("status", variant="with a member down"),
+    Row("status", variant="with a member down", attempts=20),
+    Row("plan replace-node", "zk1 --same-host", "--same-host", wiped="zk1"),
     Row("lab break kill", f"zk2 --name {LAB}", "a second"),
-    Row("recover", "--dead zk1=bench --dead zk2=bench --dry-run", "--dry-run", NOT_HEALTHY),
+    Row("plan restart", "zk2", "without a quorum"),
+    Row("recover", "--wiped zk1=bench --wiped zk2=bench --dry-run", "--dry-run", wiped="zk2"),
 )
 """In the order in which they run. Each row from `add-node` on needs those before it in this part."""
 
@@ -118,18 +129,23 @@ def measure(zkprov: list[str], size: str, rows: list[Row]) -> bool:
     print(
         f"{size}: " + ", ".join(f"{count:,} {what.replace('_', ' ')}" for what, count in SIZES[size]._asdict().items())
     )
-    print(f"  {'':28} {'own s':>6} {'all s':>6} {'own MB':>7} {'largest MB':>11}", flush=True)
+    print(f"  {'':30} {'own s':>6} {'all s':>6} {'own MB':>7} {'largest MB':>11}", flush=True)
     usages: dict[str, Usage] = {}
     missed = False
     with tempfile.TemporaryDirectory() as folder, lab_of(zkprov, SIZES[size], Path(folder)) as variables:
         for row in rows:
+            if row.wiped:
+                wipe(Path(variables["INVENTORY"]), row.wiped)
             words = Template(f"{row.command} {row.arguments}").substitute(variables).split()
-            used = usages[row.name] = usage_of([*zkprov, *words], Path(folder), variables)
+            for _ in range(row.attempts):
+                used = usages[row.name] = usage_of([*zkprov, *words], Path(folder), variables)
+                if used.code == row.code:
+                    break
             note = f"  ABOVE {MEMORY_MB} MB" if used.own_mb > MEMORY_MB else ""
             if used.code != row.code:
                 note += f"  EXIT CODE {used.code}:\n{used.output}"
             figures = f"{used.own_s:6.2f} {used.all_s:6.2f} {used.own_mb:7.0f} {used.largest_mb:11.0f}"
-            print(f"  {row.name:28} {figures}{note}", flush=True)
+            print(f"  {row.name:30} {figures}{note}", flush=True)
             missed |= bool(note)
 
     if "sync" in usages and "status" in usages:

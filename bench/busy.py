@@ -69,9 +69,7 @@ def added(lab: Lab, rounds: int) -> dict[str, list[Figures]]:
 
 
 def remove_joiner(lab: Lab) -> None:
-    # a session of the load picks any member, so it may come back by chance
-    options = ("--no-backup", "--drain", "0", "--samples", "1", "--accept", "stranded-clients")
-    if zkprov(lab, "remove-node", "zk4", *options).stopped:
+    if zkprov(lab, "remove-node", "zk4", "--no-backup", "--drain", "0", "--samples", "1").stopped:
         raise SystemExit("the benchmark cannot continue with four members")
     attest = command_for(lab, *wipe_removed(lab.host(4)))
     subprocess.run(attest, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True)

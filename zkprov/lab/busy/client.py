@@ -46,6 +46,7 @@ class LoadSession(msgspec.Struct):
     id: int = 0
     password: bytes = bytes(16)
     last_zxid: int = 0
+    last_tried: Endpoint | None = None
 
 
 def create(path: str, data: bytes = b"", flags: int = 0) -> Any:

@@ -33,8 +33,13 @@ class MemberEndpoints:
         self.endpoints = {server: access.endpoints[server] for server in access.members}
 
     async def connect(self, session: LoadSession, endpoint: Endpoint | None = None) -> Client:
-        """Connect to `endpoint`, or to a random member. Raises `QuestionFailed`."""
-        endpoint = endpoint or random.choice(list(self.endpoints.values()))  # noqa: S311
+        """Connect to `endpoint`, or to a random member. Raises `QuestionFailed`.
+
+        Like ZooKeeper's clients, a session does not go back at once to the server that it has lost.
+        """
+        members = list(self.endpoints.values())
+        others = [member for member in members if member != session.last_tried]
+        endpoint = session.last_tried = endpoint or random.choice(others or members)  # noqa: S311
         at = HostPort(*endpoint)
         client = Client(endpoint, session, Keyring.for_addresses([at], Credentials(sasl=self._access.sasl)))
         tls = Tls(self._tls, frozenset([at])) if self._tls else None

@@ -57,6 +57,6 @@ NOT_OF_THE_SERVER = {
     *("tunnel", "kerberos_service", "other_servers", "foreign_config_manager", "kept_settings"),
     *("start_command", "stop_command", "is_active_command"),
     *("container_runtime", "compose_file", "compose_service", "compose_project", "compose_env_file"),
-    *("archive", "archive_sha512", "releases", "backup_dir", "backup_keep"),
+    *("archive", "archive_sha512", "releases", "backup_dir", "backup_keep", "zone"),
 }
-"""They say how zkprov reaches, starts, installs or saves a server. No process shows them."""
+"""They say where a server is, or how zkprov reaches, starts, installs or saves it. No process shows them."""

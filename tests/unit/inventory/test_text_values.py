@@ -61,6 +61,7 @@ CLEAN: dict[str, Any] = {
     "quorum_weight": 0,
     "further_addresses": ["10.1.0.1", "b:2890:3890"],
     "state": "absent",
+    "zone": "eu-a",
 }
 WITH_OTHERS = {  # not valid alone in this plain host; their kinds are those of variables above
     "start_command",

@@ -113,7 +113,7 @@ def test_a_refusal_is_one_case_that_failed(tmp_path: Path) -> None:
     expect(Scene("healthy 3").play(f"remove zk1 zk2 zk3 --junit {junit}"), 3, "Refused (R4)")
     assert cases_in(junit) == {"zkprov remove-node": "failure"}
     failure = next(ElementTree.parse(junit).iter("failure"))
-    assert failure.get("type") == "R4" and "next  zkprov" in (failure.text or "")
+    assert failure.get("type") == "R4" and "next  to stop the whole ensemble" in (failure.text or "")
 
 
 def test_check_has_a_case_for_each_gate(tmp_path: Path) -> None:

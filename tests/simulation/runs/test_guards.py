@@ -188,7 +188,7 @@ def test_an_entry_that_zkprov_did_not_write_is_not_confirmed() -> None:
 @pytest.mark.parametrize(
     ("lines", "why"),
     [
-        (("absent zk1, zk2, zk3", "sync"), "zkprov never removes a whole ensemble"),
+        (("absent zk1, zk2, zk3", "sync"), "all hosts of the group are absent"),
         (("zkprov backup restore",), "no backup with data"),
         (("absent zk1, zk2, zk3", "zkprov bootstrap"), "all hosts of the group are absent"),
         (

@@ -149,11 +149,11 @@ class LedgerHistory:
         return records
 
     def _add_once(self, records: list[RunRecord]) -> list[RunRecord]:
-        requests = self._requests
-        znode = requests.get(HISTORY)
-        if znode is None and not requests.exists(f"{LEDGER}/ensemble"):
+        ledger = self._requests
+        znode = ledger.get(HISTORY)
+        if znode is None and not ledger.exists(f"{LEDGER}/ensemble"):
             return records
-        last_run = requests.get(f"{LEDGER}/run")
+        last_run = ledger.get(f"{LEDGER}/run")
         try:
             present = decode_history(znode.data if znode else b"", last_run.data if last_run else b"")
         except InvalidEntry:
@@ -164,7 +164,7 @@ class LedgerHistory:
         runs = merged((*present, *records))
         data = _encode(runs)
         if znode is None:
-            requests.ask(lambda: self._client.create_async(HISTORY, data, requests.acl))
+            ledger.ask(lambda: self._client.create_async(HISTORY, data, ledger.acl))
         elif data != znode.data:
-            requests.ask(lambda: self._client.set_async(HISTORY, data, znode.stat.version))
+            ledger.ask(lambda: self._client.set_async(HISTORY, data, znode.stat.version))
         return runs

@@ -76,7 +76,8 @@ def test_the_only_server_is_replaced(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(1)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with Load([lab.host(1), lab.host(2)], per_s=20) as load:
-        zkprov("replace-node", "zk1", "zk2", *QUICK).expect(0, "has the members {2}")
+        zkprov("replace-node", "zk1", "zk2", *QUICK).expect(7, "no old member stays")
+        zkprov("resume", "--yes").expect(0, "has the members {2}")
     new = lab.host(2)
     assert mode(new) == "leader" and members(new) == {2} and not load.missing(new)
     gone_for_good(lab.host(1), new)

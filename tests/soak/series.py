@@ -1,7 +1,8 @@
 """`python -m tests.soak.series`: many changes in a row on one busy ensemble, without any fault.
 
 The changes take turns: add, restart, remove, replace, and to another release and back. `zkprov check` follows each of them.
-The ensemble is healthy, so every exit code other than 0 counts as a false stop. Exits with 1 after a false stop or a lost write.
+The ensemble is healthy, so every exit code other than 0 counts as a false stop, except the stop of a move for its clients.
+Exits with 1 after a false stop or a lost write.
 """
 
 from __future__ import annotations
@@ -127,6 +128,8 @@ class Series:
         finally:
             # after an interrupt, it would start servers again
             running.process.kill()
+        if done.code == 7 and "so the clients must be moved now" in done.said:
+            return self._run("resume", "--yes")
         if done.code:
             self._record_false_stop(done)
         return done

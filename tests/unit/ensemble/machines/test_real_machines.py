@@ -32,8 +32,8 @@ def test_a_host_with_another_connection_type_is_not_asked() -> None:
 
 
 @pytest.mark.programs
-@pytest.mark.parametrize(("connection", "is_imported"), [("ssh", True), ("local", False)])
-def test_what_ssh_needs_is_imported_before_a_survey_begins(connection: str, is_imported: bool) -> None:
+@pytest.mark.parametrize(("connection", "needs_paramiko"), [("ssh", True), ("local", False)])
+def test_what_a_reader_needs_is_imported_before_a_survey_begins(connection: str, needs_paramiko: bool) -> None:
     code = f"""
 import sys
 from zkprov.ensemble.machines.real_machines import RealMachines
@@ -43,7 +43,7 @@ RealMachines(Inventory(ensemble="zk", path="hosts.yml", hosts=(host,), digest=""
 print("paramiko" in sys.modules, "zkprov.observe.host.programs" in sys.modules)
 """
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.split() == [str(is_imported)] * 2
+    assert done.stdout.split() == [str(needs_paramiko), "True"]
 
 
 def test_no_container_is_read_before_a_survey_begins(monkeypatch: pytest.MonkeyPatch) -> None:

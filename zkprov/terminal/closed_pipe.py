@@ -33,12 +33,12 @@ class _Pipe(io.FileIO):
         try:
             return super().write(data)
         except OSError as error:
+            if self.fileno() != _STDOUT:  # its failure could be reported nowhere
+                return memoryview(data).nbytes
             # from a file, EIO means a broken disk
             is_closed_terminal = error.errno == errno.EIO and stat.S_ISCHR(os.fstat(self.fileno()).st_mode)
             if not is_closed_terminal and not isinstance(error, ConnectionError):
                 raise
-            if self.fileno() != _STDOUT:
-                return memoryview(data).nbytes
         was_closed = _Pipe.is_stdout_closed
         _Pipe.is_stdout_closed = True
         if _Pipe.is_changing and not was_closed:
@@ -50,7 +50,7 @@ class _Pipe(io.FileIO):
 def survive_closed_pipes() -> None:
     """From now on, no write to stdout or stderr fails because its reader has gone."""
     sys.stdout = _surviving(sys.stdout)
-    sys.stderr = _surviving(sys.stderr)
+    sys.stderr = _surviving(sys.stderr) if sys.stderr else io.StringIO()
 
 
 def _surviving(stream: TextIO) -> TextIO:

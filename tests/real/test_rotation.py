@@ -10,21 +10,24 @@ from tests.hosts.hooks import Waiting
 from tests.hosts.rights import administered_znodes
 from tests.real.driver import QUICK, Zkprov, edited_inventory, secrets_of
 from zkprov.connect.keyring import Credentials
+from zkprov.lab.sasl import SaslUse
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
+from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 NEW = "c4nary-of-the-new-password"
 
 
-def test_a_rotation_with_a_removal_is_resumed_after_its_last_restart(make_lab, tmp_path, monkeypatch):
-    lab = make_lab(4, spares=0)
+@pytest.mark.parametrize(("posture", "sasl"), [("plain", "none"), ("tls-optional", "both")])
+def test_a_rotation_with_a_removal_is_resumed_after_its_last_restart(make_lab, tmp_path, monkeypatch, posture, sasl):
+    lab = make_lab(4, spares=0, posture=TlsMode(posture), secured=SaslUse(sasl))
     former, _ = secrets_of(lab)
     zkprov = Zkprov(lab, tmp_path / "runs", secrets=(*secrets_of(lab), NEW))
     zkprov("unpause").expect(0)
     monkeypatch.setenv(SUPER_PASSWORD, NEW)
     monkeypatch.setenv(FORMER_SUPER_PASSWORD, former)
-    zkprov("sync", *QUICK).expect(4, "would keep the former password", f"remove {SUPER_DIGEST} from zkprov_settings")
+    zkprov("sync", *QUICK).expect(4, "may keep the former password", f"remove {SUPER_DIGEST} from zkprov_settings")
 
     settings = {key: value for key, value in lab.host(1).settings.items() if key != SUPER_DIGEST}
     path = tmp_path / "rotated.yml"
@@ -45,4 +48,5 @@ def test_a_rotation_with_a_removal_is_resumed_after_its_last_restart(make_lab, t
     zkprov("resume", *hook.options).expect(0, "{1,2,3}", "former password is revoked")
     for host in lab.hosts[:3]:
         assert administered_znodes(host.client, Credentials(("digest", f"super:{former}"))) == []
+        assert administered_znodes(host.client, Credentials(("digest", f"super:{NEW}")))
     zkprov("sync", "--detailed-exitcode").expect(0, "in sync")

@@ -1,6 +1,7 @@
 """Asks each member which password of the super user it has. During a rotation, they have different ones.
 
-A server compares a password with its own digest, which it reads only at its start. So no file shows what is in force.
+A server compares a password with its own digest, which it reads only at its start. So a session is the best proof. But
+if SASL or a certificate makes zkprov the super user, a session proves nothing about the password, and zoo.cfg must tell.
 """
 
 from __future__ import annotations
@@ -15,10 +16,11 @@ from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
 from zkprov.ensemble.write.reconfig import Rejection, find_acl_blocker
-from zkprov.inventory.super_user import former_credential
+from zkprov.inventory.super_user import acting_identity, former_credential, super_identity
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import NotAllowed, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
@@ -39,7 +41,21 @@ REPEAT = manual_step("then repeat the command")
 def ask_for_present_password(ensemble: Ensemble, survey: Survey) -> dict[str, bool | None]:
     """Name → whether the member takes zkprov for the super user without the former password; None without an answer."""
     names = [facts.name for facts in topology_of(survey).members if facts.serving and not facts.accepts_no_clients]
+    if (present := super_identity(ensemble.inventory)) and not acting_identity(ensemble.inventory):
+        return {name: has_no_other_digest(survey.disk(name), present.id) for name in names}
     return _ask(ensemble, survey, names, lambda client: acls.may_write(client, acls.CONFIG), with_former=False)
+
+
+def has_no_other_digest(disk: Disk | None, digest: str) -> bool | None:
+    """Of the running server; None if its files do not show that. The value of a flag is hidden."""
+    if disk is None:
+        return None
+    if SUPER_DIGEST in disk.settings:
+        if disk.real_settings[SUPER_DIGEST].strip() != digest:
+            return False
+    elif disk.flags is None or disk.flags.unseen or SUPER_DIGEST in disk.flags.settings:
+        return None
+    return True if disk.written_since is False or disk.written_by_server else None
 
 
 def with_other_password(survey: Survey, answers: dict[str, bool | None]) -> list[str]:

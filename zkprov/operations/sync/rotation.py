@@ -51,10 +51,12 @@ def find_rotation(ensemble: Ensemble, survey: Survey, comparison: Comparison, dr
     if present is None:
         return Rotation()
 
-    others = with_other_password(survey, ask_for_present_password(ensemble, survey))
+    answers = ask_for_present_password(ensemble, survey)
+    others = with_other_password(survey, answers)
     if refusal := refuse_unknown_password(ensemble, survey, others):
         return refusal
-    hosts = [member.host.name for member in comparison.staying if member.host.name in others]
+    unknown = [name for name, accepts in answers.items() if former and accepts is None]
+    hosts = [member.host.name for member in comparison.staying if member.host.name in (*others, *unknown)]
     getting_digest = _hosts_with_new_digest(drift)
     if former and (keeping := [name for name in hosts if name not in getting_digest]):
         return _refuse_kept_password(keeping)
@@ -76,8 +78,8 @@ def _refuse_kept_password(names: list[str]) -> Blocker:
     restart = Verb.RESTART.suggest(only=",".join(names), purpose="if the new digest is in place, but not in force")
     return Blocker(
         Rule.NONE,
-        f"{listed(names)} would keep the former password of the super user",
-        evidence=("the new password is rejected there, and zkprov has no other digest to write",),
+        f"{listed(names)} may keep the former password of the super user",
+        evidence=("the new password is not confirmed there, and zkprov has no other digest to write",),
         next=(GIVE_DIGEST, restart, Suggestion(COMMAND, AFTER_THAT)),
         code=ExitCode.NOT_HEALTHY,
     )

@@ -52,16 +52,7 @@ def test_a_full_disk_before_the_run_changes_nothing(calm: Scene) -> None:
         resource.setrlimit(resource.RLIMIT_FSIZE, (8192, 8192))
 
     command = [*COMMAND, "--journal", str(journal), "-i", str(calm.lab.inventory_path), "add-node", "zk4", *QUICK]
-
-    def add(*options: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [*command, *options], preexec_fn=limited, capture_output=True, text=True, check=False, timeout=patient(60)
-        )
-
-    # the limit also applies to the file in memory that a trial start needs
-    done = add()
-    assert done.returncode == 4 and "File too large" in done.stderr, done
-    done = add("--accept", "next-start")
+    done = subprocess.run(command, preexec_fn=limited, capture_output=True, text=True, check=False, timeout=patient(60))
     assert done.returncode == 2 and "free disk space for the journal" in done.stderr, done
     assert str(journal) in done.stderr.replace("\n", "") and "Traceback" not in done.stderr
     assert calm.ledger("run") is None and calm.ledger("ensemble") is None

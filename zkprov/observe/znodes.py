@@ -91,13 +91,14 @@ class MemberDocument(Document, frozen=True, kw_only=True):
     seasoned: bool = False
     season_s: float = 900.0
     is_successor: bool = False
+    zone: str = ""
 
     @property
     def flaw(self) -> str:
         return "" if self.disk.isprintable() else "the mark of its disk has control characters"
 
     def member(self, since_ms: int) -> LedgerMember:
-        return LedgerMember(since_ms, self.disk, self.confirmed, self.seasoned, self.season_s, self.is_successor)
+        return msgspec.convert({**msgspec.structs.asdict(self), "since_ms": since_ms}, LedgerMember)
 
 
 class RetiredDocument(Document, frozen=True, kw_only=True):

@@ -96,7 +96,11 @@ LOST = (*DEAD, "unlist zk3")
         ("abc a", DEAD, "replace-node zk3 zk4", REFUSED),
         ("abc -", DEAD, "replace-node zk3 zk4", WARNED),
         ("abc", DEAD, "remove-node zk3", WARNED),
-        ("abc a", LOST, "replace-node 3 zk4", WARNED),
+        ("abc a", LOST, "replace-node 3 zk4", REFUSED),
+        ("abc a", LOST, f"replace-node 3 zk4 {OVERRIDE}", WARNED),
+        ("abc a", (*LOST, "absent zk5, zk6"), "sync --dead 3=terminated", REFUSED),
+        ("abc -", LOST, "replace-node 3 zk4", WARNED),
+        ("ab- a", (), "replace-node zk3 zk4", REFUSED),
         ("abc c", LOST, "replace-node 3 zk4", PASSED),
         ("aab a", (), "replace-node zk3 zk4", PASSED),
         ("abc a", (), "add-node zk4", REFUSED),
@@ -119,6 +123,26 @@ def test_a_plan_keeps_the_survival_of_a_zone(zones, faults, command, expected):
     else:
         assert outcome.exit_code == 0, outcome.text
         assert any("zone" in warning for warning in outcome.plan.warnings) == (expected == WARNED)
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(("zones", "exit_code"), [("abc a", 3), ("abc c", 0), ("aba a", 0), ("abb a", 0)])
+@pytest.mark.parametrize("had_other_zones", [False, True])
+def test_the_ledger_knows_the_zone_of_a_vanished_voter(zones, exit_code, had_other_zones):
+    scene = zoned("zzz" if had_other_zones else zones)
+    scene.play("zkprov restart --only zk1")
+    if had_other_zones:
+        for number, zone in enumerate(zones.replace(" ", ""), 1):
+            scene.set_variables(f"zk{number}", zone=zone)
+        scene.play("zkprov restart --only zk1")
+
+    assert scene.play(*LOST, "wait 20s", "zkprov replace-node 3 zk4").exit_code == exit_code
+
+
+def test_the_ledger_knows_the_zone_of_a_voter_that_has_just_joined():
+    scene = zoned("abb aa")
+    scene.play("zkprov replace-node zk3 zk4", "power off zk4", "unlist zk4", "wait 20s")
+    assert scene.play("zkprov replace-node 4 zk5").exit_code == 0
 
 
 @pytest.mark.parametrize(

@@ -51,6 +51,7 @@ def record_newcomer(  # noqa: PLR0913 - the survey, its configuration, and the s
             seasoned=is_bootstrapping,
             season_s=run.plan.options.season_s,
             is_successor=ledger is not None and ledger.is_successor(server_id, host),
+            zone=health.topology.survey.zones.get(host, ""),
         )
         run.ledger.add_member(server_id, new_entry)
 

@@ -51,6 +51,7 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
         season_s=season_s,
         confirmed={voter for voter in live.voters if _has_configuration_on_disk(topology, voter, live)},
         down=live.voters - voting - seeds,
+        zones=topology.zones,
     )
     ledger.ensure_created(first)
 
@@ -71,7 +72,10 @@ def _update_entries(ledger: Ledger, topology: Topology, live: Members, season_s:
         disk = disks.get(voter)
         if entry is not None and not is_another_disk(entry, disk):
             completed = msgspec.structs.replace(
-                entry, disk=entry.disk or disk or "", seasoned=entry.seasoned or voter in seasoned
+                entry,
+                disk=entry.disk or disk or "",
+                seasoned=entry.seasoned or voter in seasoned,
+                zone=topology.zones.get(voter, entry.zone),
             )
             if completed != entry:
                 ledger.update_member(voter, completed)
@@ -87,6 +91,7 @@ def _update_entries(ledger: Ledger, topology: Topology, live: Members, season_s:
             seasoned=entry is None and voter in seasoned,
             season_s=season_s,
             is_successor=recorded.is_successor(voter, facts.name),
+            zone=topology.zones.get(voter, ""),
         )
         ledger.add_member(voter, new_entry)
 
@@ -104,9 +109,12 @@ def has_unrecorded_voter(topology: Topology) -> bool:
 
 
 def _needs_update(topology: Topology) -> bool:
-    """Whether the ledger lacks a voter or its disk, knows it by another disk, or has it as a newcomer."""
-    entries = [entry for entry in _entries_of_voters(topology).values() if entry is not None]
-    is_incomplete = any(not entry.seasoned or not entry.disk for entry in entries)
+    """Whether the ledger lacks a voter or its disk, knows it by another disk or zone, or has it as a newcomer."""
+    is_incomplete = any(
+        not entry.seasoned or not entry.disk or topology.zones.get(voter, entry.zone) != entry.zone
+        for voter, entry in _entries_of_voters(topology).items()
+        if entry is not None
+    )
     return is_incomplete or has_unrecorded_voter(topology)
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Callable, Mapping, Sequence, Set
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
@@ -20,6 +21,7 @@ from zkprov.ensemble.ledger.approvals import LedgerApprovals
 from zkprov.ensemble.ledger.protection import close_ledger, protected_since, replace_password, with_former_password
 from zkprov.ensemble.ledger.requests import LedgerRequests
 from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.zones import Zones
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.security.acls import Identity, SuperLogin
@@ -116,6 +118,7 @@ class FirstEntries(NamedTuple):
     confirmed: Set[int]
     down: Set[int] = frozenset()
     founding: bool = False
+    zones: Zones = MappingProxyType({})
 
     def member(self, server_id: int) -> MemberDocument:
         return MemberDocument(
@@ -123,6 +126,7 @@ class FirstEntries(NamedTuple):
             confirmed=self.live.version if server_id in self.confirmed else 0,
             seasoned=True,
             season_s=self.season_s,
+            zone=self.zones.get(server_id, ""),
         )
 
 

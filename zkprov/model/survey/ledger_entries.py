@@ -23,6 +23,7 @@ class LedgerMember(msgspec.Struct, frozen=True):
     `seasoned`: whether the voter is no newcomer on this disk, whatever its age
     `season_s`: its newcomer period in seconds
     `is_successor`: whether its host was added after the clients were last moved, so that their connect strings may lack it
+    `zone`: that of its host at the last change, because an inventory may drop the host
     """
 
     since_ms: int
@@ -31,6 +32,7 @@ class LedgerMember(msgspec.Struct, frozen=True):
     seasoned: bool = False
     season_s: float = 900.0
     is_successor: bool = False
+    zone: str = ""
 
 
 SET_ASIDE = "set aside"

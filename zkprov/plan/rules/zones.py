@@ -1,11 +1,14 @@
-"""Refuses a plan after which the loss of one zone stops writes, if the present configuration survives that (R4).
+"""Refuses a plan after which the loss of one zone stops writes, unless that is known to be so already (R4).
 
 Both configurations are judged with all their voters, so a dead voter does not switch the rule off.
 """
 
 from __future__ import annotations
 
+from collections.abc import Set
+
 from zkprov.checks.blocker import Blocker
+from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.zones import Zones, ids_by_zone, zone_loss
 from zkprov.model.rules import Rule
@@ -24,15 +27,20 @@ def zones_in(plan: Plan, topology: Topology) -> Zones:
     return {server_id: zone for server_id, zone in {**topology.zones, **joining}.items() if zone}
 
 
+def _former_zones(topology: Topology, moving: Set[int]) -> Zones:
+    """The inventory has only the new zone of a member that moves, and none of a host that has vanished."""
+    ledger = ledger_in(topology)
+    recorded = {voter: entry.zone for voter, entry in ledger.members.items() if entry.zone} if ledger else {}
+    return recorded | {server_id: zone for server_id, zone in topology.zones.items() if server_id not in moving}
+
+
 def check_zones(topology: Topology, command: Command, plan: Plan) -> Plan | Blocker:
     """The plan, with a warning if it may lose the property and is not refused for that."""
     zones = zones_in(plan, topology)
     if not zones or not plan.base.voters or plan.split is not None:
         return plan
-    # the inventory has only the new zone of a member that moves
     moving = {member.server.id for member in plan.moved if member.to.address.host != member.server.address.host}
-    former_zones = {server_id: zone for server_id, zone in topology.zones.items() if server_id not in moving}
-    before = zone_loss(plan.base.quorums, former_zones)
+    before = zone_loss(plan.base.quorums, _former_zones(topology, moving))
     after = zone_loss(plan.final.quorums, zones)
     if before.is_survived is False or after.is_survived or (plan.final.quorums == plan.base.quorums and not moving):
         return plan
@@ -50,9 +58,11 @@ def check_zones(topology: Topology, command: Command, plan: Plan) -> Plan | Bloc
     only_drops_dead = plan.final.voters == plan.base.voters - dead
     # a static configuration changes by one server at a time, and some servers have the new one already
     is_necessary = plan.other_members is not None or (dead and (only_drops_dead or not after.critical))
-    if before.is_survived is None or is_necessary or Rule.SPARE_VOTER in plan.options.overrides:
+    if not (before.is_survived or after.critical) or is_necessary or Rule.SPARE_VOTER in plan.options.overrides:
         return plan.with_warnings(what)
     by_zone = ids_by_zone(zones, plan.final.voters)
     evidence = [f"voters in {zone} then: {', '.join(map(plan.name_of, ids))}" for zone, ids in by_zone.items()]
-    evidence.append("the present configuration survives the loss of any zone")
+    evidence.append(
+        f"the present configuration {'survives' if before.is_survived else 'may survive'} the loss of any zone"
+    )
     return Blocker(Rule.SPARE_VOTER, what, tuple(evidence), (*remedy, suggest_override(command, "if you accept that")))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -10,6 +11,7 @@ from tests.hosts.hooks import Waiting
 from tests.hosts.rights import administered_znodes
 from tests.real.driver import QUICK, Zkprov, edited_inventory, secrets_of
 from zkprov.connect.keyring import Credentials
+from zkprov.inventory.super_user import hashed
 from zkprov.lab.sasl import SaslUse
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
@@ -50,3 +52,30 @@ def test_a_rotation_with_a_removal_is_resumed_after_its_last_restart(make_lab, t
         assert administered_znodes(host.client, Credentials(("digest", f"super:{former}"))) == []
         assert administered_znodes(host.client, Credentials(("digest", f"super:{NEW}")))
     zkprov("sync", "--detailed-exitcode").expect(0, "in sync")
+    monkeypatch.setenv(SUPER_PASSWORD, former)
+    zkprov("sync", *QUICK).expect(4, "password is rejected by")
+
+
+def test_a_kerberos_login_confirms_no_password(make_kerberos_lab, tmp_path, monkeypatch):
+    lab = make_kerberos_lab(1)
+    monkeypatch.setenv(SUPER_PASSWORD, NEW)
+    monkeypatch.setenv(FORMER_SUPER_PASSWORD, secrets_of(lab)[0])
+    Zkprov(lab, tmp_path)("sync", *QUICK).expect(4, "may keep the former password")
+
+
+@pytest.mark.parametrize("sasl", ["none", "clients"])
+def test_a_restart_rotates_a_digest_that_another_tool_has_written(make_lab, tmp_path, monkeypatch, sasl):
+    lab = make_lab(3, spares=0, secured=SaslUse(sasl))
+    former, former_digest = secrets_of(lab)
+    zkprov = Zkprov(lab, tmp_path, secrets=(former, former_digest, NEW))
+    zkprov("unpause").expect(0)
+    for zoo_cfg in (Path(host.zoo_cfg) for host in lab.hosts):
+        zoo_cfg.write_text(zoo_cfg.read_text() + f"{SUPER_DIGEST}={hashed(f'super:{NEW}')}\n")
+
+    monkeypatch.setenv(SUPER_PASSWORD, NEW)
+    monkeypatch.setenv(FORMER_SUPER_PASSWORD, former)
+    zkprov("restart", *QUICK).expect(0)
+
+    for host in lab.hosts:
+        assert administered_znodes(host.client, Credentials(("digest", f"super:{former}"))) == []
+        assert administered_znodes(host.client, Credentials(("digest", f"super:{NEW}")))

@@ -53,9 +53,9 @@ class ChangeClients:
         return self._connect(endpoints, self._credentials.for_identity(identity), stop=None)
 
     @contextlib.contextmanager
-    def session_at(self, at: HostPort, *, with_former: bool = True) -> Iterator[KazooClient]:
-        """A client that stays on one server. `with_former`: whether it also sends the super user's former password."""
-        client = self._servers.connect([at], self._credentials.for_changes(with_former=with_former), None)
+    def session_at(self, at: HostPort, keyring: Keyring | None = None) -> Iterator[KazooClient]:
+        """A client that stays on one server. `keyring`: other credentials than those for changes."""
+        client = self._servers.connect([at], keyring or self._credentials.for_changes(), None)
         try:
             yield client
         finally:

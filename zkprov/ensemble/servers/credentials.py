@@ -11,7 +11,13 @@ from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.connect.tls import Tls
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.inventory.identities import digest_of, known_identities
-from zkprov.inventory.super_user import acting_credential, acting_identity, credential_of, former_credential
+from zkprov.inventory.super_user import (
+    acting_credential,
+    acting_identity,
+    credential_of,
+    former_credential,
+    super_identity,
+)
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
@@ -45,15 +51,16 @@ class OwnCredentials:
     @property
     def has_identity(self) -> bool:
         """Whether zkprov has an identity in the ensemble. Only then can its znodes be closed to other clients."""
-        return self._has_certificate_or_sasl() or credential_of(self._inventory) is not None
+        return self.has_certificate_or_sasl or credential_of(self._inventory) is not None
 
     @property
     def are_configured(self) -> bool:
         """Like `has_identity`, but without reading any credentials."""
         password = os.environ.get(SUPER_PASSWORD) or self._inventory.auth_file or self._inventory.super_password
-        return self._has_certificate_or_sasl() or bool(password)
+        return self.has_certificate_or_sasl or bool(password)
 
-    def _has_certificate_or_sasl(self) -> bool:
+    @property
+    def has_certificate_or_sasl(self) -> bool:
         files = self._inventory.client_files
         has_certificate = self.uses_tls and bool(files and files.cert)
         return has_certificate or self._sasl is not None
@@ -65,8 +72,8 @@ class OwnCredentials:
 
     @property
     def super_login(self) -> SuperLogin | None:
-        """None unless zkprov sends the super user's password."""
-        identity = acting_identity(self._inventory)
+        """None unless zkprov sends the super user's password, or is told to rotate it."""
+        identity = super_identity(self._inventory) if former_credential() else acting_identity(self._inventory)
         return SuperLogin(identity, has_former=former_credential() is not None) if identity else None
 
     def check_valid_for(self, needed_s: float, again: Suggestion) -> None:

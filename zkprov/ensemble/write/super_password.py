@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import listed
+from zkprov.connect.keyring import Keyring
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
@@ -38,16 +39,36 @@ GIVE_BOTH = manual_step(
 REPEAT = manual_step("then repeat the command")
 
 
-def ask_for_present_password(ensemble: Ensemble, survey: Survey) -> dict[str, bool | None]:
-    """Name → whether the member takes zkprov for the super user without the former password; None without an answer."""
+def ask_for_present_password(ensemble: Ensemble, survey: Survey, *, restarted: bool = False) -> dict[str, bool | None]:
+    """Name → whether the member has the present password of the super user; None if that is unknown.
+
+    `restarted`: whether the members have started since their digests were written
+    """
     names = [facts.name for facts in topology_of(survey).members if facts.serving and not facts.accepts_no_clients]
-    if (present := super_identity(ensemble.inventory)) and not acting_identity(ensemble.inventory):
-        return {name: has_no_other_digest(survey.disk(name), present.id) for name in names}
-    return _ask(ensemble, survey, names, lambda client: acls.may_write(client, acls.CONFIG), with_former=False)
+    if (present := super_identity(ensemble.inventory)) and _needs_no_password(ensemble, survey, names):
+        return {name: has_no_other_digest(survey.disk(name), present.id, restarted=restarted) for name in names}
+    return _ask(ensemble, survey, names, _may_administer, ensemble.credentials.for_changes(with_former=False))
 
 
-def has_no_other_digest(disk: Disk | None, digest: str) -> bool | None:
-    """Of the running server; None if its files do not show that. The value of a flag is hidden."""
+def _needs_no_password(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> bool:
+    """Whether a login may give the rights of the super user. Of Kerberos, only the servers know that."""
+    if not acting_identity(ensemble.inventory):
+        return True
+    if not ensemble.credentials.has_certificate_or_sasl:
+        return False
+    answers = _ask(ensemble, survey, names, _may_administer, ensemble.credentials.for_surveys())
+    return any(answer is not False for answer in answers.values())
+
+
+def _may_administer(client: KazooClient) -> bool:
+    return acls.may_write(client, acls.CONFIG)
+
+
+def has_no_other_digest(disk: Disk | None, digest: str, *, restarted: bool = False) -> bool | None:
+    """Of the running server; None if its files do not show that. The value of a flag is hidden.
+
+    In a reconfig, ZooKeeper copies lines of zoo.cfg that it has never loaded. So its own write counts only if `restarted`.
+    """
     if disk is None:
         return None
     if SUPER_DIGEST in disk.settings:
@@ -55,7 +76,7 @@ def has_no_other_digest(disk: Disk | None, digest: str) -> bool | None:
             return False
     elif disk.flags is None or disk.flags.unseen or SUPER_DIGEST in disk.flags.settings:
         return None
-    return True if disk.written_since is False or disk.written_by_server else None
+    return True if disk.written_since is False or (restarted and disk.written_by_server) else None
 
 
 def with_other_password(survey: Survey, answers: dict[str, bool | None]) -> list[str]:
@@ -71,10 +92,13 @@ def refuse_unknown_password(ensemble: Ensemble, survey: Survey, names: Sequence[
         blocker = find_acl_blocker(client)
         return blocker is not None and blocker.rejection is Rejection.NO_RIGHT
 
-    answers = _ask(ensemble, survey, names, is_refused, with_former=True)
+    answers = _ask(ensemble, survey, names, is_refused, ensemble.credentials.for_changes())
     refusing = listed(name for name in names if answers[name])
-    if not refusing:
-        return None
+    return refuse_other_password(refusing) if refusing else None
+
+
+def refuse_other_password(refusing: str) -> Blocker:
+    """`refusing`: the names of the members."""
     if former_credential():
         what = f"both the new and the former password of the super user are rejected by {refusing}"
         advice = GIVE_BOTH
@@ -108,8 +132,7 @@ def _ask(
     survey: Survey,
     names: Sequence[str],
     question: Callable[[KazooClient], bool],
-    *,
-    with_former: bool,
+    keyring: Keyring,
 ) -> dict[str, bool | None]:
     """Name → the answer over a session on that member; None if there is none."""
     failures: tuple[type[Exception], ...] = (ZkprovError, *request_errors())
@@ -119,7 +142,7 @@ def _ask(
         if facts is None or facts.client is None:
             return None
         try:
-            with ensemble.clients.session_at(facts.client, with_former=with_former) as client:
+            with ensemble.clients.session_at(facts.client, keyring) as client:
                 return question(client)
         except failures:
             return None

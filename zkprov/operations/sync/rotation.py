@@ -17,6 +17,7 @@ from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.super_password import (
     GIVE_BOTH,
     ask_for_present_password,
+    refuse_other_password,
     refuse_unknown_password,
     with_other_password,
 )
@@ -58,6 +59,9 @@ def find_rotation(ensemble: Ensemble, survey: Survey, comparison: Comparison, dr
     unknown = [name for name, accepts in answers.items() if former and accepts is None]
     hosts = [member.host.name for member in comparison.staying if member.host.name in (*others, *unknown)]
     getting_digest = _hosts_with_new_digest(drift)
+    if not former and (replaced := listed(name for name in hosts if name in getting_digest)):
+        # a login may give zkprov its rights, and an outdated password must not undo a rotation then
+        return refuse_other_password(replaced)
     if former and (keeping := [name for name in hosts if name not in getting_digest]):
         return _refuse_kept_password(keeping)
 
@@ -103,7 +107,7 @@ def revoke(run: ActiveRun, step: Step) -> str:
 
     def why_not() -> GateResult | None:
         survey = run.gates.take_survey()
-        answers = ask_for_present_password(ensemble, survey)
+        answers = ask_for_present_password(ensemble, survey, restarted=True)
         if keeping := listed(with_other_password(survey, answers)):
             return failed_gate(Gate.PASSWORDS, f"the new password is rejected by {keeping}", remedy=GIVE_DIGEST)
         if unknown := listed(name for name in (*step.hosts, *answers) if not answers.get(name)):

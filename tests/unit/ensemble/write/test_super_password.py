@@ -35,3 +35,10 @@ def test_only_what_the_server_has_read_confirms_a_password(written, flags, is_ed
     real = {SUPER_DIGEST: written} if written else {}
     disk = Disk(1, dict.fromkeys(real, HIDDEN), withheld=Withheld(real), flags=flags, written_since=is_edited)
     assert has_no_other_digest(disk, NEW) is expected
+
+
+@pytest.mark.parametrize(("restarted", "expected"), [(True, True), (False, None)])
+def test_a_reconfig_loads_no_digest(restarted, expected):
+    withheld = Withheld({SUPER_DIGEST: NEW})
+    disk = Disk(1, {SUPER_DIGEST: HIDDEN}, withheld=withheld, written_since=True, written_by_server=True)
+    assert has_no_other_digest(disk, NEW, restarted=restarted) is expected

@@ -41,7 +41,7 @@ def evidence_of(failure: ServerFailure, host: InventoryHost) -> tuple[str, ...]:
         FailureKind.KEY_STORE: "it cannot read a key store or a trust store",
         FailureKind.ACCESS: "its user may not read or write one of its files",
         FailureKind.PORT: "another process has one of its ports",
-        FailureKind.ADDRESS: "its configuration has an address that is not on this host",
+        FailureKind.ADDRESS: "the address of its server line or clientPortAddress is not on this host",
         FailureKind.TOO_LARGE: "a znode or a transaction is larger than its jute.maxbuffer",
         FailureKind.EMPTY_LOG: f"transaction log without content: {files}",
         FailureKind.LOG: f"damaged transaction log: {files}" if files else f"a transaction log in {logs} is damaged",

@@ -54,11 +54,14 @@ def test_a_rotation_with_a_removal_is_resumed_after_its_last_restart(make_lab, t
     zkprov("sync", "--detailed-exitcode").expect(0, "in sync")
     monkeypatch.setenv(SUPER_PASSWORD, former)
     zkprov("sync", *QUICK).expect(4, "password is rejected by")
+    zkprov("restart", "--config", *QUICK).expect(4, FORMER_SUPER_PASSWORD)
 
 
 def test_a_kerberos_login_confirms_no_password(make_kerberos_lab, tmp_path, monkeypatch):
     lab = make_kerberos_lab(1)
     monkeypatch.setenv(SUPER_PASSWORD, NEW)
+    Zkprov(lab, tmp_path)("unpause").expect(4, "password is rejected by")
+    Zkprov(lab, tmp_path)("add-node", "zk2", "--role", "observer", *QUICK).expect(4, "password is rejected by")
     monkeypatch.setenv(FORMER_SUPER_PASSWORD, secrets_of(lab)[0])
     Zkprov(lab, tmp_path)("sync", *QUICK).expect(4, "may keep the former password")
 

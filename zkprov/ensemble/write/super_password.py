@@ -24,6 +24,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
 from zkprov.model.rules import Rule
+from zkprov.model.security.ansible_mask import comes_from_mask
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
@@ -109,10 +110,11 @@ def refuse_other_password(refusing: str) -> Blocker:
 
 
 def check_passwords(ensemble: Ensemble, survey: Survey, plan: Plan, head: int) -> None:
-    """Raises `NotAllowed` if a rotation cannot run from step `head` with the passwords of this command.
+    """Raises `NotAllowed` if the plan cannot run from step `head` with the passwords of this command.
 
     A plan has no password, so `apply` and `resume` may be given other ones than it was made with.
     """
+    check_password_is_current(ensemble, survey)
     last = plan.steps[-1]
     if last.kind is not StepKind.REVOKE:
         return
@@ -125,6 +127,19 @@ def check_passwords(ensemble: Ensemble, survey: Survey, plan: Plan, head: int) -
     if unchanged := listed(name for name in last.hosts if name not in restarted and answers.get(name)):
         problem = f"the given password of the super user is the one that the plan replaces on {unchanged}"
         raise NotAllowed(problem, place=plan.ensemble, remedy=(GIVE_BOTH, REPEAT))
+
+
+def check_password_is_current(ensemble: Ensemble, survey: Survey) -> None:
+    """Raises `NotAllowed` if all members have another password. A login would let zkprov write it into files and ACLs."""
+    if former_credential() or not ensemble.credentials.has_certificate_or_sasl:
+        return
+    disks = {facts.name: facts.disk.value for facts in topology_of(survey).members if facts.disk.value}
+    digests = [disk.real_settings.get(SUPER_DIGEST, "").strip() for disk in disks.values()]
+    if not disks or not all(digests) or any(map(comes_from_mask, digests)):
+        return
+    if (present := super_identity(ensemble.inventory)) and present.id not in digests:
+        refusal = refuse_other_password(listed(disks))
+        raise NotAllowed(refusal.what, place=ensemble.inventory.ensemble, remedy=refusal.next)
 
 
 def _ask(

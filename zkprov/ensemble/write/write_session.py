@@ -13,6 +13,7 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
+from zkprov.ensemble.write.super_password import check_password_is_current
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
@@ -61,6 +62,9 @@ def open_ledger(ensemble: Ensemble, survey: Survey | None = None) -> Iterator[Le
 @contextlib.contextmanager
 def ledger_writer(ensemble: Ensemble, survey: Survey | None = None) -> Iterator[Ledger]:
     """The ledger, for commands that write one entry. Its ACLs are corrected first."""
+    survey = survey or ensemble.survey(clients=False)
+    if ensemble.credentials.super_login:
+        check_password_is_current(ensemble, survey)
     with open_ledger(ensemble, survey) as ledger:
         ledger.restrict_acls(ensemble.credentials.identities)
         yield ledger

@@ -171,6 +171,13 @@ def test_the_risk_names_the_steps_between(zones, members, command, risk):
         assert risk in text if risk else "zone" not in text
 
 
+@pytest.mark.parametrize(("zones", "successor"), [("abc abc", "zk6"), ("abc cab", "zk4"), ("abc aba", "NEW")])
+def test_status_names_no_successor_that_the_zones_forbid(zones, successor):
+    scene = zoned(zones, *LOST)
+    assert f"zkprov replace-node 3 {successor}" in scene.play("status").text
+    assert successor == "NEW" or scene.play(f"zkprov replace-node 3 {successor} --dry-run").exit_code == 0
+
+
 def test_the_advice_after_the_loss_of_a_zone_is_accepted():
     scene = zoned("aabbc", "power off zk1, zk2", members="healthy 5")
     assert "zkprov remove-node zk1 zk2" in scene.play("status").text

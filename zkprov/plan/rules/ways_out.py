@@ -20,6 +20,7 @@ from zkprov.checks.topology.releases import too_old
 from zkprov.checks.topology.server_reports import leads
 from zkprov.checks.topology.topology import ServerStanding, Topology
 from zkprov.checks.vote.taking import ok_to_remove
+from zkprov.model.cluster.zones import zone_loss
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, Verb, manual_step, step_then
 from zkprov.model.survey.facts import MARKED_OBSERVER, ServerFacts
@@ -176,12 +177,19 @@ def _replace(health: Health, names: Sequence[str]) -> Suggestions:
 
 
 def _successor(topology: Topology, name: str) -> str | None:
-    """The first empty host of the inventory that has the role of this member, and has never been one."""
-    is_observer = member_named(topology, name).id not in topology.live_voters
+    """The first empty host of the inventory that has the role of this member, has never been one, and suits the zones."""
+    server_id = member_named(topology, name).id
+    is_observer = server_id not in topology.live_voters
     ledger = ledger_in(topology)
     removed = {retired.host for retired in ledger.retired} if ledger else set()
     empty = [facts for facts in topology.with_standing(ServerStanding.DOWN) if facts.has_empty_disk]
     fitting = [facts for facts in empty if (MARKED_OBSERVER in facts.known_as) == is_observer]
+    if topology.live and server_id is not None and not is_observer:
+        quorums, of_hosts = topology.live.quorums, topology.survey.zones
+        unfit = {
+            zone for zone in {*of_hosts.values()} if zone_loss(quorums, topology.zones | {server_id: zone}).critical
+        }
+        fitting = [facts for facts in fitting if of_hosts.get(facts.name) not in unfit]
     return next((facts.name for facts in fitting if not facts.is_marked_absent and facts.name not in removed), None)
 
 

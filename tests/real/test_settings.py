@@ -212,13 +212,13 @@ def ensemble_with(setup: Setup, make_lab: MakeLab, folder: Path) -> Zkprov:
     return Zkprov(lab, folder / "runs", inventory)
 
 
-def healthy_status(zkprov: Zkprov) -> Any:
+def healthy_status(zkprov: Zkprov, *also_unknown: str) -> Any:
     """The document of `status`, once the servers have started and no fact is late."""
 
     def status() -> Any:
         done = zkprov("status", "--output", "json", "--timeout", "10")
         unknown = {gate["gate"] for gate in done.json["gates"] if gate["verdict"] != "pass"}
-        return done.json if done.code == 0 and unknown <= {"digests", "next start", "pace"} else None
+        return done.json if done.code == 0 and unknown <= {"digests", "next start", "pace", *also_unknown} else None
 
     return wait_for(status, 40, "a status in which all gates pass")
 
@@ -283,7 +283,11 @@ def restart_leader(zkprov: Zkprov, setup: Setup) -> None:
     leader = wait_for(lambda: [host.name for host in zkprov.lab.founders if mode(host) != "follower"])[0]
     observers = ["zk4"] if setup.role == "observer" else []
     changed(zkprov("restart", "--only", ",".join([*observers, leader]), *QUICK, timeout_s=300))
-    assert healthy_status(zkprov)["ensemble"]["members"] == [1, 2, 3, 4]
+    # the changes have created a ledger, which no ACL protects with skipACL
+    unprotected = ["ledger rights"] if "skipACL" in setup.lines else []
+    status = healthy_status(zkprov, *unprotected)
+    assert status["ensemble"]["members"] == [1, 2, 3, 4]
+    assert gate_of(status, "ledger rights")["verdict"] == ("unknown" if unprotected else "pass")
 
 
 @pytest.mark.parametrize("name", SETUPS)

@@ -7,6 +7,7 @@ import fcntl
 import os
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -123,7 +124,11 @@ def _update(apt: list[str], environment: dict[str, str]) -> None:
 
 
 def run(command: list[str], environment: dict[str, str], folder: Path | None = None) -> None:
-    """Runs a command. If it fails, raises `Missing` with its error lines."""
+    """Runs a command. If it fails, raises `Missing` with its error lines.
+
+    It has a time limit of its own, so the timer of the test that happens to need it first is stopped meanwhile.
+    """
+    left_for_test_s, _ = signal.setitimer(signal.ITIMER_REAL, 0)
     try:
         done = subprocess.run(
             command,
@@ -137,6 +142,8 @@ def run(command: list[str], environment: dict[str, str], folder: Path | None = N
         )
     except subprocess.TimeoutExpired:
         raise Missing(f"{command[0]} took longer than {LIMIT_S} s") from None
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, left_for_test_s)
     if done.returncode:
         errors = [line for line in (done.stdout + done.stderr).splitlines() if line.startswith(("E:", "Err"))]
         reason = " ".join(errors[:5]) or done.stderr[-500:]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import re
 import signal
@@ -14,6 +15,7 @@ from pathlib import Path
 
 import pytest
 from kazoo.protocol import serialization as wire
+from kazoo.security import OPEN_ACL_UNSAFE
 
 from tests.real.conftest import MakeLab
 from tests.real.driver import QUICK, Running, Zkprov, client, wait_for, word
@@ -21,6 +23,8 @@ from tests.support.pace import patient
 from zkprov.checks.topology.topology import topology_of
 from zkprov.connect import kazoo_client
 from zkprov.connect.own_xids import OWN_XIDS
+from zkprov.ensemble.canary import numbered_writes
+from zkprov.ensemble.canary.member_session import MemberSession
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers import client_look
 from zkprov.inventory.read import read_inventory
@@ -87,9 +91,13 @@ def test_only_the_application_is_a_client(make_lab: MakeLab, tmp_path: Path, rel
         idle_run.handler.drop()  # it returns by itself, and has nothing to ask
         wait_for(lambda: marked_on(first) >= 2 and len(sessions_on(second)) - marked_on(second) == 1, 60, "marks")
 
-        assert clients_of(lab) == {idle.client_id[0], busy.client_id[0]}
-        status = Zkprov(lab, tmp_path / "status")("status", "--json", "--timeout", "10")
-        assert [server["clients"] for server in status.json["servers"]] == [1, 1]
+        def counted_by_status() -> list[int]:
+            status = Zkprov(lab, tmp_path / "status")("status", "--json", "--timeout", "10")
+            return [server["clients"] for server in status.json["servers"]]
+
+        # on a slow machine, a session that the watch has just opened may not have sent its first request
+        wait_for(lambda: clients_of(lab) == {idle.client_id[0], busy.client_id[0]}, 30, "the application's sessions")
+        wait_for(lambda: counted_by_status() == [1, 1], 30, "one client on each server")
 
 
 def test_a_session_is_recognized_if_its_first_request_comes_late(
@@ -131,3 +139,34 @@ def test_a_removal_beside_a_slow_watch_loses_no_session(make_lab: MakeLab, tmp_p
 
         wait_for(only_connected_sessions_remain, 60, "the end of the watch's session on zk1")
         assert sum(monitored(lab, "zk_stale_sessions_expired")) == 0
+
+
+def test_the_canary_leaves_no_session_to_expire(
+    make_lab: MakeLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A later run would take it for a lost client."""
+    lab = make_lab(1, spares=0, settings={"minSessionTimeout": "600000", "maxSessionTimeout": "600000"})
+    host = lab.host(1)
+    opened = []
+
+    class SlowToClose(MemberSession):
+        async def open(self, dialer) -> None:
+            opened.append(self)
+            await super().open(dialer)
+
+        async def close(self) -> None:
+            await super().close()
+            await asyncio.sleep(10 * numbered_writes.POLL_S)
+
+    monkeypatch.setattr(numbered_writes, "MemberSession", SlowToClose)
+    with Ensemble(read_inventory(str(lab.inventory_path)), timeout_s=patient(10)) as ensemble:
+        ensemble.survey()
+        canary = numbered_writes.NumberedWrites(ensemble, OPEN_ACL_UNSAFE, tmp_path)
+        canary.start()
+        wait_for(lambda: canary.begun, 60, "the first write")
+        opened.clear()
+        canary.finish(patient(10))
+    assert not opened
+    wait_for(
+        lambda: not sessions_on(host) and monitored(lab, "zk_global_sessions") == [0], 30, "the end of all sessions"
+    )

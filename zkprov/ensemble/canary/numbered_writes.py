@@ -495,10 +495,11 @@ class NumberedWrites:
                     await session.delete(path)
 
     async def _close(self) -> None:
-        members = list(self._members.values())
-        await asyncio.gather(
-            *(member.session.close() for member in members if member.session is not None), return_exceptions=True
-        )
+        """Each task closes its session. If a task outlived its session, it would open another, which would expire."""
+        writing = [member.task for member in self._members.values() if member.task is not None]
+        for task in writing:
+            task.cancel()
+        await asyncio.gather(*writing, return_exceptions=True)
 
 
 def _unique_name(inventory: Inventory) -> str:

@@ -80,6 +80,11 @@ class Registered:
             if found is not None and expected - found and expected <= self.expected:
                 self.lost.append((time.time(), expected - found))
 
+    def move_to(self, *hosts) -> None:
+        self.client.stop()
+        self.client.set_hosts(",".join(str(host.client) for host in hosts))
+        self.client.start(patient(15))
+
     def restart(self, broker: KafkaBroker, connect: str) -> None:
         self.expected -= {str(broker.number)}
         broker.stop(patient(20))
@@ -178,6 +183,8 @@ def test_brokers_stay_registered_while_all_members_are_replaced(cluster, tmp_pat
         for broker in sorted(brokers, key=lambda b: order.index(str(b))):
             registered.restart(broker, connect)
         zkprov("replace-node", "zk2", "zk5", *QUICK).expect(0)
+        # zk3 is the last old member, so a client that cannot be asked would stop the run
+        registered.move_to(lab.host(4), lab.host(5))
         zkprov("replace-node", "zk3", "zk6", *QUICK).expect(0)
         assert registered.ids() == {"1", "2"} and not registered.lost
     assert not any("Error processing describe configs" in broker.log for broker in brokers)

@@ -33,7 +33,7 @@ def test_a_server_is_added_although_the_answers_to_mntr_are_long(make_lab: MakeL
                 for answer in [session.get_async(name) for name in some]:
                     answer.get()
     leader = next(host for host in lab.founders if mode(host) == "leader")
-    assert len(word(leader, "mntr")) > 1_000_000
+    assert len(word(leader, "mntr", timeout_s=60)) > 1_000_000
 
     Zkprov(lab, tmp_path).add("zk4").expect(0)
 

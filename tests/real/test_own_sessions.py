@@ -91,13 +91,9 @@ def test_only_the_application_is_a_client(make_lab: MakeLab, tmp_path: Path, rel
         idle_run.handler.drop()  # it returns by itself, and has nothing to ask
         wait_for(lambda: marked_on(first) >= 2 and len(sessions_on(second)) - marked_on(second) == 1, 60, "marks")
 
-        def counted_by_status() -> list[int]:
-            status = Zkprov(lab, tmp_path / "status")("status", "--json", "--timeout", "10")
-            return [server["clients"] for server in status.json["servers"]]
-
-        # on a slow machine, a session that the watch has just opened may not have sent its first request
-        wait_for(lambda: clients_of(lab) == {idle.client_id[0], busy.client_id[0]}, 30, "the application's sessions")
-        wait_for(lambda: counted_by_status() == [1, 1], 30, "one client on each server")
+        assert clients_of(lab) == {idle.client_id[0], busy.client_id[0]}
+        status = Zkprov(lab, tmp_path / "status")("status", "--json", "--timeout", "10")
+        assert [server["clients"] for server in status.json["servers"]] == [1, 1]
 
 
 def test_a_session_is_recognized_if_its_first_request_comes_late(

@@ -6,6 +6,7 @@ import gzip
 import hashlib
 import io
 import os
+import sys
 import tarfile
 from pathlib import Path
 
@@ -41,7 +42,8 @@ def archive(release: str = DEFAULT_RELEASE) -> tuple[Path, str]:
     # Apache's archives have no entry for the top folder or for lib/.
     folders = [f"{top}/bin", f"{top}/conf"]
     # Jars were compared with their recorded hashes by `provision`; their names tell which they are.
-    recipe = [folders, sorted(files.items()), [jar.name for jar in jars]]
+    # The version of Python decides how gzip divides the bytes into blocks.
+    recipe = [folders, sorted(files.items()), [jar.name for jar in jars], sys.version_info[:2]]
     content = hashlib.sha256(repr(recipe).encode()).hexdigest()[:16]
     path = cache_home().with_name("zkprov-tests") / "archives" / content / f"{top}.tar.gz"
     if not path.exists():

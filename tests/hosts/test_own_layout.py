@@ -149,8 +149,8 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     zkprov("check").expect(0, "same config pass", "in memory and on disk")
     zkprov("prove").expect(0, "SAFE")
     plan = zkprov("plan", "add-node", "zk4", "--output", "json").expect(0).json["plan"]
-    notes = [*plan["notes"], *plan["warnings"]]
-    assert all("prefer an odd number" in note for note in notes), f"the inventory says what there is, but: {notes}"
+    purging, parity = [*plan["notes"], *plan["warnings"]]  # nothing else, because the inventory says what there is
+    assert "the members have no autopurge" in purging and "prefer an odd number" in parity
     drift = zkprov("plan", "configure", "--output", "json", "--only", "zk1,zk2,zk3").expect(0).json["drift"]
     for host in drift["hosts"]:
         (zoo_cfg,) = host["files"]
@@ -225,12 +225,9 @@ def test_a_joiner_with_its_own_unit_becomes_a_member_only_with_the_members_prope
     zkprov("plan", "add-node", "zk4").expect(0, "-Djute.maxbuffer=4194304, -Dzookeeper.extendedTypesEnabled=true")
 
     Layout("simple").software(joiner, zookeeper_archive[0])
-    refused = zkprov("add-node", "zk4", *QUICK, timeout_s=200)
-    refused.expect(4, "must have jute.maxbuffer=4194304", "jute.maxbuffer is not set, but 4194304 on the members")
-    assert "server.4" not in live_config(she.hosts[0])
-
-    set_options(joiner, "-Djute.maxbuffer=4194304")
-    added = zkprov("add-node", "zk4", *QUICK, timeout_s=200).expect(0, "has the members {1,2,3,4}")
+    added = zkprov("add-node", "zk4", *QUICK, timeout_s=200)
+    added.expect(0, f"gets the members' -Djute.maxbuffer=4194304 in {drop_in}/", "has the members {1,2,3,4}")
+    assert "-Djute.maxbuffer=4194304" in joiner.shell("cd /proc/$(pgrep -x java); cat cmdline environ")
     assert "extendedTypesEnabled=true" in settings(joiner), added
     checked = zkprov("check").expect(0).said
     assert "differ in zookeeper.extended" not in checked and "jute" not in checked and "Java flags" not in checked
@@ -281,7 +278,7 @@ def test_each_wrong_variable_is_reported_with_its_correction(
 
     # nothing at all, on hosts where servers plainly run
     wrong = she.inventory(**{v: None for v in she.variables() if v not in ("zkprov_release", "zkprov_releases")})
-    wrong("status").expect(4, runs)
+    wrong("status").expect(4, "zkprov discover", "zk1, zk2, zk3, where a server runs on other files")
     wrong("bootstrap", "--yes").expect(3, "R5", "another ZooKeeper server uses zk1", runs, "zkprov_other_servers")
     for machine in she.machines:
         untouched(before[machine.name], machine)

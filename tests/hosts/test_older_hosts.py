@@ -154,14 +154,15 @@ def test_a_new_host_with_a_closed_firewall(start: Start, zookeeper_archive: tupl
     machine = machines[0]
     machine.shell(f"dpkg --purge {JAVA_PACKAGE}")
     operator = Operator(machines, zookeeper_archive, tmp_path, BRIEF)
-    zkprov = operator.of(1)
+    zkprov = operator.of(1, zkprov_tunnel=False)
 
     stopped = zkprov("bootstrap", *QUICK, timeout_s=900).expect(7, "firewall", "zkprov_tunnel")
     shown = zkprov(*CHECK).expect(4, "firewall")
     for wrong in ("does not lead", "quorum lost", "just begun", "initLimit"):
         assert wrong not in stopped.said + shown.said
 
-    operator.of(1, zkprov_tunnel=True)("bootstrap", *QUICK, timeout_s=300).expect(0)
+    zkprov = operator.of(1)
+    zkprov("bootstrap", *QUICK, timeout_s=300).expect(0)
     reloads = "journalctl --boot _PID=1 | grep -c Reloading"
     before = machine.shell(reloads)
     zkprov("restart", *QUICK, *ALONE, timeout_s=300).expect(0)

@@ -4,8 +4,12 @@ hosts.
 
 from __future__ import annotations
 
+import json
+import subprocess
+import sys
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -15,6 +19,7 @@ from tests.real.arguments import Arguments
 from tests.real.driver import Load, Zkprov, epoch, live_config, mode, wait_for
 from tests.support.pace import in_time
 from zkprov.hosts.ssh.playbooks import Plays
+from zkprov.resources import resource_folder
 
 pytestmark = pytest.mark.real
 
@@ -43,8 +48,11 @@ def backed_up(made: Operator, zkprov: Zkprov, final: int) -> None:
     # by hand, twice under one name, and looked at only: the playbook alone
     played = Plays(str(made.inventory), artifacts=made.folder / "by-hand")
     name = {"zkprov_backup_name": "20300101T000000Z-by-hand"}
-    changed = [played.play("backup", data["host"], name, check=check).changed for check in (True, False, False)]
-    assert changed == [1, 1, 0]
+    looks = ["--check", "-i", made.inventory, "-l", data["host"], "-e", json.dumps(name)]
+    command = [Path(sys.executable).with_name("ansible-playbook"), *looks, resource_folder("playbooks") / "backup.yml"]
+    looked = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert "changed=1 " in looked.stdout, looked.stdout + looked.stderr
+    assert [played.play("backup", data["host"], name).changed for _ in range(2)] == [1, 0]
     machine.shell(f"printf X | dd of={place}/data/myid conv=notrunc status=none")
     zkprov("backup", "verify", data["name"], timeout_s=300).expect(
         4, "data/myid has changed since the backup", "NOT SOUND"

@@ -6,8 +6,11 @@ Both refuse with the same rule and exit code, or both plan the same steps. `_del
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import partial
 from itertools import product
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from tests.simulation.explore.every_point import Scenario
 from tests.simulation.explore.findings import Findings, last_line
@@ -18,6 +21,7 @@ from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
+from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 NEW_HOST = ("spare zk9",)
@@ -142,24 +146,33 @@ def play_cases(some: Iterable[Case]) -> Findings:
 def compare_decisions(case: Case) -> str:
     """Returns how the two agree, or why they may differ. Raises `Violation`."""
     scene = Scene(*case.state, checked=False)
+    began = scene.world.now
     command = scene.play(case.command)
     sync = scene.play(case.sync)
-    if _decide_alike(command, sync):
+    if _decide_alike(command, sync, scene.world.now - began):
         return "both refuse" if command.exit_code else "both plan the same steps"
     if reason := _deliberate_difference(scene.world, command, sync):
         return reason
     raise Violation(Promise.SAME_DECISION, f"{_decision(command)}, but {_decision(sync)}\n{command}\n{sync}")
 
 
-def _decide_alike(command: CommandOutcome, sync: CommandOutcome) -> bool:
+def _decide_alike(command: CommandOutcome, sync: CommandOutcome, elapsed_s: float) -> bool:
     if command.exit_code != sync.exit_code:
         return False
     if command.refusal and sync.refusal:
         return command.refusal.rule == sync.refusal.rule
     if command.plan and sync.plan:
-        return command.plan.steps == sync.plan.steps
+        earlier, later = command.plan.steps, sync.plan.steps
+        return len(earlier) == len(later) and all(map(partial(_is_same_step, elapsed_s), earlier, later))
     # an error, such as a host that does not answer, names no rule
     return bool(command.exit_code)
+
+
+def _is_same_step(elapsed_s: float, earlier: Step, later: Step) -> bool:
+    """A newcomer ages between the two plans, so the later one has that much less to wait."""
+    if earlier.kind is StepKind.SEASON and 0 <= earlier.wait_s - later.wait_s <= elapsed_s:
+        return replace(earlier, wait_s=later.wait_s) == later
+    return earlier == later
 
 
 def _deliberate_difference(world: World, command: CommandOutcome, sync: CommandOutcome) -> str:

@@ -122,6 +122,15 @@ def test_a_dead_server_that_the_run_was_removing_needs_no_successor(fault):
     assert scene.play("remove zk2").exit_code == ExitCode.DONE
 
 
+@pytest.mark.parametrize("dead", ["zk2", "zk3"])
+@pytest.mark.parametrize("step", [14, 17, 19])
+def test_status_advises_resume_only_if_a_move_can_end_without_a_dead_leaver(step, dead):
+    move = "adopted 3|spare zk4, zk5, zk6|absent zk1, zk2, zk3|sync"
+    scene = Scene(*move.split("|"), f"before step {step}: kill", "wait 20s", f"crash {dead}", "wait 1m")
+    first = scene.play("status").commands[0]
+    assert first == ("abort" if scene.play("resume").exit_code else "resume")
+
+
 def test_resume_does_not_say_that_a_serving_member_may_be_stopped():
     assert Scene(*RESTARTING.split("|")).play("resume").result.stands == "restarted: zk2, zk3; not yet: zk1"
 

@@ -5,10 +5,12 @@ The ensemble's lock is not available then, so this machine's lock (`process_lock
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Protocol
 
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
 from zkprov.checks.topology.topology import topology_of
+from zkprov.checks.vote.taking import why_vote_must_stay
 from zkprov.engine.journal.store import Run
 from zkprov.engine.preconditions.open_run import names_another_run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
@@ -75,6 +77,19 @@ def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
         excused -= (part.leaving & later.before.ids) - excused_ids(plan, later.number)
     starts_server = step.kind in (StepKind.RESTART, StepKind.RETURN, StepKind.REFILL) or adds_second_voter(step)
     return excused | {step.server} if starts_server else excused
+
+
+def needed_for_margin(plan: Plan, step: Step, survey: Survey) -> Iterator[int]:
+    """The leavers that must serve, because R4 would otherwise keep the vote of one that leaves before them."""
+    live = topology_of(survey).live or step.before
+    down = {leaver.server.id for leaver in plan.leavers if not leaver.up}
+    for later in plan.steps_from(step.number):
+        in_sync = later.before.voters - down
+        if later.server in (in_sync & live.voters) - later.after.voters:
+            for other in (in_sync & plan.leaving) - {later.server}:
+                terms = later.before, later.after, in_sync - {other}, frozenset[int](), later.server
+                if why_vote_must_stay(*terms, up=True, overrides=frozenset(plan.options.overrides)):
+                    yield other
 
 
 def needed_hosts(plan: Plan, step: Step) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ import yaml
 
 from tests.hosts.by_hand import DIGEST, PASSWORD, Layout, files_of
 from tests.hosts.machine import Machine
-from tests.hosts.operator import QUICK, Operator
+from tests.hosts.operator import BRIEF, QUICK, Operator
 from tests.real.arguments import Arguments
 from tests.real.driver import Load, Zkprov, client, epoch, live_config, mode, wait_for
 from zkprov.inventory.read import read_inventory
@@ -224,9 +224,19 @@ def test_a_joiner_with_its_own_unit_becomes_a_member_only_with_the_members_prope
     zkprov = she.inventory()
     zkprov("plan", "add-node", "zk4").expect(0, "-Djute.maxbuffer=4194304, -Dzookeeper.extendedTypesEnabled=true")
 
-    Layout("simple").software(joiner, zookeeper_archive[0])
+    Layout("simple", flags=f"{BRIEF} -Djute.maxbuffer=2097152").software(joiner, zookeeper_archive[0])
+    # like a start script that clears its environment, this keeps the members' flags from Java
+    clearing = f"{drop_in}/clear.conf"
+    joiner.shell(f"mkdir -p {drop_in}; printf '[Service]\\nUnsetEnvironment=_JAVA_OPTIONS\\n' >{clearing}")
+    joiner.shell("systemctl daemon-reload")
+    refused = zkprov("add-node", "zk4", *QUICK, timeout_s=200)
+    refused.expect(4, f"gets the members' -Djute.maxbuffer=4194304 in {drop_in}/")
+    refused.expect(4, "does not run like the members", "jute.maxbuffer is 2097152, but 4194304 on the members")
+    assert "server.4" not in live_config(she.hosts[0])
+
+    joiner.shell(f"rm {clearing}; systemctl daemon-reload")
     added = zkprov("add-node", "zk4", *QUICK, timeout_s=200)
-    added.expect(0, f"gets the members' -Djute.maxbuffer=4194304 in {drop_in}/", "has the members {1,2,3,4}")
+    added.expect(0, "has the members {1,2,3,4}")
     assert "-Djute.maxbuffer=4194304" in joiner.shell("cd /proc/$(pgrep -x java); cat cmdline environ")
     assert "extendedTypesEnabled=true" in settings(joiner), added
     checked = zkprov("check").expect(0).said
@@ -279,6 +289,7 @@ def test_each_wrong_variable_is_reported_with_its_correction(
     # nothing at all, on hosts where servers plainly run
     wrong = she.inventory(**{v: None for v in she.variables() if v not in ("zkprov_release", "zkprov_releases")})
     wrong("status").expect(4, "zkprov discover", "zk1, zk2, zk3, where a server runs on other files")
+    wrong("discover").expect(4, "zkprov_config_dir: /srv/zk/conf", "zkprov_unit: zk-prod", "zkprov_client_port: 12181")
     wrong("bootstrap", "--yes").expect(3, "R5", "another ZooKeeper server uses zk1", runs, "zkprov_other_servers")
     for machine in she.machines:
         untouched(before[machine.name], machine)

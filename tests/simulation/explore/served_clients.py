@@ -13,6 +13,8 @@ from zkprov.model.cluster.server import HostPort
 
 STRANDED_CLIENTS = "stranded-clients"
 """The value of `--accept` that gives clients up."""
+AFTER_MOVE = "resume --playbooks …"
+"""A run suggests this when it stops because no old member stays."""
 
 
 def accepts_stranded(words: Sequence[str]) -> bool:

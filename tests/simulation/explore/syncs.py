@@ -14,7 +14,7 @@ from tests.simulation.explore.every_point import Scenario, numbered
 from tests.simulation.explore.findings import Findings, last_line
 from tests.simulation.explore.pairs import SYNC, Pair, draw_pair
 from tests.simulation.explore.properties import CheckedStage, Promise, Violation
-from tests.simulation.explore.served_clients import accepts_stranded
+from tests.simulation.explore.served_clients import AFTER_MOVE, accepts_stranded
 from tests.simulation.language.script import parse
 from tests.simulation.language.views import acts
 from tests.simulation.support.outcome import CommandOutcome
@@ -99,7 +99,7 @@ class _Sync:
         outcome = self._play(self._pair.command)
         self.points = self._stage.points
         self.has_changed = outcome.result is not None
-        self._judge(outcome)
+        self._judge(self._past_stop_for_clients(outcome))
         for machine, most in most_starts.items():
             _require(machine.starts <= most, f"{machine.name} is started more often than needed")
 
@@ -113,12 +113,17 @@ class _Sync:
         if outcome.exit_code and outcome.result is None and command.startswith("elsewhere") and not is_known_elsewhere:
             # until the ledger has the run, only the first machine knows of it
             outcome = self._play(command.removeprefix("elsewhere "))
+        outcome = self._past_stop_for_clients(outcome, self._lines[-1])
         if outcome.result is not None and outcome.result.state is State.DONE and command.endswith("resume"):
             self._require_in_sync()
         elif outcome.result is not None and outcome.result.state is not State.ABORTED:
             # an abort may end with 4, if it leaves members on two releases; the next sync must repair that
             _require(not outcome.exit_code, f"{outcome.name} ends with {outcome.exit_code}")
-        self._judge(self._play("wait 15s", self._pair.command))
+        self._judge(self._past_stop_for_clients(self._play("wait 15s", self._pair.command)))
+
+    def _past_stop_for_clients(self, outcome: CommandOutcome, resume: str = "resume") -> CommandOutcome:
+        """If no old member stays, the run stops once for the clients. Those of a pair know the new servers."""
+        return self._play(resume) if AFTER_MOVE in outcome.commands else outcome
 
     def _play(self, *lines: str) -> CommandOutcome:
         self._lines += lines

@@ -1,8 +1,8 @@
 """Decides whether a leader can hand over leadership to another voter by two reconfigs.
 
 In between, the configuration lacks the leader's vote for half a second. One quorum must be proved
-then too (R1), newcomers must be no quorum (R2), and all other voters must be in sync, because none
-may fail (R4).
+then too (R1), newcomers must be no quorum then or afterwards (R2), and all other voters must be in
+sync, because none may fail (R4).
 
 `operations/restart/handover.py` hands over before a restart, `operations/remove_node/steps.py` before a removal.
 """
@@ -76,8 +76,9 @@ def _why_vote_is_needed(health: Health, live: Members, leader: Server, in_sync: 
     without_vote = live.with_server(leader.with_role(Role.OBSERVER))
     if missing := without_vote.voters - in_sync:
         return f"not in sync: {health.topology.names_of(missing)}; all other voters must be, until it is done (R4)"
-    if new_majority := newcomers_rule(without_vote, {newcomer.id for newcomer in health.newcomers}):
-        return f"without its vote, newcomers could elect a leader: {new_majority} (R2)"
+    for when, members in (("without", without_vote), ("with", live)):
+        if new_majority := newcomers_rule(members, {newcomer.id for newcomer in health.newcomers}):
+            return f"{when} its vote, newcomers could elect a leader: {new_majority} (R2)"
     return ""
 
 

@@ -122,11 +122,14 @@ def test_a_dead_server_that_the_run_was_removing_needs_no_successor(fault):
     assert scene.play("remove zk2").exit_code == ExitCode.DONE
 
 
-@pytest.mark.parametrize("dead", ["zk2", "zk3"])
-@pytest.mark.parametrize("step", [14, 17, 19])
-def test_status_advises_resume_only_if_a_move_can_end_without_a_dead_leaver(step, dead):
-    move = "adopted 3|spare zk4, zk5, zk6|absent zk1, zk2, zk3|sync"
-    scene = Scene(*move.split("|"), f"before step {step}: kill", "wait 20s", f"crash {dead}", "wait 1m")
+MOVE = "adopted 3|spare zk4, zk5, zk6|absent zk1, zk2, zk3|sync"
+SHRINKING = "healthy 7|zkprov remove-node zk1 zk2 zk3 zk4"
+
+
+@pytest.mark.parametrize("faults", ["crash zk2", "crash zk3", "crash zk2|crash zk3"])
+@pytest.mark.parametrize(("run", "step"), [(MOVE, 14), (MOVE, 17), (MOVE, 19), (SHRINKING, 5), (SHRINKING, 8)])
+def test_status_advises_resume_only_if_a_run_can_end_without_its_dead_leavers(run, step, faults):
+    scene = Scene(*run.split("|"), f"before step {step}: kill", "wait 20s", *faults.split("|"), "wait 1m")
     first = scene.play("status").commands[0]
     assert first == ("abort" if scene.play("resume").exit_code else "resume")
 

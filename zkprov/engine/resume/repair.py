@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
+from zkprov.checks.start.member_states import MemberState, ids_with, lacks_quorum, member_states, not_serving
 from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.vote.taking import why_vote_must_stay
 from zkprov.engine.journal.store import Run
@@ -80,16 +81,18 @@ def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
 
 
 def needed_for_margin(plan: Plan, step: Step, survey: Survey) -> Iterator[int]:
-    """The leavers that must serve, because R4 would otherwise keep the vote of one that leaves before them."""
-    live = topology_of(survey).live or step.before
+    """The leavers that have died since the plan, if R4 then keeps the vote of one that leaves before them."""
+    topology = topology_of(survey)
     down = {leaver.server.id for leaver in plan.leavers if not leaver.up}
+    died = (plan.leaving & not_serving(topology)) - down
+    if lacks_quorum(topology):
+        died -= ids_with(member_states(topology), MemberState.WAITS)
     for later in plan.steps_from(step.number):
-        in_sync = later.before.voters - down
-        if later.server in (in_sync & live.voters) - later.after.voters:
-            for other in (in_sync & plan.leaving) - {later.server}:
-                terms = later.before, later.after, in_sync - {other}, frozenset[int](), later.server
-                if why_vote_must_stay(*terms, up=True, overrides=frozenset(plan.options.overrides)):
-                    yield other
+        in_sync = later.before.voters - down - died
+        if later.server in (later.before.voters & topology.live_voters) - later.after.voters:
+            terms = later.before, later.after, in_sync, frozenset[int](), later.server
+            if why_vote_must_stay(*terms, up=later.server in in_sync, overrides=frozenset(plan.options.overrides)):
+                yield from died & later.after.voters
 
 
 def needed_hosts(plan: Plan, step: Step) -> tuple[str, ...]:

@@ -109,6 +109,9 @@ def test_the_operator_adds_only_the_archive_and_the_new_host(
     out.write_text(yaml.safe_dump(inventory))
     zkprov("plan", "sync", "--detailed-exitcode", *PATIENT).expect(0)
 
+    zkprov("leave", *QUICK, *PATIENT, timeout_s=400).expect(3, "R2", "zk4")
+    zkprov("remove-node", "zk4", "--no-backup", *QUICK, *PATIENT, timeout_s=300).expect(0)
+
     running = servers(members)
     zkprov("leave", *QUICK, *PATIENT, timeout_s=400).expect(0, "runs without zkprov")
     assert servers(members) == running

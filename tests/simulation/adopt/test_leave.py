@@ -30,7 +30,7 @@ def assert_left(scene: Scene) -> None:
 
 
 def test_restarts_no_server_and_a_later_adoption_creates_the_ledger():
-    scene = Scene("healthy 3", "spare zk4", "add zk4", "remove zk1")
+    scene = Scene("healthy 3", "spare zk4", "add zk4", "remove zk1", "wait 15m")
     starts = [machine.starts for machine in scene.world.machines.values()]
     assert "the backups stay in" in scene.play(LEAVE).text
     assert [machine.starts for machine in scene.world.machines.values()] == starts

@@ -3,7 +3,8 @@
 A planner asks `promotion_blocker` about the state that it expects, and adds its advice. The run asks it again about its
 last survey before the act. R1 holds for every change, and has its own proof (`checks/gates/one_quorum.py`).
 
-A vote that a run has taken is given back without them, because that restores the former configuration.
+A vote that a run has taken is given back without R4, because the ensemble tolerates no fewer failures with it. R2 holds, because
+the votes that it had beside it may not return.
 """
 
 from __future__ import annotations
@@ -17,9 +18,13 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.newcomers import (
     SEASON_S,
+    disks_of,
     least_season_of,
+    ledger_in,
+    newcomers,
     newcomers_in,
     newcomers_rule,
+    old_voters,
     why_season_too_short,
 )
 from zkprov.checks.gate_names import Gate
@@ -103,11 +108,28 @@ def return_blocker(health: Health, live: Members, server: Server, season_s: floa
     in_sync = voters_in_sync(health) - {server.id}
     if blocker := quorum_blocker(live, in_sync, {server.id}, names):  # R4
         return blocker
-    newcomers = {newcomer.id for newcomer in newcomers_in(health.topology, season_s)}
-    promotion = Promotion(
-        server_id=server.id, before=live, after=live, in_sync=in_sync, newcomers=newcomers, names=names
-    )
+    new = {newcomer.id for newcomer in newcomers_in(health.topology, season_s)}
+    promotion = Promotion(server_id=server.id, before=live, after=live, in_sync=in_sync, newcomers=new, names=names)
     return _newcomers_form_quorum(promotion, season_s) if server.votes else None  # R2
+
+
+def vote_back_blocker(health: Health, before: Members, after: Members, server_id: int) -> Blocker | None:
+    """Whether R2 forbids returning a vote that a run has taken. The vote of an older server only weakens the newcomers."""
+    topology = health.topology
+    ledger = ledger_in(topology)
+    old = old_voters(topology, ledger) if ledger else frozenset()
+    returned = {newcomer.id for newcomer in newcomers(after, ledger, disks=disks_of(topology), old=old)}
+    if server_id not in returned:
+        return None
+    promotion = Promotion(
+        server_id=server_id,
+        before=before,
+        after=after,
+        in_sync=voters_in_sync(health),
+        newcomers={newcomer.id for newcomer in health.newcomers},
+        names=names_in(topology),
+    )
+    return _newcomers_form_quorum(promotion, SEASON_S)
 
 
 def _newcomers_form_quorum(promotion: Promotion, season_s: float) -> Blocker | None:

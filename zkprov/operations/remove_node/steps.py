@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from functools import partial
 
 import msgspec
 
@@ -55,7 +56,7 @@ from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.remove_node.clients import TRIES, finish_interrupted_try, move_clients_of
 from zkprov.operations.remove_node.election import Election, start_observer
-from zkprov.operations.remove_node.undo import earlier_demotions, start_again, undo_demotions, undo_leaver
+from zkprov.operations.remove_node.undo import earlier_demotions, start_again, undo_leaver, undo_with_demotions
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.rules.admission import suggest_keeping_out
 from zkprov.plan.step import Step
@@ -416,7 +417,7 @@ class RemoveHandler(Handler):
     def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
         if cause is UndoCause.ABORT:
             finish_interrupted_try(run, step)
-        return undo_demotions(run, step, cause, undone=super().undo(run, step, cause))
+        return undo_with_demotions(run, step, cause, partial(super().undo, run, step, cause))
 
     def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
         with contextlib.suppress(ZkprovError, GateFailed):

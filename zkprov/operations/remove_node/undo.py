@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
+
 import msgspec
 
 from zkprov.engine.handler import UndoCause
@@ -12,7 +15,7 @@ from zkprov.operations.remove_node.election import as_restart
 from zkprov.operations.restart.undo import restart_as_before
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import StepKind
+from zkprov.plan.step_kinds import TAKING_VOTE, StepKind
 
 
 def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remains:
@@ -41,18 +44,23 @@ def earlier_demotions(plan: Plan, step: Step) -> list[Step]:
     ]
 
 
-def undo_demotions(run: ActiveRun, step: Step, cause: UndoCause, undone: Undone | Remains) -> Undone | Remains:
-    """Gives these votes back too, if the operator aborts the run. `undone`: what the undo of `step` itself has returned."""
+def undo_with_demotions(
+    run: ActiveRun, step: Step, cause: UndoCause, undo_step: Callable[[], Undone | Remains]
+) -> Undone | Remains:
+    """Undoes `step`. If the operator aborts the run, gives these votes back too."""
     demotions = earlier_demotions(run.plan, step)
-    if not demotions:
-        return undone
-    if cause is not UndoCause.ABORT:
-        return Remains()
+    if not demotions or cause is not UndoCause.ABORT:
+        undone = undo_step()
+        return Remains() if demotions else undone
 
-    results = {step.server: undone}
-    for demotion in reversed(demotions):
+    undos = {step.server: undo_step}
+    for demotion in demotions:
         # the run's record stays at `step`
-        results[demotion.server] = undo_leaver(run, msgspec.structs.replace(demotion, number=step.number), cause)
+        undos[demotion.server] = partial(undo_leaver, run, msgspec.structs.replace(demotion, number=step.number), cause)
+    # the last vote returns first, because R2 has allowed each configuration on that way
+    taken_at = {taking.server: taking.number for taking in reversed(run.plan.steps) if taking.kind in TAKING_VOTE}
+    last_first = sorted(undos, key=lambda server: taken_at.get(server, step.number), reverse=True)
+    results = {server: undos[server]() for server in last_first}
     if isinstance(results[step.server], Remains):
         return Remains()
     texts = [result.text for result in results.values() if result.text and result != NOTHING_CHANGED]

@@ -10,7 +10,7 @@ from zkprov.checks.changes.stop_or_remove import current_blockers, voters_in_syn
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_move, prove_step
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.vote.giving import Promotion, PromotionPolicy, promotion_blocker
+from zkprov.checks.vote.giving import Promotion, PromotionPolicy, promotion_blocker, vote_back_blocker
 from zkprov.checks.vote.leader_handover import why_no_transfer
 from zkprov.checks.vote.taking import why_vote_must_stay
 from zkprov.engine.run.doors.common import Blocked, proof_blocker
@@ -156,9 +156,9 @@ def _ask_rule(change: Change, reason: ReconfigReason) -> Blocker | None:  # noqa
         case HandingOver(health):
             return _handover_blocker(change, health)
         case VoteBack(health, former):
-            return _had_no_vote(change, former) or _unproved(change, health)
-        case VoteBackInUndo(_, former):
-            return _had_no_vote(change, former) or _vote_back_blocker(change, reason)
+            return _new_vote(change, health, former) or _unproved(change, health)
+        case VoteBackInUndo(health, former):
+            return _undo_blocker(change, reason) or _new_vote(change, health, former)
         case TakingBack():
             return _taking_back_blocker(change, reason)
         case UndoWithoutVote():
@@ -176,10 +176,11 @@ def _changed_vote(change: Change) -> Blocker | None:
     return Blocker(Rule.ONE_QUORUM, what) if change.changes_voters else None
 
 
-def _had_no_vote(change: Change, former: Members) -> Blocker | None:
-    """A new vote needs the rules of a promotion."""
-    what = f"server {change.server.id} had no vote in {former}"
-    return None if change.server.id in former.voters else Blocker(Rule.NEWCOMERS, what)
+def _new_vote(change: Change, health: Health, former: Members) -> Blocker | None:
+    """R2 for a vote that is given back. One that `former` lacks needs all rules of a promotion."""
+    if change.server.id not in former.voters:
+        return Blocker(Rule.NEWCOMERS, f"server {change.server.id} had no vote in {former}")
+    return vote_back_blocker(health, change.live, change.after, change.server.id)
 
 
 def _promotion_blocker(change: Change, reason: Promoting) -> Blocker | None:
@@ -238,7 +239,7 @@ def _handover_blocker(change: Change, health: Health) -> Blocker | None:
     return None
 
 
-def _vote_back_blocker(change: Change, reason: VoteBackInUndo) -> Blocker | None:
+def _undo_blocker(change: Change, reason: VoteBackInUndo) -> Blocker | None:
     """The ensemble must have one leader, the server must serve, and there must be no second quorum."""
     health = reason.health
     if blockers := current_blockers(health):

@@ -90,6 +90,7 @@ jobs:
         run: echo pending=true >>"$GITHUB_OUTPUT"
 
   # If this job was cancelled or ended with exit 7, re-run it: it then resumes the run.
+  # If the run has stopped for its clients, move them first, because a resume confirms that.
   apply:
     needs: plan
     if: github.ref == 'refs/heads/main' && needs.plan.outputs.pending == 'true'

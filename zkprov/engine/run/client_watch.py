@@ -84,7 +84,7 @@ class ClientWatch:
     `whereabouts`: where all readings have shown each session
     `fully_seen`: server → when a reading last showed it with all its clients, as the surveys before and after it prove
     `listed`: the servers that a reading has shown with some or all of their clients, also in an earlier attempt
-    `asked_to_move`: see `LeaverClients`
+    `asked_to_move`, `asked_after_hook`: see `LeaverClients`
     `untried`: the sessions whose loss the operator has accepted
     `warnings`, `unchecked`: for the result of the run
     `evidence`: more about the losses that have stopped the run
@@ -98,6 +98,7 @@ class ClientWatch:
         self.fully_seen: dict[str, float] = {}
         self.listed: set[str] = set()
         self.asked_to_move = False
+        self.asked_after_hook = False
         self.budget = TryBudget(len(removals_in(run.whole_plan)), len(run.whole_plan.final.ids))
         self.untried: dict[int, Connected] = {}
         self.warnings: list[str] = []
@@ -119,6 +120,7 @@ class ClientWatch:
         self.listed = set(found.servers)
         self._listed_earlier = found.servers
         self.asked_to_move = found.asked_to_move
+        self.asked_after_hook = found.asked_after_hook
         self.whereabouts = Whereabouts.of_earlier_attempt(found.sessions)
 
     @property
@@ -129,8 +131,8 @@ class ClientWatch:
         staying = set(map(plan.name_of, plan.final.ids)) - leaving
         sessions = self.whereabouts.for_next_attempt(leaving, staying) if leaving else {}
         if len(sessions) > MOST_RECORDED:
-            return LeaverClients(asked_to_move=self.asked_to_move)
-        return LeaverClients(tuple(sorted(leaving & self.listed)), sessions, self.asked_to_move)
+            return LeaverClients(asked_to_move=self.asked_to_move, asked_after_hook=self.asked_after_hook)
+        return LeaverClients(tuple(sorted(leaving & self.listed)), sessions, self.asked_to_move, self.asked_after_hook)
 
     def begin(self, systems: Sequence[Dependent], gaps: Sequence[str]) -> None:
         """Takes the present state as the one to preserve. What is missing now does not stop the run, which may repair it.

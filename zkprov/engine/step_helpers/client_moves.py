@@ -72,14 +72,16 @@ def move_clients(
 
 
 def before_vote_is_taken(run: ActiveRun, step: Step, *, has_hook: bool) -> None:
-    """For a server that is to be removed. Raises `InterruptedRun` once if no member stays, and no hook has moved the clients."""
+    """For a server that is to be removed. Raises `InterruptedRun` once if no member stays, and old sessions remain."""
     plan = run.whole_plan
     clients = run.clients
     move = _Move(run, [removal.host for removal in removals_in(plan).values()], close=None, ports=())
     first = clients_move_before(plan)
     if first is not None and first.number == step.number:
-        if not has_hook and not clients.asked_to_move:
-            move.stop_for_old_sessions()
+        # a `resume` that brings the hook says only that the hook will move the clients
+        is_confirmed = clients.asked_after_hook if has_hook else clients.asked_to_move
+        if not is_confirmed:
+            move.stop_for_old_sessions(has_hook=has_hook)
         record_clients_moved(run)
     if step.kind is not StepKind.REMOVE:
         move.count_closing(step.host)
@@ -166,7 +168,7 @@ class _Move:
             self._run.gates.survey_and_judge()  # the server may have died since the last survey
         raise _cannot_list(*min(reasons.items()))
 
-    def stop_for_old_sessions(self) -> None:
+    def stop_for_old_sessions(self, *, has_hook: bool) -> None:
         """A try cannot clear them: Curator would follow the members in memory, and fail at its next start."""
         if self._is_accepted:
             return
@@ -174,12 +176,17 @@ class _Move:
         sessions = self.drain(self._old_sessions(), lambda _: self._old_sessions())
         if sessions or unlisted_leavers(self._run, unseen):
             self._clients.asked_to_move = True
+            self._clients.asked_after_hook = has_hook
             self._clients.evidence += name_clients(self._clients.whereabouts.reading, sessions)
             self._run.server_state = "the new servers have joined; no client was disconnected for the removal"
-            hook = Verb.RESUME.suggest(playbooks=..., purpose=f"instead; lets the hook {HOOK} there move them")
-            resume = Verb.RESUME.suggest(purpose="when they are moved")
-            remedy = (*self._how_to_move(sessions), resume, hook, ABORT)
-            raise InterruptedRun("no old member stays, so the clients must be moved now", remedy=remedy)
+            remedy = [*self._how_to_move(sessions), Verb.RESUME.suggest(purpose="confirms that they are moved")]
+            if has_hook:
+                problem = f"no old member stays, but sessions from before the move remain after the hook {HOOK}"
+            else:
+                problem = "no old member stays, so the clients must be moved now"
+                purpose = f"instead; lets the hook {HOOK} there move them"
+                remedy.append(Verb.RESUME.suggest(playbooks=..., purpose=purpose))
+            raise InterruptedRun(problem, remedy=(*remedy, ABORT))
 
     def _old_sessions(self) -> Sessions:
         plan = self._run.whole_plan

@@ -30,11 +30,13 @@ class LeaverClients(msgspec.Struct, frozen=True):
     `sessions`: id → last connection, for the sessions that have not moved yet; and, without a server, for the others of
         their hosts
     `asked_to_move`: whether it has stopped because no member stays. `resume` then says that the clients are moved.
+    `asked_after_hook`: whether the hook that should move them had run before that stop
     """
 
     servers: tuple[str, ...] = ()
     sessions: dict[int, Connected] = {}
     asked_to_move: bool = False
+    asked_after_hook: bool = False
 
 
 class ClientSurvey(msgspec.Struct, frozen=True):

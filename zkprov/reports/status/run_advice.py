@@ -21,6 +21,8 @@ from zkprov.plan.rules.ways_out import replace_lost_hosts
 from zkprov.reports.status.cause_advice import ways_back
 from zkprov.reports.status.repair_advice import UnfinishedRepair, steps_before, steps_for_hosts
 
+MOVE_CLIENTS = manual_step("move all clients to the new servers, because no old member stays")
+
 
 class RunsHere(NamedTuple):
     """What this machine's journal, and the plan of an unfinished run, add to a survey.
@@ -31,6 +33,7 @@ class RunsHere(NamedTuple):
     `hosts`: those that `resume` must reach
     `corrections`: what `resume` needs although no survey shows it
     `asked`: the manual step that the last attempt has asked for
+    `confirms_move`: whether the run has stopped so that the operator moves the clients, which `resume` then confirms
     `fences`: host → what to do about the fence that another run has there
     `needs_all_hosts`: whether a fence is that of a run without a plan, such as a bootstrap
     `is_aborted`: whether the run was aborted here, while the ledger could not be written
@@ -43,6 +46,7 @@ class RunsHere(NamedTuple):
     hosts: tuple[str, ...] = ()
     corrections: Suggestions = ()
     asked: Suggestion | None = None
+    confirms_move: bool = False
     fences: Mapping[str, Suggestions] = {}
     needs_all_hosts: bool = False
     has_bootstrap_fence: bool = False
@@ -80,10 +84,13 @@ def about_unfinished_run(health: Health, here: RunsHere) -> list[Suggestion]:
             return list(ways_on((status,), lacking=lacking))
     if ledger and ledger.paused:
         first += only_if("the reason for the pause no longer applies", Verb.UNPAUSE.command())
-    if here.asked and here.asked not in first:
-        first.append(manual_step(f"unless that is done: {here.asked}"))
+    asked = here.asked or (MOVE_CLIENTS if here.confirms_move else None)
+    if asked and asked not in first:
+        first.append(manual_step(f"if you have not done so yet: {asked}"))
     first += here.corrections
     then = "then " if first else ""
+    if here.confirms_move:
+        then += "confirms that all clients are moved, and "
     resume = Verb.RESUME.suggest(purpose=f"{then}continues run {run.run}, which stopped at step {run.step}")
     # a replacement is refused until the run has ended, so only `abort` suggests it
     lost = replace_lost_hosts(health)

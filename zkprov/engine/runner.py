@@ -38,6 +38,7 @@ from zkprov.engine.preconditions.staleness import (
 )
 from zkprov.engine.preconditions.write_access import WriteAccess, check_not_paused, locked, open_write_access
 from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
+from zkprov.engine.resume.own_folders import recall_folders
 from zkprov.engine.resume.reconcile import reconcile_with_ledger
 from zkprov.engine.resume.repair import repair_leftovers
 from zkprov.engine.run.ending import state_in_step
@@ -345,6 +346,7 @@ class Runner:
 
     def with_present_hooks(self, plan: Plan) -> tuple[Plan, list[str]]:
         """The plan to resume, and what to say about its hooks. Raises `StaleError` if more than those has changed."""
+        recall_folders(self.ensemble, self.journal, plan.id)
         check_same_sources(self.ensemble, plan, END_RUN, except_hooks=self.take_hooks is not None)
         return self.take_hooks(self.ensemble, plan) if self.take_hooks else (plan, [])
 

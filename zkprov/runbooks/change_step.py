@@ -279,6 +279,8 @@ def _headline(ended: ProgramResult) -> str:
         headline = result.headline
         if result.run:
             headline += f" (run {result.run})"
+        if result.exit_code and (state := "; ".join(filter(None, (result.undone, result.stands)))):
+            headline += f" Now: {state}."
         for warning in result.warnings:
             headline += f" Warning: {warning}."
         return headline[:LONGEST_MESSAGE]

@@ -105,7 +105,7 @@ def test_status_during_a_change_keeps_a_fault_that_the_step_does_not_cause():
 
 def test_status_names_an_interrupted_run_below_the_verdict():
     scene = Scene("healthy 3", "spare zk4", "add zk4", "after step 2: kill", "wait 60s")
-    assert scene.play("status").text.splitlines()[1].endswith("(add zk4) was interrupted, and blocks other changes")
+    assert scene.play("status").text.splitlines()[1].endswith("(add zk4) is unfinished, and blocks other changes")
 
 
 @pytest.mark.parametrize(

@@ -59,6 +59,21 @@ def test_resume_takes_the_hooks_and_reports_that(before, edits, said):
         assert TAKEN in text and said in text, outcome
 
 
+@pytest.mark.parametrize("ending", ["interrupt", "kill"])
+def test_the_resume_that_status_prints_finds_the_folders_of_the_run(ending, monkeypatch):
+    write({HOOK: "a", "t/unused.j2": "a"})
+    scene = Scene("healthy 3", f"restart {FOLDERS}", f"before step 2: {ending}", "wait 20s")
+    monkeypatch.chdir("t")
+    assert "--playbooks" not in scene.play("status").text
+    assert scene.play("follow").exit_code == 0
+
+
+def test_another_machine_takes_no_folder_from_the_ledger():
+    scene = stopped({HOOK: "a"})
+    assert "--playbooks" in scene.play("elsewhere status").text
+    assert scene.play("elsewhere resume RUN").exit_code == ExitCode.STALE_PLAN
+
+
 @pytest.mark.guard
 @pytest.mark.parametrize(
     ("before", "edits"),

@@ -18,6 +18,7 @@ class RunBegun(EventBody, frozen=True, kw_only=True, tag="run.begun"):
     """A run begins. A resumed run has this event too, after `RunResumed`.
 
     `plan`: its id. `kind_of`: its kind. `base`: the config version (hex) that it was made for. `titles`: those of its steps.
+    `playbooks`, `templates`: the operator's folders on this machine; empty if there is none.
     """
 
     plan: str
@@ -27,6 +28,8 @@ class RunBegun(EventBody, frozen=True, kw_only=True, tag="run.begun"):
     base: str
     steps: int
     titles: list[str]
+    playbooks: str = ""
+    templates: str = ""
 
 
 class RecoveryBegun(EventBody, frozen=True, kw_only=True, tag="run.begun"):

@@ -260,6 +260,8 @@ class PlanRun(BaseRun):
                 base=plan.base.version_hex,
                 steps=len(plan.steps),
                 titles=[step.title for step in plan.steps],
+                playbooks=str(self.ensemble.playbooks.absolute()) if self.ensemble.playbooks else "",
+                templates=str(self.ensemble.templates.absolute()) if self.ensemble.templates else "",
             )
         )
 

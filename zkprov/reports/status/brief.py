@@ -126,7 +126,7 @@ def _print_verdict(out: Console, document: StatusDocument, health: Health, cause
     elif head.unfinished:
         run = document.open_run
         what = f" ({run.what})" if run and run.steps else ""
-        below.append(f"run {head.unfinished}{what} was interrupted, and blocks other changes")
+        below.append(f"run {head.unfinished}{what} is unfinished, and blocks other changes")
 
     print_verdict(out, head.name, head.overall.word, headline)
     for line in below:

@@ -23,13 +23,14 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.limits import CHILD_OUTPUT, LOG_TAIL
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal
+from zkprov.stop_signals import LONGEST_END_S
 from zkprov.stored.advice import read_with_advice
 from zkprov.system.environment import for_zkprov
 from zkprov.system.parent import as_parent
 from zkprov.system.this_zkprov import this_zkprov
 from zkprov.system.waiting import Deadline, wait_until
 
-GIVE_UP_S = 4.5
+GIVE_UP_S = LONGEST_END_S + 0.5
 """After SIGTERM, a zkprov ends sooner than this. If not, it is killed, and `resume` can continue its run."""
 LONGEST_MESSAGE = 2000
 

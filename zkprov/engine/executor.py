@@ -314,9 +314,6 @@ class Executor(ActiveRun):
 
         if isinstance(error, InterruptedRun | StaleError) or self.stop.is_set():
             self.leader_watch.cancel()
-        if isinstance(error, NotRecorded) and not self._is_at_beginning:  # before `InterruptedRun`, its base class
-            # the run cannot continue without its journal, but it must not leave a server stopped
-            return self._interrupted(error, undone=self.handler.restart_stopped_server(self, self.current_step).text)
         if isinstance(error, InterruptedRun):
             return self._interrupted(error)
         if isinstance(error, StaleError):
@@ -338,10 +335,13 @@ class Executor(ActiveRun):
 
     def _interrupted(self, interruption: InterruptedRun, at: Step | None = None, undone: str = "") -> RunStop:
         """Stops at the step `at`, or at the current one. `undone`: what was undone, in words."""
+        step = at or self.current_step
+        # after a takeover, the server belongs to another attempt; otherwise the run must not leave it stopped
+        if (self.stop.is_set() or isinstance(interruption, NotRecorded)) and not self._is_at_beginning:
+            undone = undone or self.handler.restart_stopped_server(self, step).text
         emit_write_pauses(self)
         self.events.try_emit(RunStopped(why=str(interruption)))
 
-        step = at or self.current_step
         where = f"at step {step.number} of {self.whole_plan.last_number}"
         if self._is_at_beginning:
             where = "before the first step"

@@ -168,7 +168,7 @@ class Handler:
         return self.for_step(step).undo(run, step, cause)
 
     def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
-        """After the journal has failed, starts the server that `step` has stopped. Never raises."""
+        """If the run ends without an undo, as after a signal, starts the server that `step` has stopped. Never raises."""
         return Remains()
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:

@@ -23,14 +23,14 @@ _PLAYBOOKS: dict[StepKind, tuple[str, ...]] = {
     **dict.fromkeys((StepKind.CREATE, StepKind.REVIVE, StepKind.REFILL, StepKind.MOVE), ("start",)),
     **dict.fromkeys((StepKind.RETIRE, StepKind.STOP), ("stop",)),
     StepKind.FREEZE: (BACKUP,),
+    StepKind.LAY_OUT: ("release",),
 }
 """The playbooks of a step on a host over SSH. Each has hooks."""
 _PLAYBOOKS_IF_NEEDED: dict[StepKind, tuple[str, ...]] = {
     **dict.fromkeys((StepKind.RETURN, StepKind.REFILL, StepKind.FENCE), ("stop",)),
     **dict.fromkeys((StepKind.DEMOTE, StepKind.ELECT), ("stop", "start")),
-    StepKind.LAY_OUT: ("release",),
 }
-"""The playbooks that depend on what the run finds, such as a server that still runs, or a release that is missing."""
+"""The playbooks that depend on what the run finds, such as a server that still runs."""
 
 
 class Phases(NamedTuple):

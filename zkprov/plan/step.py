@@ -54,6 +54,7 @@ class Step(msgspec.Struct, frozen=True):
         before the adoption (`former`); empty: the same
     `stopped_process`: the process that ran before the step stopped it (`ProcessFacts.id`); empty if unknown
     `files_written`: whether the step has written all its files and settings
+    `hooks_done`: whether all hooks between the step's stop and its start have succeeded
     `definition`: if the restart creates the container again, a digest of what defines it; its image then brings `release`
     `closes`: the client ports that the restart closes, or the move after it; their clients must first show another server
     """
@@ -95,6 +96,8 @@ class Step(msgspec.Struct, frozen=True):
     """Progress, which the run records: the process that it has stopped."""
     files_written: bool = False
     """Progress, which the run records: it has written all files and settings of this step."""
+    hooks_done: bool = False
+    """Progress, which the run records: it has come to the start of the server, and has left out no hook."""
     definition: str = ""
     """If the restart creates the container again, a digest of its definition. zkprov then switches no release itself."""
     closes: tuple[ClosedPort, ...] = ()

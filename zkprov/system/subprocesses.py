@@ -19,12 +19,13 @@ from zkprov import debug_log
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.limits import PROGRAM_OUTPUT
 from zkprov.model.text.printable import harmless
+from zkprov.stop_signals import LONGEST_END_S
 from zkprov.system.environment import for_others
 from zkprov.system.waiting import Deadline
 from zkprov.terminal.area import AREA
 
-STOPPED_WITHIN_S = 8.0
-"""How long after SIGTERM a program is killed. zkprov itself ends within 5 s."""
+STOPPED_WITHIN_S = LONGEST_END_S + 1.0
+"""How long after SIGTERM a program is killed."""
 POLL_S = 0.05
 LONGEST_MESSAGES = 2000
 """How many characters of a program's messages are kept."""

@@ -24,7 +24,9 @@ from zkprov.resources import program_name
 def container_host(process: Process, host: InventoryHost) -> ContainerHost:
     connection = HostConnection(process, host.name)
     ssh: Any = _SimulatedSsh(process, connection)
-    return ContainerHost(host, ssh, ssh, read_definition=partial(connection.read, container_facts.definition))
+    container = ContainerHost(host, ssh, ssh, read_definition=partial(connection.read, container_facts.definition))
+    container.transport.plays.has_hook = lambda name: name in process.world.hooks
+    return container
 
 
 class _SimulatedSsh:

@@ -104,7 +104,13 @@ class SimulatedService(_SimulatedPart, Service):
         self._act("start", host_state.start, self._world, self._transport.holder)
         self._held_hooks = ()
         self._owes_hook_after_stop = False
+        self.run_hook_after_start()
+
+    def run_hook_after_start(self) -> None:
         self._run_hook("after-start")
+
+    def owe_hook_after_stop(self) -> None:
+        self._owes_hook_after_stop = True
 
     def run_hook_before_start(self) -> bool:
         self._has_run_start_hook = not self._held_hooks and self._run_hook("before-start")
@@ -124,9 +130,8 @@ class SimulatedService(_SimulatedPart, Service):
         self.run_hook_before_stop()
         self._has_run_stop_hook = False
         self._act("stop", host_state.stop, self._world, self._transport.holder)
-        if is_at_rest:
-            return
-        self._owes_hook_after_stop = True
+        if not is_at_rest:
+            self.owe_hook_after_stop()
         if not self._held_hooks:
             self.release_hooks()
 
@@ -216,7 +221,8 @@ class SimulatedReleases(_SimulatedPart, HostReleases):
 
     def install(self, release: str, holder: FenceHolder, *, any_unit: bool = False) -> None:
         if self._read(host_releases.has_release, holder, release, any_unit):
-            return
+            with self._transport.hooks_around("release"):
+                return
         source = self._host.source_of(release)
         if source is None or not source.archive:
             remedy = f"name it in zkprov_releases, as {release}: {{archive: …, sha512: …}}"

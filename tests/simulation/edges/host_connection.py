@@ -11,7 +11,8 @@ from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import problem_of
-from zkprov.model.errors import UnreachableError
+from zkprov.model.errors import InterruptedRun, UnreachableError
+from zkprov.model.suggestion import RESUME
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.remote.problem import Problem, disk_problem
 
@@ -88,5 +89,10 @@ class HostConnection:
         """Returns whether the operator has this hook. Its points are `before hook NAME HOST` and `after hook NAME HOST`."""
         if name not in self._process.world.hooks:
             return False
-        self.act(f"hook {name}", lambda _: None, takes_s=PLAYBOOK_S)
+        self.act(f"hook {name}", self._end_hook, name, takes_s=PLAYBOOK_S)
         return True
+
+    def _end_hook(self, machine: Machine, name: str) -> None:
+        if self._process.stop.is_set():
+            raise InterruptedRun(f"interrupted in the hook {name}", place=self._name, remedy=RESUME)
+        self._process.world.succeeded_hooks.append((name, self._name, machine.server is not None))

@@ -80,18 +80,17 @@ def test_resume_restarts_a_server_whose_files_were_put_back() -> None:
 
 
 @pytest.mark.parametrize(
-    ("before", "command", "point", "changed"),
+    ("before", "command", "point", "restored"),
     [
-        ("release 3.8.6", UPGRADE, "after switch zk1", "3.9.5"),
-        ("new setting", CONFIG, "after replace-files zk1", "the new zoo.cfg"),
+        ("release 3.8.6", UPGRADE, "after switch zk1", "is back on 3.8.6"),
+        ("new setting", CONFIG, "after replace-files zk1", "has its former files"),
     ],
 )
-def test_an_interrupted_run_says_that_the_server_may_run_soon(
-    before: str, command: str, point: str, changed: str
+def test_after_a_signal_a_server_that_does_not_start_gets_back_what_it_had(
+    before: str, command: str, point: str, restored: str
 ) -> None:
-    """Its unit may start it within seconds."""
     scene = Scene("healthy 3", before, "break start zk1", command, f"at {point}: interrupt")
-    assert f"zk1 may be restarting with {changed}: see zkprov status" in scene.last.result.stands, scene.last
+    assert scene.last.result.undone == f"zk1 {restored} and was started again", scene.last
 
 
 def test_files_are_rendered_again_if_the_server_wrote_zoo_cfg_just_before_its_stop() -> None:

@@ -29,6 +29,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.reports.run.progress import Progress
+from zkprov.stop_signals import LONGEST_END_S
 from zkprov.system.clock import Clock
 from zkprov.system.ids import Ids
 from zkprov.terminal.line import hidden
@@ -97,7 +98,8 @@ class SimulatedCommand(Surroundings):
             return
         self.stop.set()
         if self._handles_signal:
-            self.after(GIVE_UP_S, self._give_up)
+            self.after(GIVE_UP_S, lambda: self.stop.is_set() and self._give_up())
+            self.after(LONGEST_END_S, self._give_up)
 
     def _give_up(self) -> None:
         with suppress(Killed):

@@ -64,6 +64,8 @@ class World:
         self.acknowledged: list[Transaction] = []
         self.hooks: set[str] = set()
         """The operator's hooks, such as `before-stop`. Each only takes time, between two points."""
+        self.succeeded_hooks: list[tuple[str, str, bool]] = []
+        """The name of each, its host, and whether the server of that host was running."""
         self.clocks_ahead_s: dict[str, float] = {}
         self.slow_answers_s = 0.0
         self.answers = Answers()

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import threading
+import time
 from collections.abc import Callable
 
 from zkprov.cli.common.interrupted import on_signal
 from zkprov.log_writer import drain_before_exit
 from zkprov.model.exit_codes import ExitCode
+from zkprov.stop_signals import LONGEST_END_S
 from zkprov.terminal.area import AREA
 from zkprov.terminal.closed_pipe import begin_change
 
@@ -21,6 +23,7 @@ class SignalHandler:
     """Sets `stop` at the first signal, and ignores later ones until the process ends.
 
     If a server hangs, the process ends after `GIVE_UP_S` seconds with exit code 7. Without `give_up` it waits.
+    A run clears `stop` while it starts the server that it has stopped. It then has `LONGEST_END_S` seconds.
     """
 
     def __init__(
@@ -39,6 +42,7 @@ class SignalHandler:
         if changes:
             begin_change()
         self.stop = stop or threading.Event()
+        self._has_caught = False
         self._gives_up = give_up
         self._again = again
         self._first = first
@@ -47,7 +51,8 @@ class SignalHandler:
         on_signal(self._caught)
 
     def _caught(self, _number: int, _frame: object) -> None:
-        if not self.stop.is_set():
+        if not self._has_caught:
+            self._has_caught = True
             self.stop.set()
             AREA.interject(f"stopping; {self._first}")
             if self._gives_up:
@@ -56,6 +61,8 @@ class SignalHandler:
                 timer.start()
 
     def _give_up(self) -> None:
+        if not self.stop.is_set():
+            time.sleep(LONGEST_END_S - GIVE_UP_S)
         states = [last_act() for last_act in self.on_forced_exit]
         now = next(filter(None, states), STATE_UNKNOWN)
         drain_before_exit()

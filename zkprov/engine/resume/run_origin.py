@@ -46,7 +46,7 @@ def _essence(plan: Plan) -> tuple[bytes, list[bytes]]:
 def _essence_of_step(step: Step) -> Step:
     """The step without what depends on its position, and without its progress."""
     unordered = msgspec.structs.replace(step, number=0, spare_after=0, proofs=(), asks=(), undo="", hands_over=False)
-    return msgspec.structs.replace(unordered, begun=False, stopped_process="", files_written=False)
+    return msgspec.structs.replace(unordered, begun=False, stopped_process="", files_written=False, hooks_done=False)
 
 
 def why_unconfirmed(document: RunDocument, record: Run | None) -> str:

@@ -145,6 +145,17 @@ class BaseRun:
         if self.stop.is_set():
             raise signal_error(self.again)
 
+    @contextlib.contextmanager
+    def despite_signal(self) -> Iterator[bool]:
+        """A block in which playbooks run and waits last, so that no server stays down. Yields whether there was a signal."""
+        if has_signal := self.stop.is_set():
+            self.stop.clear()
+        try:
+            yield has_signal
+        finally:
+            if has_signal:
+                self.stop.set()
+
     def pause(self, wait_s: float) -> None:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
         if self.clock.wait(self.stop, wait_s):
@@ -412,6 +423,8 @@ class ActiveRun(PlanRun):
         """The servers that this run made voters, and when by the monotonic clock."""
         self.server_state = ""
         """The state of the server that is being changed, in words; empty once that server is complete."""
+        self.awaits_host = False
+        """Whether the host of that server is rebooting, so that the server cannot be started now."""
         self.hosts_to_restart: list[str] = []
         """Hosts that got their former files back after another client had started the server with the new ones."""
 

@@ -100,6 +100,14 @@ class Service(Protocol):
         """
         return False
 
+    def owe_hook_after_stop(self) -> None:
+        """Let the next `stop` run the hook after it even if the server is down already, as after an earlier attempt."""
+        return
+
+    def run_hook_after_start(self) -> None:
+        """For a server that an earlier attempt has started, because that attempt may have ended in this hook."""
+        return
+
     def hold_hooks(self) -> tuple[str, ...]:
         """Leave out the `HOOKS_WHILE_STOPPED`, until `release_hooks` or a start. Returns those that the operator has."""
         return ()

@@ -38,7 +38,11 @@ class LinkedReleases(HostReleases):
             self._transport.perform(MakeInstallDir(holder))
         least_java = Release.parse(release).java
         has_release = HasRelease(holder, release, any_unit, least_java)
+        self._transport.holder = holder
         if self._transport.perform(has_release):
+            # the run that has installed it may have ended in a hook
+            self._transport.plays.run_hooks("before", "release")
+            self._transport.plays.run_hooks("after", "release")
             return
 
         source = self._host.source_of(release)
@@ -48,7 +52,6 @@ class LinkedReleases(HostReleases):
                 place=self._host.name,
                 remedy=f"name it in zkprov_releases, as {release}: {{archive: …, sha512: …}}",
             )
-        self._transport.holder = holder
         self._transport.plays.run_with_hooks("release", {"zkprov_release": release})
         if not self._transport.perform(has_release):
             problem = f"the playbook release.yml has succeeded, but {release} is not in {self._host.install_dir}"

@@ -59,6 +59,9 @@ class SshService(Service):
         self._start_server(recreates)
         self._held_hooks = ()
         self._owes_hook_after_stop = False
+        self.run_hook_after_start()
+
+    def run_hook_after_start(self) -> None:
         self._plays.run_hooks("after", "start")
 
     def run_hook_before_start(self) -> bool:
@@ -89,17 +92,20 @@ class SshService(Service):
         return has_run
 
     def stop(self, timeout_s: float) -> None:
-        # without a running server, no playbook or hook is needed
+        # without a running server, no playbook is needed, and only a hook that is owed
         if self._has_own("stop") and not self._needs_stop():
             self._has_run_stop_hook = False
             self._keep_stopped(timeout_s)
-            return
-        self.run_hook_before_stop()
-        self._has_run_stop_hook = False
-        self._stop_server(timeout_s)
-        self._owes_hook_after_stop = True
+        else:
+            self.run_hook_before_stop()
+            self._has_run_stop_hook = False
+            self._stop_server(timeout_s)
+            self.owe_hook_after_stop()
         if not self._held_hooks:
             self.release_hooks()
+
+    def owe_hook_after_stop(self) -> None:
+        self._owes_hook_after_stop = True
 
     def hold_hooks(self) -> tuple[str, ...]:
         self._held_hooks = tuple(filter(self._plays.has_hook, HOOKS_WHILE_STOPPED))

@@ -247,6 +247,8 @@ class HealSteps(QuorumlessRun):
         self.raise_if_interrupted()
         self.has_begun_fencing = True
         self.events.emit(Acting(what=f"{step.host}: disable, stop, move its data aside"))
+        if self.is_retry:
+            host.service.owe_hook_after_stop()
         stop_server(host, because=LosingSide(self.split, topology, seeds), prepare=host.service.disable)
         prove_on(self, step.host, why_not_stopped)
         where = self._move_aside(host)

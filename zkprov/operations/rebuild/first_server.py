@@ -82,7 +82,9 @@ class FirstServerRun(BaseRun):
     def start_first(self, host: Host, survey: Survey) -> None:
         self.raise_if_interrupted()
         host.service.enable()
-        if not host.service.is_active():
+        if host.service.is_active():
+            host.service.run_hook_after_start()
+        else:
             self.say(f"{host.name}: start the first server")
             self.meters.start("starting", host.name)
             with explaining_start_of(self, host.name, has_quorum=False):

@@ -246,7 +246,10 @@ class RebuildRun(FirstServerRun):
         leaders = {facts.name for facts in self._check().topology.survey.servers if leads(facts)}
         for name in sorted(self.recovery.hosts, key=lambda name: name in leaders):
             self.raise_if_interrupted()
-            self.stop_for_rebuild(self.ensemble.host(name))
+            host = self.ensemble.host(name)
+            if not self.is_new:
+                host.service.owe_hook_after_stop()
+            self.stop_for_rebuild(host)
 
         topology = self._check().topology
         for name in self.recovery.hosts:

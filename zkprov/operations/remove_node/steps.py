@@ -55,8 +55,9 @@ from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, Led
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.remove_node.clients import TRIES, finish_interrupted_try, move_clients_of
-from zkprov.operations.remove_node.election import Election, start_observer
-from zkprov.operations.remove_node.undo import earlier_demotions, start_again, undo_leaver, undo_with_demotions
+from zkprov.operations.remove_node.election import Election, as_restart, start_observer
+from zkprov.operations.remove_node.undo import earlier_demotions, undo_leaver, undo_with_demotions
+from zkprov.operations.restart.undo import restart_if_stopped
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.rules.admission import suggest_keeping_out
 from zkprov.plan.step import Step
@@ -247,6 +248,8 @@ def _retire_on_host(run: ActiveRun, host: Host, topology: Topology, entry: Retir
         # it has served outside the configuration, so it may have new clients
         move_clients(run, [leaver.host], close=None)
     take_fence(run, host, step)
+    if leaver.up and (run.is_retry or step.server not in run.plan.stopped_leaders):
+        host.service.owe_hook_after_stop()
     disk_after_stop = _stop_for_good(run, host, step)
     last_config = _config_on(disk_after_stop) or _config_on(disk) or entry.last_list
     folder = _move_data_aside(run, host, step, msgspec.structs.replace(entry, last_list=last_config))
@@ -422,7 +425,7 @@ class RemoveHandler(Handler):
     def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
         with contextlib.suppress(ZkprovError, GateFailed):
             if step.server in run.plan.stopped_leaders and step.server in run.ledger.live().ids:
-                return start_again(run, step, UndoCause.FAILURE)
+                return restart_if_stopped(run, as_restart(step))
         return Remains()
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:

@@ -45,7 +45,9 @@ def refill(run: ActiveRun, step: Step) -> str:
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
     began = run.clock.monotonic()
     take_fence(run, host, step)
-    if not (step.begun and _may_keep_running(health, step)):
+    if step.begun and _may_keep_running(health, step):
+        host.service.run_hook_after_start()
+    else:
         _empty_disk(run, host, step, health)
         _start(run, host, step)
     with explaining_barrier(run, host, step):
@@ -124,6 +126,8 @@ def undo_refill(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Remain
 
     host = run.ensemble.host(step.host)
     try:
+        if cause is UndoCause.FAILURE and host.service.is_active():
+            return Remains()  # it has only just started, as when the hook after its start fails
         if host.files.has_replaced(run.plan.id):
             host.fence.take(run.holder)
             host.files.drop_replaced(run.holder)

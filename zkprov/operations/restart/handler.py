@@ -8,10 +8,8 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.undo_result import Remains, Undone
 from zkprov.model.cluster.members import Members
-from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, Verb, manual_step
 from zkprov.operations.restart import recreation_steps
@@ -23,7 +21,7 @@ from zkprov.operations.restart.steps import restart
 from zkprov.operations.restart.texts import change_text
 from zkprov.operations.restart.traits import restart_command
 from zkprov.operations.restart.turns import reorder_leader_last
-from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
+from zkprov.operations.restart.undo import restart_if_stopped, return_vote, undo_restart
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step
 from zkprov.plan.rules.refusals import AGAIN
@@ -46,12 +44,7 @@ class RollingHandler(Handler):
     def restart_stopped_server(self, run: ActiveRun, step: Step) -> Undone | Remains:
         if step.kind is not StepKind.RESTART:
             return Remains()
-        try:
-            if run.ensemble.host(step.host).service.is_active():
-                return Remains()
-            return restart_as_before(run, step, on_abort=False, restores_files=self.puts_files_back)
-        except (ZkprovError, GateFailed):
-            return Remains()
+        return restart_if_stopped(run, step, restores_files=self.puts_files_back)
 
     def record_abort(self, run: ActiveRun, step: Step, undone: Undone | Remains) -> Members:
         restart_step = owning_step(run.plan, step)

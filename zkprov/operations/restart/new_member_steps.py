@@ -32,7 +32,9 @@ def create(run: ActiveRun, step: Step) -> str:
     host = run.ensemble.host(step.host)
     take_fence(run, host, step)
     started_at = None
-    if not host.service.is_active():
+    if host.service.is_active():
+        host.service.run_hook_after_start()
+    else:
         run.meters.start("installing", step.host)
         host.service.prepare_restart("")
         empty = NewStaticMember(_await_permission(run, step))

@@ -208,8 +208,11 @@ def _keeps_running(host: Host, former_boot: str) -> bool:
     return seen.boot == former_boot and seen.state != "stopping"
 
 
-def await_server(run: ActiveRun, host: Host, step: Step) -> None:
-    """Wait until the server of a rebooted host runs. It is started if it did not start with its host."""
+def await_server(run: ActiveRun, host: Host, step: Step, *, is_resumed: bool = False) -> None:
+    """Wait until the server of a rebooted host runs. It is started if it did not start with its host.
+
+    `is_resumed`: whether an earlier attempt has rebooted the host, and may have started the server
+    """
     run.run_hook("after", "reboot", step.host, run.plan.options.reboot_timeout_s)
 
     def why_wait(seen: Boot) -> str:
@@ -217,6 +220,8 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
 
     _await_boot(run, host, step, why_wait)
     _await_network(run, host, step)
+    if is_resumed and host.service.is_active():
+        host.service.run_hook_after_start()
     try:
         _start_if_down(run, host, step)
     except StartBlocked as blocked:
@@ -274,6 +279,7 @@ def _await_boot(
                 seen = host.machine.boot()
                 why = why_wait(seen)
                 if not why:
+                    run.awaits_host = False
                     return seen
         except NotHealthyError as problem:
             why = problem.problem
@@ -288,4 +294,5 @@ def _await_boot(
             left_s = round(limit_s - (now - began), 1)
             run.events.emit(HostRebooting(host=step.host, left_s=left_s, of_s=limit_s, why=why))
             reported_at = now
+        run.awaits_host = True
         run.gates.pause(POLL_S)  # always short, because it checks whether the others still have a leader

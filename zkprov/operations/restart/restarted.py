@@ -5,6 +5,7 @@ from __future__ import annotations
 from zkprov.checks.health import Health
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.step_helpers.former_release import next_start_differs
+from zkprov.hosts.parts.service import HOOKS_WHILE_STOPPED
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.restarts import former_release_of
@@ -25,11 +26,22 @@ def process_of(survey: Survey, name: str) -> str:
     return STOPPED if disk.active is False and not facts.up else ""
 
 
+def has_hooks_to_record(run: ActiveRun, step: Step) -> bool:
+    """Whether the operator has hooks that only another stop of the server could make up for."""
+    has_hooks = any(map(run.ensemble.hosts.has_hook, ("before-stop", *HOOKS_WHILE_STOPPED)))
+    return has_hooks and run.ensemble.host(step.host).runs_hooks
+
+
 def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:
     """Whether another process runs than before the step's stop, with all that the step changes. It need not serve yet.
 
-    A release and files change only while no server runs, so a process that runs has been started with them.
+    Only the run's record shows the hooks, because zkprov itself starts the server again after one that fails.
     """
+    return _runs_with_changes(run, step, health) and (step.hooks_done or not has_hooks_to_record(run, step))
+
+
+def _runs_with_changes(run: ActiveRun, step: Step, health: Health) -> bool:
+    """A release and files change only while no server runs, so a process that runs has been started with them."""
     running = process_of(health.topology.survey, step.host)
     if step.definition:
         return was_recreated(run, step, running)

@@ -82,6 +82,8 @@ class StartRun(QuorumlessRun):
             down = MemberDown(self._start_of(step), topology.survey, is_checked=True)
             announce = partial(self.events.emit, Acting(what=f"{step.host}: start"))
             start_server(self.ensemble, host, because=down, prepare=announce)
+        elif self.is_retry:
+            host.service.run_hook_after_start()
         self._await(host, lambda facts: facts.up, since)
 
         unseen = {topology.member_id(facts) for facts in topology.members if facts.may_vote_unseen}

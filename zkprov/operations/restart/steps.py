@@ -64,7 +64,7 @@ from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, sett
 from zkprov.operations.restart.handover import hand_over_and_stop
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.recreation import disk_at_restart
-from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
+from zkprov.operations.restart.restarted import STOPPED, has_hooks_to_record, process_of, was_restarted
 from zkprov.operations.restart.static_change import blocker_during_change
 from zkprov.operations.restart.texts import acts_text, change_text, result_text, started_text
 from zkprov.operations.restart.turns import reordered_plan
@@ -145,7 +145,7 @@ class _Restart:
         elif step.stopped_process and was_restarted(run, step, run.gates.wait_until_passed()):
             take_fence(run, self._host, step)
             self._instance = step.stopped_process if step.definition else ""
-            outage = _Outage(began_at=None)
+            outage = self._continue_after_start()
         elif step.definition:
             outage = self._recreate()
         else:
@@ -174,6 +174,12 @@ class _Restart:
             return contextlib.nullcontext()
         return run.ledger.patient_for(max(PATIENCE_S, time_limit(run).seconds))
 
+    def _continue_after_start(self) -> _Outage:
+        """The server runs already. If an earlier attempt has started it, that may have ended in the hook after the start."""
+        if self._step.begun:
+            self._host.service.run_hook_after_start()
+        return _Outage(began_at=None)
+
     def _continue_after_reboot(self) -> _Outage:
         """An earlier attempt has stopped the server and rebooted its host."""
         run = self._run
@@ -182,7 +188,7 @@ class _Restart:
         run.plan = run.plan.with_begun(step.number)
         run.record_intent(step)
         outage = _Outage(began_at=run.clock.monotonic())
-        reboot_steps.await_server(run, self._host, step)
+        reboot_steps.await_server(run, self._host, step, is_resumed=True)
         return outage
 
     def _recreate(self) -> _Outage:
@@ -211,11 +217,11 @@ class _Restart:
                 with explaining_start(run, step):
                     if holds_hooks:
                         start = Start(step.host, run.plan.server(step.server), live_of(health))
-                        start_server(
-                            run.ensemble, host, because=Recreated(downtime.reason_to_start(start)), how=recreate
-                        )
+                        reason = Recreated(downtime.reason_to_start(start))
+                        start_server(run.ensemble, host, because=reason, how=recreate, prepare=self._note_hooks_done)
                     else:
                         stop_server(host, because=because, how=recreate)
+                        self._note_hooks_done()
             except StopPostponed as postponed:
                 run.server_state = ""
                 recreation_steps.report_postponed(run, host, postponed.problem, limit)
@@ -240,7 +246,7 @@ class _Restart:
         health, hands_over = self._await_permission_to_stop()
         # a confirming survey leaves out a server that was down
         if self._has_started_by_itself(health) or (run.plan.only_starts and run.ensemble.probes.ask(step.host).serving):
-            return _Outage(began_at=None)
+            return self._continue_after_start()
         because = self._reason_to_stop(health)
         others_are_quorum = self._watch_leader(health)
         changes_host = bool(step.reboots or step.release or step.files or step.settings)
@@ -277,15 +283,20 @@ class _Restart:
             run.events.emit(Acting(what=f"{step.host}: start"))
             start = Start(step.host, run.plan.server(step.server), step.after)
             with explaining_start(run, step) as started_at:
-                start_server(run.ensemble, host, because=downtime.reason_to_start(start))
+                start_server(run.ensemble, host, because=downtime.reason_to_start(start), prepare=self._note_hooks_done)
             self._started_at = started_at
             run.server_state = started_text(step)
 
-        if others_are_quorum and (step.files or step.settings):
-            # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
-            with contextlib.suppress(NotHealthyError):
-                run.record_intent(step)
+        if others_are_quorum:
+            self._record_progress()
         return outage
+
+    def _record_progress(self) -> None:
+        """`resume` must know about the new files and the hooks, also if zkprov is killed while the server loads its data."""
+        step = self._step
+        if step.files or step.settings or has_hooks_to_record(self._run, step):
+            with contextlib.suppress(NotHealthyError):
+                self._run.record_intent(step)
 
     def _await_permission_to_stop(self) -> tuple[Health, bool]:
         """Returns a fresh survey that allows the stop, and whether the server hands over leadership first."""
@@ -367,13 +378,15 @@ class _Restart:
         step = self._step
         take_fence(run, self._host, step)
         self._host.service.prepare_restart(step.release)
+        if not run.plan.only_starts:
+            self._host.service.owe_hook_after_stop()
         self._files.before_stop(run, health, self._host, step)
 
         # the next record says that the server may have been stopped
         process = self._instance or process_of(health.topology.survey, step.host)
         planned = run.plan.step_numbered(step.number)
-        begun = msgspec.structs.replace(planned, begun=True, stopped_process=process, files_written=False)
-        run.plan = run.plan.with_step(begun)
+        begun = msgspec.structs.replace(planned, begun=True, stopped_process=process)
+        run.plan = run.plan.with_step(msgspec.structs.replace(begun, files_written=False, hooks_done=False))
         if step.files:
             self._files.check(run, health, self._host, step, self._unit)
 
@@ -456,6 +469,10 @@ class _Restart:
         if step.files or step.settings:
             recorded = run.plan.step_numbered(step.number)
             run.plan = run.plan.with_step(msgspec.structs.replace(recorded, files_written=True))
+
+    def _note_hooks_done(self) -> None:
+        recorded = self._run.plan.step_numbered(self._step.number)
+        self._run.plan = self._run.plan.with_step(msgspec.structs.replace(recorded, hooks_done=True))
 
     def _await_serving(self, outage: _Outage) -> str:
         """Returns for how long the server was down, in words."""

@@ -65,19 +65,34 @@ def _leave_as_it_is(run: ActiveRun, step: Step) -> Undone:
     return Undone(f"{step.host} does not serve, as before")
 
 
-def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True) -> Undone | Remains:
+def restart_if_stopped(run: ActiveRun, step: Step, *, restores_files: bool = True) -> Undone | Remains:
+    """`restart_as_before` for a run that ends now. It leaves a running server alone, and never raises."""
+    with contextlib.suppress(ZkprovError, GateFailed):
+        if not run.awaits_host and not run.ensemble.host(step.host).service.is_active():
+            with run.despite_signal() as has_signal:
+                return restart_as_before(run, step, on_abort=False, restores_files=restores_files, at_once=has_signal)
+    return Remains()
+
+
+def restart_as_before(
+    run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True, at_once: bool = False
+) -> Undone | Remains:
     """Let a server that this run has stopped serve as before. The step remains if it does not.
 
     This needs only the host's fence: the ensemble may be waiting for this server, and the journal may be read-only.
 
     `on_abort`: whether the operator has aborted the run
     `restores_files`: whether files that were written may be replaced by the former ones
+    `at_once`: whether the start comes without the hooks before it, and without a wait until the server serves
     """
     with run.events.ignoring_lost_events():
         try:
+            host = run.ensemble.host(step.host)
+            if at_once:
+                host.service.hold_hooks()
             if step.definition:
-                return _leave_new_container(run, step, on_abort=on_abort)
-            changes = _read_changes(run, step)
+                return _leave_new_container(run, host, step, on_abort=on_abort)
+            changes = _read_changes(run, host, step)
         except (InterruptedRun, BusyError):
             raise
         except ZkprovError as error:
@@ -85,16 +100,15 @@ def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_fi
             return Remains()
         if changes is None:
             return NOTHING_CHANGED
-        return _undo_changes(run, step, changes, on_abort=on_abort, restores_files=restores_files)
+        return _undo_changes(run, step, changes, on_abort=on_abort, restores_files=restores_files, at_once=at_once)
 
 
-def _leave_new_container(run: ActiveRun, step: Step, *, on_abort: bool) -> Undone | Remains:
+def _leave_new_container(run: ActiveRun, host: Host, step: Step, *, on_abort: bool) -> Undone | Remains:
     """A new container cannot be undone, because the operator's file defines it. But the server must not stay stopped."""
     recorded = run.plan.step_numbered(step.number)
     if not recorded.begun:
         return NOTHING_CHANGED
 
-    host = run.ensemble.host(step.host)
     survey = run.ensemble.survey(clients=False)
     if was_recreated(run, recorded, process_of(survey, step.host)):
         return Remains()
@@ -128,9 +142,8 @@ def _was_never_stopped(run: ActiveRun, step: Step) -> bool:
     return switches and not run.plan.begun_step(step.number)
 
 
-def _read_changes(run: ActiveRun, step: Step) -> _HostChanges | None:
+def _read_changes(run: ActiveRun, host: Host, step: Step) -> _HostChanges | None:
     """Takes the host's fence for this attempt. None if the run has not touched the server."""
-    host = run.ensemble.host(step.host)
     if _was_never_stopped(run, step) or host.fence.held_by() != run.plan.id:
         return None
     host.fence.take(run.holder)
@@ -150,8 +163,8 @@ def _read_changes(run: ActiveRun, step: Step) -> _HostChanges | None:
     )
 
 
-def _undo_changes(
-    run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool, restores_files: bool
+def _undo_changes(  # noqa: PLR0913 - the options of `restart_as_before`
+    run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool, restores_files: bool, at_once: bool
 ) -> Undone | Remains:
     host = changes.host
     survey = run.ensemble.survey(clients=False)
@@ -179,18 +192,26 @@ def _undo_changes(
 
     since = run.clock.monotonic()
     runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
+    if runs and at_once:
+        return Undone(f"{step.host} " + " and ".join([*restored, "was started again"]))
     if not runs or not _serves_again(run, host, step, since):
         is_as_before = _was_down(run, step) and not on_abort
         done = f"{step.host} " + " and ".join([*restored, "does not serve, as before"])
         return Undone(done) if is_as_before else Remains()
     done = f"{step.host} " + " and ".join([*restored, "serves again"])
     run.server_state = done
+    return _with_its_vote(run, step, done + (_about_definition(host) if changes.switched else ""))
+
+
+def _about_definition(host: Host) -> str:
+    """What a container's rollback leaves to the operator, as the end of a sentence; empty for any other host."""
     with contextlib.suppress(ZkprovError):
-        if changes.switched and (defined := host.releases.defined()):
-            done += f"; {defined.source} still names {defined.image}, which a new container would get"
+        if defined := host.releases.defined():
+            text = f"; {defined.source} still names {defined.image}, which a new container would get"
             if defined.failed_log:
-                done += f"; the failed container is gone, and its log is in {defined.failed_log}"
-    return _with_its_vote(run, step, done)
+                text += f"; the failed container is gone, and its log is in {defined.failed_log}"
+            return text
+    return ""
 
 
 def _leave_serving(run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool) -> Undone | Remains:
@@ -230,7 +251,7 @@ def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey:
 
     stop_server(host, because=Rollback(run.ensemble, run.plan), prepare=hold_hooks)
     run.server_state = f"{step.host} was stopped for the rollback"
-    if not downtime.try_release_hooks():
+    if changes.server_runs and not downtime.try_release_hooks():
         run.events.emit(Undoing(what=f"{step.host} starts without hooks, because the others do not serve"))
     restored = []
     if changes.switched:

@@ -162,7 +162,9 @@ def _start_at_new_address(run: ActiveRun, step: Step, health: Health) -> None:
     """Start the member, unless an earlier attempt has done that. Returns when it serves."""
     host = run.ensemble.host(step.host)
     take_fence(run, host, step)
-    if not host.service.is_active():
+    if host.service.is_active():
+        host.service.run_hook_after_start()
+    else:
         _write_address_and_start(run, host, step, health)
     await_serving(run, host, step)
     host.files.drop_replaced(run.holder)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from functools import partial
 
 import msgspec
@@ -98,6 +99,8 @@ class ConversionRun(ConversionSteps):
     def after_error(self, error: RunError) -> Ending:
         """The server returns to how it was, unless the run was interrupted."""
         failure = report_failure(self, error)
+        if self.stop.is_set():
+            failure = failure._replace(undone=self._roll_back_if_stopped())
         if isinstance(error, InterruptedRun) or self.stop.is_set():
             return self._stop(failure, error)
 
@@ -113,6 +116,15 @@ class ConversionRun(ConversionSteps):
         unrecorded = partial(stop_after, "it was rolled back, but the end of the run could not be recorded")
         return End(State.ABORTED, lambda _: outcome, instead=unrecorded)
 
+    def _roll_back_if_stopped(self) -> str:
+        """After a signal in a hook, the only server must not stay down. Returns what was undone, in words."""
+        with contextlib.suppress(GateFailed, ZkprovError):
+            if not self.host.service.is_active():
+                self.host.service.hold_hooks()
+                with self.despite_signal():
+                    return self.roll_back().text
+        return ""
+
     def _stop_outside_step(self, error: RunError) -> RunStop:
         self.move_to(self.current_step)
         self.events.try_emit(RunStopped(why=str(error)))
@@ -120,7 +132,7 @@ class ConversionRun(ConversionSteps):
 
     def _stop(self, failure: RunOutcome, error: RunError) -> RunStop:
         state = self._unchanged
-        if self.plan.begun_step(self.restart.number):
+        if self.plan.begun_step(self.restart.number) and not failure.undone:
             state = f"the conversion of {self.name} is unfinished; it may be down"
         return RunStop(failure._replace(stands=state, next=ways_on_after(error, Suggestion(COMMAND))))
 

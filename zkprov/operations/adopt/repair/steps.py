@@ -88,6 +88,9 @@ class RepairSteps(QuorumlessRun):
         for name in self.plan.hosts:
             take_fence(self, self._hosts[name], step)
         self._pause_s = 0.0
+        if self.is_retry and step.kind in (StepKind.STOP, StepKind.RESTART, StepKind.REUNITE):
+            for name in step.hosts or (step.host,):
+                self._hosts[name].service.owe_hook_after_stop()
         summary = acts[step.kind](step)
         return StepReport(summary, longest_pause_s=self._pause_s)
 
@@ -219,6 +222,8 @@ class RepairSteps(QuorumlessRun):
         if has_dynamic_leader(topology_of(survey)) and all_dynamic:
             self._check_will_start(survey, silent)
             self._start(silent, self.ensemble.survey(clients=False))
+            for name in serving:
+                self._hosts[name].service.run_hook_after_start()
             return "a quorum was started before"
 
         self._check_will_start(survey, step.hosts)

@@ -12,6 +12,7 @@ from click.testing import CliRunner
 
 from tests.support.inventories import own_cache, write
 from zkprov.cli import zkprov
+from zkprov.cli.options.selected_ensemble import NoEnsemble
 from zkprov.inventory import search_settings
 from zkprov.inventory.search_settings import ansible_inventory
 from zkprov.lab.fleet import INVENTORY_FILE, labs_home
@@ -72,8 +73,8 @@ def failure(monkeypatch: pytest.MonkeyPatch):
 
     monkeypatch.setattr("zkprov.ensemble.ensemble.Ensemble.__init__", lambda _, *more, **__: stop(*more))
 
-    def run() -> BadInput:
-        error = CliRunner().invoke(zkprov, ["status"]).exception
+    def run(line: str = "status") -> BadInput:
+        error = CliRunner().invoke(zkprov, line.split()).exception
         assert isinstance(error, BadInput), error
         return error
 
@@ -93,23 +94,66 @@ def test_the_only_group_is_not_taken_without_evidence(repository: Path, write, f
 
 
 @pytest.mark.programs
-def test_zkprovs_own_settings_and_a_running_lab_come_first(write, failure, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_zkprovs_own_settings_come_first(write, failure, monkeypatch: pytest.MonkeyPatch) -> None:
     own = write("[own]\nzk1\n", "own.ini")
     with monkeypatch.context() as patch:
         patch.setenv("ZKPROV_INVENTORY", own)
-        assert str(failure()) == f"{own} own"
-    with monkeypatch.context() as patch:
-        patch.setattr("zkprov.lab.fleet.running_labs", lambda: {"own": own})
         assert str(failure()) == f"{own} own"
     monkeypatch.setenv("ZKPROV_CONFIG", write(f'inventory = "{own}"\n', "zkprov.toml"))
     assert str(failure()) == f"{own} own"
 
 
-def test_a_command_for_a_stopped_lab_does_not_reach_production(repository: Path, write, failure) -> None:
-    write("", str(labs_home() / "rehearsal" / INVENTORY_FILE))
-    error = failure()
-    assert str(error) == "no ensemble is selected"
-    assert "-E rehearsal" in error.remedy and f"-i {repository}/hosts.ini" in error.remedy
+@pytest.fixture
+def lab(write, monkeypatch: pytest.MonkeyPatch):
+    """Creates a lab, and returns its inventory."""
+
+    def create(name: str = "drill", *, is_running: bool = True) -> str:
+        path = write(f"[{name}]\nzk1\n", str(labs_home() / name / INVENTORY_FILE))
+        monkeypatch.setattr("zkprov.lab.fleet.running_labs", lambda: {name: path} if is_running else {})
+        return path
+
+    return create
+
+
+@pytest.mark.guard
+@pytest.mark.programs
+@pytest.mark.parametrize("is_running", [True, False])
+def test_no_command_chooses_between_a_lab_and_ansibles_ensemble(repository: Path, lab, failure, is_running) -> None:
+    of_lab = lab(is_running=is_running)
+    looks = ("status", "check", "status --all", "connect-string", "plan restart", "backup fetch .")
+    for line in (*looks, "backup create", "backup verify", "restart --yes", "restart --all --yes", "resume"):
+        error = failure(line)
+        assert isinstance(error, NoEnsemble), line
+        assert f"-i {of_lab}" in error.remedy and f"-i {repository}/hosts.ini" in error.remedy, line
+    assert str(failure(f"status -i {of_lab}")) == str(failure("status -E drill")) == f"{of_lab} drill"
+    assert str(failure("status -E zookeeper")) == f"{repository}/hosts.ini zookeeper"
+
+
+@pytest.mark.programs
+@pytest.mark.parametrize(
+    ("hosts", "name", "line", "is_refused"),
+    [
+        ("[web]\nweb1\n[db]\ndb1\n", "lab", "status", False),
+        (None, "lab", "status", False),
+        ("[web]\nweb1\n[kafka]\nk1 zkprov_heap=1g\n", "lab", "status", True),
+        ("[web\n", "lab", "status", True),
+        ("[kafka]\nk1\n", "kafka", "status -E kafka", True),
+    ],
+)
+def test_a_running_lab_is_used_unless_ansible_may_have_an_ensemble(lab, failure, hosts, name, line, is_refused) -> None:
+    Path("hosts.ini").unlink() if hosts is None else Path("hosts.ini").write_text(hosts)
+    of_lab = lab(name)
+    error = failure(line)
+    assert isinstance(error, NoEnsemble) if is_refused else str(error) == f"{of_lab} {name}"
+
+
+@pytest.mark.programs
+def test_a_look_at_the_configured_inventory_mentions_the_lab(write, lab, failure, monkeypatch) -> None:
+    monkeypatch.setenv("ZKPROV_CONFIG", write('inventory = "repository/hosts.ini"\n', "zkprov.toml"))
+    assert "lab" not in CliRunner().invoke(zkprov, ["status"]).stderr
+    lab()
+    assert CliRunner().invoke(zkprov, ["status"]).stderr.count("a lab is running") == 1
+    assert str(failure()).endswith("hosts.ini zookeeper")
 
 
 def test_an_ignored_file_is_explained(repository: Path, failure) -> None:

@@ -45,8 +45,8 @@ def lab() -> None:
     A lab has real ZooKeeper servers. It needs no root. Java comes with zkprov's extra `lab`, and the first start downloads
     ZooKeeper.
 
-    Start with `zkprov lab demo`, or with `zkprov lab up`. While one lab runs, other commands use it if you name no inventory.
-    Several labs form a fleet: select one with -E NAME, or all with --all.
+    Start with `zkprov lab demo`, or with `zkprov lab up`. While one lab runs, other commands use it, unless your settings
+    or those of Ansible name an ensemble. Several labs form a fleet: select one with -E NAME, or all with --all.
     """
 
 

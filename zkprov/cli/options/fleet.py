@@ -8,7 +8,12 @@ import click
 
 from zkprov.cli.common.arguments import root_options
 from zkprov.cli.options.general import with_options
-from zkprov.cli.options.selected_ensemble import inventory_path, named_inventory, naming_origin
+from zkprov.cli.options.selected_ensemble import (
+    inventory_path,
+    named_inventory,
+    naming_origin,
+    refuse_lab_beside_ansible,
+)
 from zkprov.cli.options.slips import only_value
 from zkprov.cli.options.statefulset import refuse_beside_statefulset
 from zkprov.cli.options.target import TargetOptions
@@ -54,6 +59,8 @@ def selected_fleet(target: TargetOptions, selection: FleetSelection) -> Fleet:
 
     typed = target.selection.inventory
     named = named_inventory(typed)
+    if not named:
+        refuse_lab_beside_ansible()
     labs = labs_in(named) if named else own_labs()
     if labs:
         return read_labs(labs, selection.fleet_limit, named=named)

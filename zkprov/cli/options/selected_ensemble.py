@@ -1,12 +1,13 @@
 """Finds the ensemble that a command acts on.
 
-Options come first, then the environment, then the configuration file, then the running lab, then Ansible's settings.
+Options come first, then the environment, then the configuration file. Without those, it is a lab or the inventory in Ansible's
+settings. If both could be meant, the operator must choose.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
@@ -17,6 +18,7 @@ from zkprov.cli import CHANGES, LOOKING, SECTIONS
 from zkprov.cli.common.arguments import command_path, root_options
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.journal import last_members_reader
+from zkprov.cli.common.output import warn
 from zkprov.cli.common.suggested import add_to_target
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.options.config_file import configured_value, path_in_use
@@ -24,12 +26,13 @@ from zkprov.cli.options.statefulset import refuse_beside_statefulset, selected_s
 from zkprov.cli.options.target import ConnectOptions, InventoryOptions, TargetOptions
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import inventory_options, joined_sources, selecting, sources_of
-from zkprov.model.suggestion import Suggestion, Verb, manual_step, options_text
+from zkprov.model.suggestion import Option, Suggestion, Suggestions, Verb, manual_step, options_text
 from zkprov.model.text.shell import shell_command
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.kubernetes.inventory import PodLogin
+    from zkprov.lab.fleet import Labs
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.model.inventory.statefulset_source import StatefulSetName
 
@@ -39,6 +42,7 @@ ONLY_READ = ("backup list", "backup fetch", "retired list", "salvage from", "sal
 PLANNING = (*CHANGES, "plan", "apply", "bootstrap", "recover", "render", "backup restore")
 """Commands that act on the inventory's values. A slip in it must not stop the others, such as `status` and `abort`."""
 _FROM_ANSIBLE = "zkprov.inventory_from_ansible"
+_TOLD_OF_LAB = "zkprov.told_of_lab"
 
 
 class NoEnsemble(BadInput):
@@ -89,12 +93,16 @@ def _read_selected(selection: InventoryOptions, *, check_passwords: bool) -> Inv
 
 def _check_evidence(inventory: Inventory) -> None:
     """Nobody has named this inventory or its only group, which may have any hosts. Raises `NoEnsemble`."""
-    from zkprov.inventory.variable_names import ZOOKEEPER
-
-    names = {inventory.ensemble}.union(*inventory.variables_of.values())
-    if not any(name.startswith("zkprov_") for name in names) and not ZOOKEEPER.search(inventory.ensemble):
+    if not _shows_ensemble([inventory.ensemble], inventory.variables_of.values()):
         remedy = f"if it has the ZooKeeper servers, add {options_text(selecting('', inventory.ensemble))}"
         raise NoEnsemble(f"nothing shows that {inventory.ensemble} is an ensemble", place=inventory.path, remedy=remedy)
+
+
+def _shows_ensemble(groups: Iterable[str], variables_of_hosts: Iterable[Iterable[str]]) -> bool:
+    from zkprov.inventory.variable_names import ZOOKEEPER
+
+    has_variable = any(name.startswith("zkprov_") for names in variables_of_hosts for name in names)
+    return has_variable or any(map(ZOOKEEPER.search, groups))
 
 
 def _read_statefulset(name: StatefulSetName, selection: InventoryOptions) -> Inventory:
@@ -164,8 +172,8 @@ def named_inventory(typed: str | None) -> str | None:
         return explicit
     ctx = click.get_current_context()
     configured = configured_value(ctx, "inventory")
-    if configured and _changes_ensemble(ctx):
-        _refuse_beside_labs(configured, configured_value(ctx, "ensemble"))
+    if configured:
+        _check_beside_labs(ctx, configured)
     return configured
 
 
@@ -190,40 +198,81 @@ def _plans_change(ctx: click.Context) -> bool:
     return " ".join(words[:1]) in PLANNING or " ".join(words) in PLANNING
 
 
-def _refuse_beside_labs(configured: str, group: str | None) -> None:
-    """Raises `BadInput` while a lab runs. A command that was meant as a rehearsal must not change production."""
+def _check_beside_labs(ctx: click.Context, configured: str) -> None:
+    """Raises `BadInput` while a lab runs, because a rehearsal must not change production. Monitoring only gets a warning."""
     from zkprov.lab.fleet import running_labs
 
     labs = running_labs()
     if not labs or set(sources_of(configured)) <= set(labs.values()):
         return
-    configured_options = options_text(selecting(configured, group or ""))
-    remedies = [manual_step(f"for the lab {name}, add {inventory_options(path)}") for name, path in labs.items()]
-    remedies.append(manual_step(f"for the inventory of that file, add {configured_options}"))
-    raise BadInput(
-        "a lab is running, but the configuration file names an inventory",
-        remedy=remedies,
-    )
+    if _changes_ensemble(ctx):
+        remedy = _ways_to_choose(labs, "that file", selecting(configured, configured_value(ctx, "ensemble") or ""))
+        raise BadInput("a lab is running, but the configuration file names an inventory", remedy=remedy)
+    if command_path(ctx)[0] != "lab" and not ctx.meta.get(_TOLD_OF_LAB):
+        ctx.meta[_TOLD_OF_LAB] = True
+        warn(f"a lab is running, but this command uses {configured}; for the lab, add -i")
+
+
+def _ways_to_choose(labs: Labs, origin: str, other: Mapping[str, Option]) -> Suggestions:
+    for_labs = (manual_step(f"for the lab {name}, add {inventory_options(path)}") for name, path in labs.items())
+    return *for_labs, manual_step(f"for the inventory from {origin}, add {options_text(other)}")
+
+
+def refuse_lab_beside_ansible(group: str | None = None) -> None:
+    """Raises `NoEnsemble` if both a lab and Ansible's inventory could be meant. A lab counts also while it is stopped."""
+    from zkprov.inventory.search_settings import ansible_inventory
+    from zkprov.lab.fleet import own_labs
+
+    labs = {name: path for name, path in own_labs().items() if group in (None, name)}
+    named = ansible_inventory() if labs else None
+    if named is None:
+        return
+    path = joined_sources(source for source in _existing(named.sources) if source not in labs.values())
+    if path and _may_have_ensemble(path, group):
+        remedy = _ways_to_choose(labs, named.origin, selecting(path, group or ""))
+        raise NoEnsemble("this command could mean a lab or Ansible's inventory", remedy=remedy)
+
+
+def _may_have_ensemble(path: str, group: str | None) -> bool:
+    """True also if Ansible cannot read all of the inventory."""
+    from zkprov.inventory.ansible import listing
+    from zkprov.inventory.findings import possible_cause
+
+    try:
+        listed = listing(path, group, is_fleet=group is None)
+    except BadInput:
+        return True
+    is_there = group in listed.groups if group else _shows_ensemble(listed.groups, listed.variables.values())
+    return is_there or possible_cause(listed.findings, group) is not None
+
+
+def _existing(sources: Iterable[str]) -> list[str]:
+    return [source for source in sources if os.path.exists(source)]  # noqa: PTH110 — Path may raise
 
 
 def has_default_target() -> bool:
     """Whether a command without `-i` and `-E` gets an inventory or an ensemble from the operator's settings."""
+    from zkprov.inventory.search_settings import ansible_inventory
+
     try:
-        return bool(named_inventory(None) or _named_ensemble(None))
+        return bool(named_inventory(None) or _named_ensemble(None) or ansible_inventory())
     except BadInput:
         return True
 
 
 def inventory_path(typed: str | None, group: str | None = None) -> str:
     """The sources for one ensemble, in one text. Among several labs, `group` selects one. Raises `BadInput`."""
-    from zkprov.lab.fleet import chosen_lab, default_lab, labs_in
+    from zkprov.inventory.search_settings import ansible_inventory
+    from zkprov.lab.fleet import chosen_lab, default_lab, labs_in, own_labs
 
     options = {param.name for param in click.get_current_context().command.params}
     has_all = "fleet_all" in options
     if path := named_inventory(typed):
         labs = labs_in(path)
         return chosen_lab(labs, group, has_all=has_all) if labs else path
-    if lab := default_lab(group, has_all=has_all):
+    refuse_lab_beside_ansible(group)
+    is_of_ansible = group and group not in own_labs() and ansible_inventory()
+    if not is_of_ansible and (lab := default_lab(group, has_all=has_all)):
         return lab
     return _inventory_of_ansible(has_connect="connect" in options)
 
@@ -232,22 +281,15 @@ def _inventory_of_ansible(*, has_connect: bool) -> str:
     """The sources that Ansible's own settings name. Suggested commands name them, so that they work in any folder."""
     from zkprov.inventory.findings import warn_once
     from zkprov.inventory.search_settings import ansible_inventory
-    from zkprov.lab.fleet import own_labs
 
     named = ansible_inventory()
     if named is None:
         raise NoEnsemble("no ensemble is selected", remedy=tuple(_ways_to_select(has_connect=has_connect)))
-    existing = [source for source in named.sources if os.path.exists(source)]  # noqa: PTH110 — Path may raise
+    existing = _existing(named.sources)
     if not existing:
         remedy = f"the path comes from {named.origin}; correct it there, or use -i"
         raise NoEnsemble("there is no such inventory", place=named.sources[0], remedy=remedy)
     path = joined_sources(existing)
-    if labs := own_labs():
-        # a command that was meant as a rehearsal must not reach production because the lab has stopped
-        remedies = [manual_step(f"for the stopped lab {name}, add -E {name}") for name in labs]
-        remedies.append(manual_step(f"for the inventory from {named.origin}, add {inventory_options(path)}"))
-        raise NoEnsemble("no ensemble is selected", remedy=remedies)
-
     for source in named.sources:
         if source not in existing:
             warn_once(f"{named.origin} names {source}, which does not exist; skipped")

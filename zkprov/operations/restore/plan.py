@@ -46,11 +46,11 @@ RESERVE = 100_000_000
 
 def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Blocker:
     """How to restore the backup. Raises BadInput if the operator confirms something that the survey disproves."""
-    foreign_signs = _signs_of_other_ensemble(request, inventory)
+    foreign_signs = _signs_of_other_ensemble(health, request, inventory)
     is_foreign = bool(foreign_signs)
     if refusal := _refuse_backup(health, request, foreign_signs):
         return refusal
-    is_own = request.content.identity in _comparable_histories(request).values()
+    is_own = not is_foreign and request.content.identity in _comparable_histories(request).values()
     if request.other_history and is_own and not (inventory.lab or request.replaces):
         return _refuse_own_backup(request, inventory)
 
@@ -263,18 +263,28 @@ def _comparable_histories(request: RestoreRequest) -> dict[str, HistoryIdentity]
     return {name: now for name, now in request.histories.items() if now.path == saved.path}
 
 
-def _signs_of_other_ensemble(request: RestoreRequest, inventory: Inventory) -> tuple[str, ...]:
-    """The evidence that the backup is not of this ensemble; empty if there is none."""
+def _signs_of_other_ensemble(health: Health, request: RestoreRequest, inventory: Inventory) -> tuple[str, ...]:
+    """The evidence that the backup is not of this ensemble; empty if there is none.
+
+    A drill has the history of the backup that it restored. Unlike an ensemble that was renamed, it shares no member.
+    """
     content = request.content
     present = _comparable_histories(request)
-    if content.identity in present.values():
+    is_same_history = content.identity in present.values()
+    if is_same_history and _share_member(content.members, surveyed_config(health)):
         return ()
-    if content.identity is not None and present:
+    if content.identity is not None and present and not is_same_history:
         identities = {"the backup": content.identity, **present}
         return tuple(f"{name}: {znode.path} was created {utc(znode.ctime_ms)}" for name, znode in identities.items())
     if content.backup.ensemble not in ("", inventory.ensemble):
         return (f"it was made of {plain_name(content.backup.ensemble)}, not of {inventory.ensemble}",)
     return ()
+
+
+def _share_member(saved: Members | None, present: Members | None) -> bool:
+    if saved is None or present is None:
+        return False
+    return any(server.same_place(today) for server in saved.servers for today in present.servers)
 
 
 def _refuse_unreadable(first: Copy, request: RestoreRequest) -> Blocker | None:

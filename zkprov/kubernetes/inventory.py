@@ -10,6 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.inventory.variable_names import SASL
+from zkprov.kubernetes.model.pod import Pod
 from zkprov.kubernetes.model.statefulset import StatefulSet
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, loopback
@@ -19,6 +20,7 @@ from zkprov.model.inventory.statefulset_source import POD, StatefulSetName
 from zkprov.model.security.tls_mode import ClientFiles
 
 MAX_PORT = 65535
+ZONE_LABEL = "topology.kubernetes.io/zone"
 
 
 class PodServer(NamedTuple):
@@ -26,14 +28,14 @@ class PodServer(NamedTuple):
 
     `configurations`: the one that it acts under first
     `folders`: the paths of zoo.cfg, of dataDir and of dataLogDir; each is empty if unknown
-    `node`: empty until the pod is scheduled
+    `zone`: empty if unknown
     """
 
     my_id: int | None = None
     configurations: tuple[Members, ...] = ()
     settings: Mapping[str, str] = {}
     folders: tuple[str, str, str] = ("", "", "")
-    node: str = ""
+    zone: str = ""
 
 
 class PodLogin(NamedTuple):
@@ -43,6 +45,15 @@ class PodLogin(NamedTuple):
     sasl_user: str = ""
     password_file: str = ""
     kerberos_service: str = ""
+
+
+def zones_of(pods: Sequence[Pod]) -> dict[str, str]:
+    """Pod → its zone. Without labels, only the pods of the fullest node get one, because two nodes may be in one zone."""
+    if labelled := {pod.metadata.name: zone for pod in pods if (zone := pod.metadata.labels.get(ZONE_LABEL))}:
+        return {name: zone.lower() for name, zone in labelled.items()}
+    nodes = [pod.spec.node_name for pod in pods if pod.spec.node_name]
+    shared = [node for node, count in Counter(nodes).most_common(1) if count > 1]
+    return {pod.metadata.name: f"of node {pod.spec.node_name}" for pod in pods if pod.spec.node_name in shared}
 
 
 def statefulset_inventory(
@@ -147,7 +158,7 @@ class _Pods:
             admin_address=None,
             config_file=zoo_cfg,
             is_absent=statefulset.ordinal_of(pod) not in statefulset.ordinals,
-            zone=server.node and f"node/{server.node}",
+            zone=server.zone,
         )
         in_line = own_line.client.port if own_line and own_line.client else None
         return msgspec.structs.replace(

@@ -24,6 +24,7 @@ from zkprov.kubernetes.inventory import (
     pod_at,
     statefulset_inventory,
     with_login,
+    zones_of,
 )
 from zkprov.kubernetes.model.documents import MalformedObject
 from zkprov.kubernetes.model.pod import NoZooKeeperContainer
@@ -155,8 +156,8 @@ class Pods:
         self._names |= dict.fromkeys((*state.wanted, *state.pods))
         with self._as_bad_input():
             servers = {name: self._server_of(name, state) for name in self._names}
-        for name, existing in state.pods.items():
-            servers[name] = servers[name]._replace(node=existing.pod.spec.node_name)
+        for name, zone in zones_of([existing.pod for existing in state.pods.values()]).items():
+            servers[name] = servers[name]._replace(zone=zone)
         inventory = statefulset_inventory(self.access.name, state.statefulsets, servers, self.cluster_domain)
         self._names |= dict.fromkeys(host.name for host in inventory.hosts)
         return with_login(inventory, self.login, servers.values())

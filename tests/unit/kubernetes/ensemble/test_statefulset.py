@@ -14,6 +14,7 @@ import pytest
 from tests.support.fake_kubernetes import FakeKubernetes, cluster, forget_clusters  # noqa: F401
 from tests.support.fake_statefulset import FakeStatefulSet, server_lines, statefulset
 from tests.support.peers import Stubs, stubs  # noqa: F401
+from tests.support.surveys import members
 from zkprov.checks.cluster.server_failure import evidence_of
 from zkprov.checks.gates.configuration import GIVE_CREDENTIALS
 from zkprov.checks.silence.absent_members import ASK_ALL
@@ -24,6 +25,7 @@ from zkprov.kubernetes.commands import possible_with_statefulset
 from zkprov.kubernetes.connect.api import KubernetesApi
 from zkprov.kubernetes.ensemble import pods
 from zkprov.kubernetes.ensemble.pod_machines import PodMachines, PodReader
+from zkprov.model.cluster.zones import zone_loss
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import Inventory
@@ -352,11 +354,29 @@ def test_hosts_come_from_the_files(zk: FakeStatefulSet) -> None:
     assert (host.zoo_cfg, host.admin) == (str(zk.containers["zk-1"].zoo_cfg), None)
 
 
-def test_the_zone_of_a_pod_is_its_node(zk: FakeStatefulSet) -> None:
-    for pod, node in {"zk-0": "k1", "zk-1": "k1", "zk-2": ""}.items():
-        zk.pod(pod)["spec"]["nodeName"] = node
+@pytest.mark.parametrize(
+    ("nodes", "labels", "zones", "survives"),
+    [
+        ("123", "aaa", ["a", "a", "a"], False),
+        ("123", "abC", ["a", "b", "c"], True),
+        ("123", "ab-", ["a", "b", ""], None),
+        ("123", "---", ["", "", ""], None),
+        ("112", "---", ["of node 1", "of node 1", ""], False),
+        ("1--", "---", ["", "", ""], None),
+    ],
+)
+def test_a_node_is_no_zone(
+    zk: FakeStatefulSet, nodes: str, labels: str, zones: list[str], survives: bool | None
+) -> None:
+    for ordinal, (node, label) in enumerate(zip(nodes, labels, strict=True)):
+        pod = zk.pod(f"zk-{ordinal}")
+        pod["spec"]["nodeName"] = node.strip("-")
+        if label != "-":
+            pod["metadata"]["labels"] = {**pod["metadata"]["labels"], "topology.kubernetes.io/zone": label}
 
-    assert [host.zone for host in inventory().hosts] == ["node/k1", "node/k1", ""]
+    assert [host.zone for host in inventory().hosts] == zones
+    known = {number: zone for number, zone in enumerate(zones, 1) if zone}
+    assert zone_loss(members((1, 2, 3)).quorums, known).is_survived is survives
 
 
 def test_pods_count_beyond_replicas_and_without_labels(zk: FakeStatefulSet) -> None:

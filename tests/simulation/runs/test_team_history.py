@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import jsonschema
 import pytest
 from kazoo.exceptions import NoAuthError
 
@@ -13,6 +14,7 @@ from tests.simulation.edges.client import SimulatedClient
 from tests.simulation.hosts.test_unread_hosts import scene_of
 from tests.simulation.support.process import Process
 from tests.simulation.support.scene import Scene
+from tools.docs_generator.schemas import schema
 from zkprov.ensemble.ledger.history import HISTORY, LedgerHistory
 
 KILLED = "add zk4|after step 1: kill"
@@ -75,6 +77,44 @@ def test_a_run_that_two_machines_know_is_one_row_with_its_last_state(ending: str
     assert report["state"] == state and "resume" not in report["verdict"]
 
 
+def reported(scene: Scene, run: str, machine: str) -> dict[str, Any]:
+    document = json.loads(scene.play(f"{machine}zkprov report {run} --output json").text)
+    jsonschema.validate(document, json.loads(schema("report")))
+    return document
+
+
+@pytest.mark.parametrize(
+    "lines", ["restart zk1 --settle 2s --samples 2", "replace zk3 zk4", KILLED, f"{KILLED}|resume"]
+)
+def test_a_colleagues_report_has_the_true_value_or_null(lines: str) -> None:
+    scene = scene_of(f"healthy 3|spare zk4|{lines}|wait 1m")
+    (run,) = listed(scene)
+    jsonschema.validate([run], json.loads(schema("history")))
+    assert run["plan"] is None
+
+    true, told = reported(scene, run["id"], ""), reported(scene, run["id"], "elsewhere ")
+    about_the_report = {"verdict", "title", "artifacts", "events", "record", "unknown"}
+    times = {"began", "ended"}  # the ledger and the events take them a moment apart
+    known = {key for key, value in told.items() if value is not None} - about_the_report - times
+    assert {key: told[key] for key in known} == {key: true[key] for key in known}
+    assert {"state", "reason", "overrides", "list_before"} <= known
+    assert (told["ended"] is None) == (lines == KILLED)
+
+
+@pytest.mark.parametrize("machine", ["", "elsewhere "])
+def test_a_journal_with_a_part_of_a_run_gives_no_figures_for_the_whole(machine: str, tmp_path: Path) -> None:
+    scene = scene_of(f"healthy 3|spare zk4|{KILLED}|wait 5m|elsewhere resume RUN")
+    told = reported(scene, "last", machine)
+    assert (told["took_s"], told["pause_s"]) == (None, None) and told["options"]
+    assert {step["ending"] for step in told["steps"]} == {"done"}
+
+    for form in ("", "--md"):
+        text = scene.play(f"{machine}zkprov report last {form}").text
+        assert "active for" not in text and "not reached" not in text and "not measured" not in text
+    scene.play(f"{machine}zkprov report last --html {tmp_path / 'run.html'}")
+    assert "<dt>Active for</dt><dd>unknown" in (tmp_path / "run.html").read_text()
+
+
 def test_the_filters_apply_to_the_runs_of_both_machines() -> None:
     scene = scene_of("healthy 3|spare zk4|restart zk1|wait 2h|elsewhere restart zk2|add zk4|elsewhere remove zk4")
     for machine in ("", "elsewhere "):
@@ -100,6 +140,7 @@ def test_restored_data_does_not_claim_to_know_the_end_of_the_run_that_made_the_b
     upgraded = "healthy 3|release 3.8.6|zkprov upgrade --to 3.9.5 --soak 1s|edit all release=3.9.5"
     scene = scene_of(f"{upgraded}|{WIPED}|elsewhere zkprov backup restore BACKUP {CONFIRMED}")
     assert [run["is_end_unknown"] for run in listed(scene, "--kind upgrade")] == [True]
+    assert reported(scene, listed(scene, "--kind upgrade")[0]["id"], "elsewhere ")["state"] is None
     assert outcomes(listed(scene, "--kind upgrade", machine="")) == ["upgrade done"]
 
 

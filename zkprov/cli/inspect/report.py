@@ -9,7 +9,7 @@ import click
 
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.journal import open_journal
-from zkprov.cli.common.output import print_document
+from zkprov.cli.common.output import show
 from zkprov.cli.common.suggested import completed, remember_ensemble
 from zkprov.cli.inspect.team_runs import TeamOptions, read_team_runs, run_in_ledger, team_options
 from zkprov.cli.options.general import output_option
@@ -51,7 +51,9 @@ def report(args: ReportArguments) -> None:
     """
     from msgspec.structs import replace
 
-    from zkprov.reports.run.text import markdown, show
+    from zkprov.reports.documents import as_json
+    from zkprov.reports.run.text import markdown
+    from zkprov.reports.run.text import show as show_report
 
     prints_json = args.output == "json"
     if args.md and prints_json:
@@ -67,8 +69,10 @@ def report(args: ReportArguments) -> None:
         _write_page(args.html, document)
     if args.md:
         click.echo(markdown(document), nl=False)
-    elif prints_json or args.html is None:
-        print_document(document, args.output, show)
+    elif prints_json:
+        show(document, lambda shown: click.echo(as_json(shown.with_nulls())))
+    elif args.html is None:
+        show(document, show_report)
     if args.html is not None:
         click.echo(f"{args.html}: run {document.run}, {document.state}", err=args.md or prints_json)
 

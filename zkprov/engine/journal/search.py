@@ -30,7 +30,7 @@ class ListedRun(Run, frozen=True):
     """A run as `history` lists it. `head`: the number of the step that is in progress or next. `attempt`: grows with each resume.
 
     `record`: what the ledger has of it; null if it has nothing, or was not read
-    `is_elsewhere`: whether its last attempt is only in another journal. If all are, `plan` has no members and no steps.
+    `is_elsewhere`: whether its last attempt is only in another journal. If all are, `plan` is null in JSON.
     `is_end_unknown`: whether the ledger has missed its end, as in data that was restored from before it
     """
 

@@ -19,6 +19,7 @@ from zkprov.plan.run_state import State
 from zkprov.reports.plan.summary import difference_lines, weakest_text
 from zkprov.reports.plan.text import headline
 from zkprov.reports.run.document import (
+    ONLY_IN_JOURNAL,
     Artifact,
     Attempt,
     Ending,
@@ -37,6 +38,8 @@ TONES = {State.DONE: Tone.GOOD, State.UNDONE: Tone.WARNING, State.ABORTED: Tone.
 UNFINISHED = (Ending.IN_HAND, Ending.CUT_OFF, Ending.FAILED)
 
 INCOMPLETE = "an attempt is in another journal: its operator, its time and its write pauses are missing here"
+DONE_ELSEWHERE = "done in another attempt"
+OF_ALL_ATTEMPTS = ("took_s", "pause_s")
 
 MOVED = " moved to "
 """What events say of data that was moved aside."""
@@ -102,6 +105,7 @@ def run_report(run: Run, events: Sequence[Event], journal: str) -> RunReport:
         weakest=weakest_text(plan),
         title=_title(plan),
         names={s.id: plan.name_of(s.id) for s in (*plan.base.servers, *plan.final.servers)},
+        unknown=OF_ALL_ATTEMPTS if of_journal else (),
     )
 
 
@@ -116,10 +120,19 @@ def record_report(run: ListedRun, own: RunReport | None = None) -> RunReport:
     if own is None:
         own = replace(run_report(run, (), ""), title=record.command, list_before=record.members_before, artifacts=[])
         own = replace(own, list_after=record.members_after or "unknown", base_version="", weakest="")
+        unknown = [*ONLY_IN_JOURNAL, *([] if record.members_after else ["list_after"])]
+    else:
+        first_open = record.steps + 1 if run.state is State.DONE else run.head
+        steps = [_as_passed(step) if step.number < first_open else step for step in own.steps]
+        own = replace(own, steps=steps, notes=list(dict.fromkeys((INCOMPLETE, *own.notes))))
+        unknown = list(OF_ALL_ATTEMPTS)
+    if run.ended is None:
+        unknown += ["ended", "state"] if run.is_end_unknown else ["ended"]
     return replace(
         own,
-        state=str(run.state),
-        tone=TONES.get(run.state, Tone.OPEN),
+        unknown=tuple(unknown),
+        state="unknown" if run.is_end_unknown else str(run.state),
+        tone=Tone.OPEN if run.is_end_unknown else TONES.get(run.state, Tone.OPEN),
         verdict=verdict,
         ended=rfc3339(run.ended) if run.ended else own.ended,
         carried_out_by=list(dict.fromkeys(operator.who for operator in record.operators)),
@@ -128,6 +141,10 @@ def record_report(run: ListedRun, own: RunReport | None = None) -> RunReport:
         artifacts=[*own.artifacts, *artifacts],
         record=record,
     )
+
+
+def _as_passed(step: StepRow) -> StepRow:
+    return step if step.ending is Ending.DONE else replace(step, ending=Ending.DONE, said=DONE_ELSEWHERE)
 
 
 def _title(plan: Plan) -> str:
@@ -148,7 +165,7 @@ def _step(plan: Plan, number: int, reader: RunReader, first_open: int) -> StepRo
     tries = reader.tries.get(number, [])
     ending, said = (tries[-1].ending, tries[-1].said) if tries else (Ending.NOT_REACHED, "")
     if number < first_open and ending is not Ending.DONE:
-        ending, said = Ending.DONE, "done in another attempt"
+        ending, said = Ending.DONE, DONE_ELSEWHERE
     elif number == first_open and not tries and reader.attempts and reader.attempts[0].kind != BEGUN:
         ending = Ending.CUT_OFF
     return StepRow(

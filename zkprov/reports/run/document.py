@@ -11,6 +11,12 @@ from zkprov.ensemble.ledger.history import RunRecord
 from zkprov.model.suggestion import Suggestions
 from zkprov.plan.plan import Options
 
+ONLY_IN_JOURNAL = (
+    "took_s", "pause_s", "options", "base_version", "states_proved", "notes", "warnings", "differences", "weakest", "names",
+    "attempts", "steps", "moments", "moments_told", "pauses", "gates", "stops", "happenings", "reboots",
+)  # fmt: skip
+"""The keys of a report that the ledger's record cannot fill."""
+
 
 class Tone(StrEnum):
     """How a run, an attempt or a step came out, as far as a reader must see it at once."""
@@ -168,6 +174,7 @@ class RunReport(msgspec.Struct, frozen=True):
     `title`: what the run changes, in a few words.
     `weakest`: what the plan said about its weakest moment. During a step, fewer voters may fail than its `may_fail_after`.
     `record`: what the ledger has, if the last attempt is in another journal. Without `events`, nothing more is known.
+    `unknown`: the keys that are null, because only another journal has their values.
     """
 
     run: str
@@ -210,6 +217,11 @@ class RunReport(msgspec.Struct, frozen=True):
     title: str = ""
     warnings: list[str] = []
     record: RunRecord | None = None
+    unknown: tuple[str, ...] = ()
+
+    def with_nulls(self) -> dict[str, object]:
+        """The document for JSON."""
+        return msgspec.structs.asdict(self) | dict.fromkeys(self.unknown)
 
     @property
     def is_only_record(self) -> bool:

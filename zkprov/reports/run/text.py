@@ -73,11 +73,9 @@ def _longest_word(text: str) -> int:
 
 def extra_rows(report: RunReport) -> Iterator[LabelledText]:
     """What the reports say besides the steps."""
-    period = f"{date_and_time(report.began)} to {date_and_time(report.ended)} UTC"
-    if report.is_only_record:
-        yield "time", period if report.ended != report.began else f"began {date_and_time(report.began)} UTC"
-    else:
-        yield "time", f"{period}; active for {took(report.took_s)}"
+    began = date_and_time(report.began)
+    period = f"began {began} UTC" if "ended" in report.unknown else f"{began} to {date_and_time(report.ended)} UTC"
+    yield "time", period if "took_s" in report.unknown else f"{period}; active for {took(report.took_s)}"
     yield "members", _members_text(report)
     yield "by", f"planned by {report.planned_by}; run by {', '.join(report.carried_out_by)}"
     if not report.steps:
@@ -107,7 +105,9 @@ def extra_rows(report: RunReport) -> Iterator[LabelledText]:
 
 def _client_rows(report: RunReport) -> Iterator[LabelledText]:
     """What the canary measured."""
-    if report.pause_s is None:
+    if "pause_s" in report.unknown:
+        yield "pause", "unknown for the whole run"
+    elif report.pause_s is None:
         yield "pause", "not measured"
     else:
         yield "pause", f"longest write pause {milliseconds(report.pause_s)}"

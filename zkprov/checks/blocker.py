@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from enum import Enum, auto
+from itertools import chain
 from typing import NamedTuple
 
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, waivers_in
 
 
 class BlockerKind(Enum):
@@ -39,6 +40,8 @@ class Blocker(NamedTuple):
     `causes`: each a host and the kind of its obstacle, as in `Plan.waived`
     `workaround`: steps that carry the act out in spite of this blocker; they are shown only if no other one forbids them
     `code`: the exit code of a refused plan, if that is not the usual one of its rule
+    `waived_by`: each word of `--accept` and `--override` with which a plan passes it
+    `behind`: the further blockers that were found; a refusal shows those that its printed options would waive
     """
 
     rule: Rule
@@ -51,6 +54,8 @@ class Blocker(NamedTuple):
     causes: frozenset[tuple[str, str]] = frozenset()
     workaround: Suggestions = ()
     code: ExitCode | None = None
+    waived_by: tuple[str, ...] = ()
+    behind: tuple[Blocker, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.what} ({self.rule})" if self.rule else self.what
@@ -74,6 +79,19 @@ class Blocker(NamedTuple):
         return "; ".join((self.what, *self.evidence))
 
     @property
+    def whole_evidence(self) -> tuple[str, ...]:
+        """Its evidence, followed by all else that the options in its advice would waive."""
+        printed = waivers_in(self.next)
+        waived: dict[str, list[str]] = {}
+        for other in self.behind:
+            words = [word for word in other.waived_by if word in printed]
+            further = [line for line in other.evidence if line not in chain(self.evidence, *waived.values())]
+            if words and (further or not other.evidence):
+                option = "--override" if words[0] in list(Rule) else "--accept"
+                waived.setdefault(f"{option} {words[0]} also waives: {other.what}", []).extend(further)
+        return *self.evidence, *(line for heading, lines in waived.items() for line in (heading, *lines))
+
+    @property
     def is_unanswered(self) -> bool:
         return self.kind is BlockerKind.UNANSWERED
 
@@ -89,3 +107,12 @@ class Blocker(NamedTuple):
         evidence = [Evidence("", line) for line in self.evidence[1:]]
         result = unknown_gate if self.is_unanswered else failed_gate
         return result(self.gate or of_act, summary, rule=self.rule, evidence=evidence, remedy=self.next or STATUS)
+
+
+def first_of(*blockers: Blocker | None, waived_by: str = "") -> Blocker | None:
+    """The first blocker, with the others behind it. `waived_by`: the word that waives each of them."""
+    found = [one._replace(waived_by=(waived_by,)) if waived_by else one for one in blockers if one]
+    if not found:
+        return None
+    first, *others = found
+    return first._replace(behind=(*first.behind, *(one for other in others for one in (other, *other.behind))))

@@ -249,6 +249,14 @@ class Precondition(Suggestion):
     """The condition of the command that follows it. Its line ends with a colon."""
 
 
+class Waiver(Suggestion):
+    """A manual step that tells the operator to add `--accept` or `--override` with this word."""
+
+    def __init__(self, what_to_do: str, word: str) -> None:
+        super().__init__(None, what_to_do)
+        self.word = word
+
+
 Suggestions = tuple[Suggestion, ...]
 Completion = Callable[[Iterable[Suggestion]], Suggestions]
 """Gives commands what they need when their reader pastes them."""
@@ -293,6 +301,17 @@ def only_if(condition: str, command: Command | ShellCommand | None) -> Suggestio
 def suggest_override(command: Command, purpose: str) -> Suggestion:
     """The command, although the ensemble then tolerates too few failures (R4)."""
     return Suggestion(command.with_options(override="R4", reason=...), purpose)
+
+
+def waivers_in(suggestions: Iterable[Suggestion]) -> set[str]:
+    """The words of `--accept` and `--override` that these suggestions print."""
+    words = set()
+    for step in suggestions:
+        if isinstance(step, Waiver):
+            words.add(step.word)
+        elif isinstance(step.command, Command):
+            words |= {word for keyword, word in step.command.options if word and keyword in ("accept", "override")}
+    return words
 
 
 def as_super_user(command: Command) -> Command:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.blocker import Blocker
+from zkprov.checks.blocker import Blocker, first_of
 from zkprov.checks.cluster.client_ports import mixed_lines_warning
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.gates.digests import NOT_COMPARED
@@ -30,9 +30,9 @@ from zkprov.ensemble.surveys.host_folders import read_new_folders, with_backup_f
 from zkprov.ensemble.surveys.observation import Observation
 from zkprov.ensemble.surveys.readiness import why_not_during_run
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.errors import NotHealthyError
+from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.release.release import Release
-from zkprov.model.suggestion import Command
+from zkprov.model.suggestion import Command, waivers_in
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import allows_few_connections
@@ -72,28 +72,50 @@ from zkprov.plan.summary.implied_differences import Present
 from zkprov.plan.summary.watching import stops_servers, unchecked_gates, with_watching
 
 
-def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Blocker:
-    """Passes a plan through each check in turn. A check may add to the plan, and the first refusal ends the checks."""
+def check_plan(
+    ensemble: Ensemble, observation: Observation, plan: Plan, earlier: Blocker | None = None
+) -> Plan | Blocker:
+    """Passes a plan through each check in turn. A check may add to the plan.
+
+    A refusal ends the checks, unless it prints an option that could waive a later one too. `earlier`: that of the planner.
+    """
     if not plan.steps:
-        return plan
+        return earlier or plan
     topology = observation.topology
     command = traits_of(plan).command(plan)
-    refusal = (
+    refusal = first_of(
+        earlier,
         _refuse_silence(plan, topology, command)
         or _refuse_forgetful(plan, topology, command)
         or refuse_unremovable(plan, topology.survey, command)
         or refuse_last_known_server(plan, topology, command)
-        or refuse_backup(plan, topology, command)
+        or refuse_backup(plan, topology, command),
     )
-    return refusal or _in_turn(
-        plan,
-        partial(check_zones, topology, command),
+    checks = (
         partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation, traits=traits_of(plan)),
         partial(_check_measured, ensemble, observation),
         partial(_check_new_folders, ensemble, topology),
+        partial(check_zones, topology, command),
         partial(_check_protection, ensemble, observation),
+    )
+    for check in checks:
+        if refusal and not waivers_in(refusal.next):
+            break
+        try:
+            plan, refusal = _in_turn(plan, refusal, check)
+        except (BadInput, NotHealthyError) as error:
+            if refusal is None:
+                raise
+            refusal = with_unexamined(refusal, str(error))
+    return refusal or plan
+
+
+def with_unexamined(refusal: Blocker, why: str) -> Blocker:
+    """The refusal, which admits that its options may waive more than it names."""
+    return refusal._replace(
+        evidence=(*refusal.evidence, f"not examined: what else the option below would waive ({why})")
     )
 
 
@@ -107,8 +129,9 @@ def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) ->
             measuring.result()  # such a server gets one question at a time
         clients = _read_clients(ensemble, topology, plan)
         readiness = measuring.result()
-    return _in_turn(
+    plan, refusal = _in_turn(
         plan,
+        None,
         partial(with_start_checks, verdicts=starts.result()),
         partial(_check_readiness, topology, readiness),
         partial(_with_waived, topology, starts.result(), readiness),
@@ -116,15 +139,19 @@ def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) ->
         partial(with_server_settings, topology=topology, command=traits_of(plan).command(plan)),
         partial(_check_clients, observation, clients),
     )
+    return refusal or plan
 
 
-def _in_turn(plan: Plan, *checks: Callable[[Plan], Plan | Blocker]) -> Plan | Blocker:
+def _in_turn(
+    plan: Plan, refusal: Blocker | None, *checks: Callable[[Plan], Plan | Blocker]
+) -> tuple[Plan, Blocker | None]:
     for check in checks:
         checked = check(plan)
         if isinstance(checked, Blocker):
-            return checked
-        plan = checked
-    return plan
+            refusal = first_of(refusal, checked)
+        else:
+            plan = checked
+    return plan, refusal
 
 
 def _refuse_silence(plan: Plan, topology: Topology, command: Command) -> Blocker | None:
@@ -182,8 +209,8 @@ def _check_readiness(topology: Topology, readiness: Readiness | None, plan: Plan
 def _with_waived(
     topology: Topology, starts: Mapping[PlannedStart, StartVerdict], readiness: Readiness | None, plan: Plan
 ) -> Plan:
-    """Limits `--accept` to the obstacles that the earlier checks have put into the notes."""
-    if not plan.options.accepted:
+    """Limits `--accept` and `--override` to the obstacles that the earlier checks have put into the notes."""
+    if not (plan.options.accepted or plan.options.overrides):
         return plan
     causes = {cause for start, verdict in starts.items() for cause in verdict.causes_on(start.host)}
     for risk in risks_of_plan(plan, topology, readiness) if readiness else ():

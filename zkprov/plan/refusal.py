@@ -27,7 +27,7 @@ class Refusal(msgspec.Struct, frozen=True):
 
 
 def refusal_of(blocker: Blocker) -> Refusal:
-    return Refusal(blocker.rule, blocker.headline, blocker.evidence, next_lines(blocker.next), blocker.exit_code)
+    return Refusal(blocker.rule, blocker.headline, blocker.whole_evidence, next_lines(blocker.next), blocker.exit_code)
 
 
 def refusal_of_failure(

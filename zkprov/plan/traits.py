@@ -51,7 +51,9 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     def command(self, plan: Plan) -> Command:
         """The command that makes the plan again, for `next` lines."""
         reason = printable(plan.options.reason)
-        return self.plain_command(plan).with_options(override=sorted(plan.options.overrides), reason=reason or None)
+        command = self.plain_command(plan)
+        accepted = [word for word in sorted(plan.options.accepted) if ("accept", word) not in command.options]
+        return command.with_options(accept=accepted, override=sorted(plan.options.overrides), reason=reason or None)
 
     def unneeded_gates(self, plan: Plan) -> frozenset[Gate]:
         """The gates that may fail during the run of the plan."""

@@ -115,11 +115,14 @@ LOST = (*DEAD, "unlist zk3")
     ],
 )
 def test_a_plan_keeps_the_survival_of_a_zone(zones, faults, command, expected):
-    outcome = zoned(zones, *faults).play(f"zkprov {command} --dry-run")
+    scene = zoned(zones, *faults)
+    outcome = scene.play(f"zkprov {command} --dry-run")
 
     if expected == REFUSED:
         assert (outcome.exit_code, outcome.refusal.rule) == (3, "R4") and "zone" in outcome.refusal.headline
-        assert "--override R4" in outcome.refusal.next[-1][0]
+        assert "--accept zone-loss" in outcome.refusal.next[-1][0]
+        pasted = scene.play(outcome.refusal.next[-1][0])
+        assert pasted.exit_code == 0 and any("zone" in warning for warning in pasted.plan.warnings)
     else:
         assert outcome.exit_code == 0, outcome.text
         assert any("zone" in warning for warning in outcome.plan.warnings) == (expected == WARNED)

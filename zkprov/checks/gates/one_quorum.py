@@ -32,7 +32,7 @@ from zkprov.checks.verdict import (
 )
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
-from zkprov.model.suggestion import Suggestions, Verb, manual_step, only_if
+from zkprov.model.suggestion import Suggestions, Verb, Waiver, manual_step, only_if
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired
 from zkprov.proof import prove
@@ -97,7 +97,7 @@ def one_quorum_for_repair(
     if NEXT_START in accepted or without_disks.verdict is not Verdict.PASS:
         return without_disks
     gate = one_quorum(topology, Purpose.CHANGE, excused, fenced)
-    waiver = manual_step(f"if you know that its configuration is the same, add --accept {NEXT_START}")
+    waiver = Waiver(f"if you know that its configuration is the same, add --accept {NEXT_START}", NEXT_START)
     return msgspec.structs.replace(gate, next=(*gate.next, waiver)) if gate.unanswered else gate
 
 

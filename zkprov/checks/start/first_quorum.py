@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Set
 from enum import Enum, auto
 
-from zkprov.checks.blocker import Blocker
+from zkprov.checks.blocker import Blocker, first_of
 from zkprov.checks.copies.all_copies import copies_of
 from zkprov.checks.copies.dropped import LostByElection, lost_by_election, was_started_after
 from zkprov.checks.copies.table import describe_surplus
@@ -164,9 +164,8 @@ def data_blocker(quorum: FirstQuorum, accepted: Collection[str] = ()) -> Blocker
         return blocker
     if OLDER_DATA in accepted:
         return None
-    return (
-        _data_in_doubt(quorum, accepted) or _newer_stays_down(quorum, accepted) or _newer_cannot_win(quorum, accepted)
-    )
+    checks = (_data_in_doubt, _newer_stays_down, _newer_cannot_win)
+    return first_of(*(check(quorum, accepted) for check in checks), waived_by=OLDER_DATA)
 
 
 def order_blocker(quorum: FirstQuorum, server_id: int, earlier: Set[int]) -> Blocker | None:

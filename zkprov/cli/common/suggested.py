@@ -191,6 +191,11 @@ def _repeats_change(ctx: click.Context, command: Command) -> bool:
     return command.words[: len(change)] == change
 
 
+def repeats_typed_change(step: Suggestion) -> bool:
+    """A manual step counts too, because it may add an option to the typed command."""
+    return not isinstance(step.command, Command) or _repeats_change(click.get_current_context(), step.command)
+
+
 def _with_typed_pace(command: Command) -> Command:
     """The command with the typed options of `_PACE`, if it repeats the typed change with `--accept`."""
     ctx = click.get_current_context(silent=True)

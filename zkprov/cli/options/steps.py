@@ -33,6 +33,7 @@ RISKS = {
     "next-start": "a server might not start again, or not join the others",
     "unknown-release": "zkprov does not know the release",
     "weaker-security": "a server would lose protection, or have less than the members",
+    "zone-loss": "afterwards, the loss of one zone may stop writes",
 }
 """Word for `--accept` → what the operator accepts with it."""
 
@@ -87,7 +88,9 @@ def step_options(settle: str = "30s", risks: tuple[str, ...] = (), *, has_overri
     return with_options(
         pace_options(settle),
         *([override] if has_override else []),
-        accept_option(*risks, "data-loss", "digest-md5", "next-start", "unknown-release", "weaker-security"),
+        accept_option(
+            *risks, "data-loss", "digest-md5", "next-start", "unknown-release", "weaker-security", "zone-loss"
+        ),
         click.option(
             "--reason",
             default="",

@@ -99,6 +99,7 @@ def _other_ensembles(hosts: Sequence[str], boots: Mapping[str, Boot], command: C
             Suggestion(command),
             *([suggest_override(command, "stops them with the host")] if command else []),
         ),
+        waived_by=(Rule.SPARE_VOTER,),
     )
 
 

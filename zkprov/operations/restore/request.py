@@ -42,7 +42,7 @@ from zkprov.operations.restore import drill
 from zkprov.operations.restore.advice import SEE_DRILL, suggest_leaving_out
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.plan import plan_restore
-from zkprov.plan.rules.readiness import refuse_risk
+from zkprov.plan.rules.readiness import refuse_risks
 from zkprov.plan.rules.refusals import refuse_by_gate
 
 
@@ -153,15 +153,17 @@ def _refuse_broken_links(
     lines = {name: cleared[name] for name in recovery.others}
     final = Members.of(recovery.founder, *lines.values())
     readiness = Readiness(links=try_links(ensemble, topology))
+    risks = []
     for name, line in lines.items():
         without = suggest_leaving_out(name)
         seen = check_reachability(ensemble, topology.survey, Members.of(recovery.founder), {name: line})
         if gate := first_stop([preflight(seen)]):
             return refuse_by_gate(msgspec.structs.replace(gate, next=(*gate.next, without)), request.command)
-        for risk in risks_of_joining(topology, readiness, line.id, name, final):
-            if not is_waived(risk, request.accepted, overrides=()):
-                return refuse_risk(risk._replace(next=(*risk.next, without)), request.command)
-    return None
+        of_links = risks_of_joining(topology, readiness, line.id, name, final)
+        risks += [risk._replace(next=(*risk.next, without)) for risk in of_links]
+    return refuse_risks(
+        (risk for risk in risks if not is_waived(risk, request.accepted, overrides=())), request.command
+    )
 
 
 def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from zkprov.checks.blocker import Blocker
+from zkprov.checks.blocker import Blocker, first_of
 from zkprov.checks.dependents.connect_string import connect_string_of
 from zkprov.checks.dependents.kafka import (
     ENOUGH,
@@ -105,11 +105,11 @@ def brokers_blocker(
 ) -> Blocker | None:
     """Why Kafka, as it is now, does not allow the plan. `reached`: the step whose `before-` hook has just run."""
     steps = _steps_to_judge(plan, has_hook=has_hook, reached=reached)
+    blockers: list[Blocker | None] = []
     if takes_members(plan) and RULE not in plan.options.overrides:
         for cluster in clusters:
-            if blocker := _unclear_cluster(plan, cluster) or _stranded_brokers(plan, steps, cluster, hosts):
-                return blocker
-    return None
+            blockers += [*_doubts_about(plan, cluster), _stranded_brokers(plan, steps, cluster, hosts)]
+    return first_of(*blockers, waived_by=RULE)
 
 
 def unknown_connect_strings(clusters: Sequence[KafkaCluster]) -> Iterator[str]:
@@ -121,13 +121,13 @@ def unknown_connect_strings(clusters: Sequence[KafkaCluster]) -> Iterator[str]:
             yield f"which members the KRaft controllers know: {cluster.name}: {why}"
 
 
-def _unclear_cluster(plan: Plan, cluster: KafkaCluster) -> Blocker | None:
+def _doubts_about(plan: Plan, cluster: KafkaCluster) -> Iterator[Blocker]:
     """Forbids the plan if a broker or controller does not say which members it knows, or if Kafka is not healthy."""
     again = Suggestion(_command(plan), AGAIN)
     override = _suggest_override(plan)
     if evidence := unknown_brokers(cluster):
         correct = manual_step("correct the brokers; remove one that is gone for good from zkprov_dependents")
-        return Blocker(
+        yield Blocker(
             rule=RULE,
             what="cannot determine which members each Kafka broker knows",
             evidence=evidence,
@@ -136,7 +136,7 @@ def _unclear_cluster(plan: Plan, cluster: KafkaCluster) -> Blocker | None:
         )
     if evidence := unknown_controllers(cluster):
         compare = manual_step("before Kafka 3.7, compare their zookeeper.connect manually, and override the rule")
-        return Blocker(
+        yield Blocker(
             rule=RULE,
             what="cannot determine which members each KRaft controller knows",
             evidence=evidence,
@@ -144,14 +144,13 @@ def _unclear_cluster(plan: Plan, cluster: KafkaCluster) -> Blocker | None:
             code=ExitCode.NOT_HEALTHY,
         )
     if evidence := disagreements(cluster):
-        return Blocker(
+        yield Blocker(
             rule=RULE,
             what="the Kafka cluster is not healthy",
             evidence=evidence,
             next=(manual_step("wait until Kafka is complete, or repair it"), again, override),
             code=ExitCode.NOT_HEALTHY,
         )
-    return None
 
 
 def _stranded_brokers(

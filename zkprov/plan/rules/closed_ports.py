@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.checks.blocker import Blocker
+from zkprov.checks.blocker import Blocker, first_of
 from zkprov.checks.dependents.client_names import name_clients
 from zkprov.checks.dependents.stranded_clients import STRANDED_CLIENTS
 from zkprov.checks.verdict import listed
@@ -18,9 +18,8 @@ NO_TLS = ClosedPort(is_secure=True, instead=None)
 
 def with_closed_ports(plan: Plan, clients: ClientSurvey, command: Command) -> Plan | Blocker:
     is_accepted = STRANDED_CLIENTS in plan.options.accepted
-    if not is_accepted and (
-        refusal := _refuse_ending_tls(plan, clients, command) or _refuse_unlisted(plan, clients, command)
-    ):
+    refusals = (_refuse_ending_tls(plan, clients, command), _refuse_unlisted(plan, clients, command))
+    if not is_accepted and (refusal := first_of(*refusals, waived_by=STRANDED_CLIENTS)):
         return refusal
 
     used = {session.is_secure for session in clients.sessions.values()}

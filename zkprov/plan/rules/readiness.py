@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
-from zkprov.checks.blocker import Blocker
+from zkprov.checks.blocker import Blocker, first_of
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.readiness.risks import (
@@ -25,7 +25,7 @@ from zkprov.checks.verdict import NotOffered
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestion, manual_step
+from zkprov.model.suggestion import Command, Suggestion, Waiver
 from zkprov.model.survey.own_line import starts_with_real_address
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
@@ -79,7 +79,7 @@ def not_waived(risks: Iterable[Blocker], plan: Plan) -> list[Blocker]:
     def is_covered(risk: Blocker) -> bool:
         joiners = {joiner.host for joiner in plan.joiners}
         is_shown = plan.has_shown((host, kind) for host, kind in risk.causes if host not in joiners)
-        return is_waived(risk, plan.options.accepted if is_shown else (), plan.options.overrides)
+        return is_shown and is_waived(risk, plan.options.accepted, plan.options.overrides)
 
     return measured_first(risk for risk in risks if not is_covered(risk))
 
@@ -94,8 +94,8 @@ def risks_of_plan(plan: Plan, topology: Topology, readiness: Readiness) -> list[
 def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: Command) -> Plan | Blocker:
     """The plan with what is waived or unchecked, or why it is refused."""
     risks = risks_of_plan(plan, topology, readiness)
-    if remaining := not_waived(risks, plan):
-        return refuse_risk(remaining[0], command)
+    if refusal := refuse_risks(not_waived(risks, plan), command):
+        return refusal
     waived = dict.fromkeys(line for risk in risks for line in (risk.what, *risk.evidence))
     unchecked = (*plan.unchecked, *unmeasured_lines(topology, readiness), NEVER_CHECKED)
     plan = plan.with_lasting(unmeasured_lines(topology, readiness, NotOffered))
@@ -104,8 +104,7 @@ def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command
 
 def refuse_silence(topology: Topology, accepted: Collection[str], command: Command) -> Blocker | None:
     """Why no decision may rely on this survey."""
-    risks = risks_of_silence(topology)
-    return refuse_risk(risks[0], command) if risks and NEXT_START not in accepted else None
+    return None if NEXT_START in accepted else refuse_risks(risks_of_silence(topology), command)
 
 
 def _still_valid_at(step: Step, plan: Plan, topology: Topology, readiness: Readiness) -> Readiness:
@@ -128,11 +127,16 @@ def _starts_differently(topology: Topology, restart: Step) -> bool:
     return bool(restart.release or restart.files or (recreation and recreation.is_outdated))
 
 
-def refuse_risk(risk: Blocker, command: Command) -> Blocker:
+def refuse_risks(risks: Iterable[Blocker], command: Command) -> Blocker | None:
+    return first_of(*(_refuse_risk(risk, command) for risk in risks))
+
+
+def _refuse_risk(risk: Blocker, command: Command) -> Blocker:
     endangers_quorum = risk.rule is Rule.SPARE_VOTER
-    waiver = "--override R4 --reason …" if endangers_quorum else f"--accept {NEXT_START}"
+    option = "--override R4 --reason …" if endangers_quorum else f"--accept {NEXT_START}"
+    waiver = Waiver(f"if you know that it would work, add {option}", risk.rule if endangers_quorum else NEXT_START)
+    waived_by = tuple(word for word in (Rule.SPARE_VOTER, NEXT_START) if is_waived(risk, [word], [word]))
     is_suggested = any(suggestion.command == command for suggestion in risk.next)
     again = () if is_suggested else (Suggestion(command, AGAIN),)
-    suggestions = (*risk.next, *again, manual_step(f"if you know that it would work, add {waiver}"))
     exit_code = ExitCode.UNSAFE if endangers_quorum else ExitCode.NOT_HEALTHY
-    return risk._replace(next=suggestions, code=exit_code)
+    return risk._replace(next=(*risk.next, *again, waiver), code=exit_code, waived_by=waived_by)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from math import ceil
 
-from zkprov.checks.blocker import Blocker
+from zkprov.checks.blocker import Blocker, first_of
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, step_then
@@ -44,11 +44,8 @@ class Space:
 
     def refusal(self, starts: Sequence[NextStart], plan: Plan, command: Command) -> Blocker | None:
         """Why a server cannot hold the data: its memory, else its heap, else its disk. `command`: what to type again."""
-        refusal = (
-            self._refuse_small_memory(starts, command)
-            or self._refuse_small_heap(starts, command)
-            or self._refuse_small_disk(starts, command)
-        )
+        checks = (self._refuse_small_memory, self._refuse_small_heap, self._refuse_small_disk)
+        refusal = first_of(*(check(starts, command) for check in checks), waived_by=RULE)
         if refusal is None:
             return None
         override = Suggestion(with_override(command, plan, RULE), "if you know that the estimate is too high")

@@ -28,7 +28,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, Verb, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, Verb, Waiver
 from zkprov.model.survey.facts import Fact
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
@@ -220,7 +220,8 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
     remaining = {start: not_accepted(verdict, plan) for start, verdict in verdicts.items()}
     failed = {start: verdict for start, verdict in remaining.items() if verdict.obstacles}
     if failed:
-        return _refuse_starts(plan, failed)
+        refusal = _refuse_starts(plan, failed)
+        return refusal._replace(behind=tuple(_waivable_obstacles(refusal, failed)))
     warnings = dict.fromkeys(f"{start.host} {line}" for start, verdict in verdicts.items() for line in verdict.warnings)
     if plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT):
         volatile = {start.host: verdict.volatile for start, verdict in verdicts.items()}
@@ -228,6 +229,12 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
         plan = plan.with_warnings(*map(str, volatile_evidence(volatile) + weaknesses))
         plan = plan.with_lasting(str(line) for line in weaknesses if isinstance(line, Lasting))
     return plan.with_notes(*_obstacle_lines(verdicts), *warnings, *_unknown_notes(verdicts))
+
+
+def _waivable_obstacles(refusal: Blocker, failed: Mapping[PlannedStart, StartVerdict]) -> Iterator[Blocker]:
+    for word, parts in ((NEXT_START, READ_FROM_HOST), (OTHER_RELEASE, (StartPart.RELEASE,))):
+        if lines := _obstacle_lines({start: verdict.only(*parts) for start, verdict in failed.items()}):
+            yield refusal._replace(what="the check of the next start", evidence=lines, waived_by=(word,))
 
 
 def _obstacle_lines(verdicts: Mapping[PlannedStart, StartVerdict]) -> tuple[str, ...]:
@@ -263,7 +270,7 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> B
             rule=Rule.NONE,
             what=f"{names} would lose flags for logins",
             evidence=_obstacle_lines(failed),
-            next=(*suggestions, manual_step(f"if no client or server needs them, add --accept {NEXT_START}")),
+            next=(*suggestions, Waiver(f"if no client or server needs them, add --accept {NEXT_START}", NEXT_START)),
             code=ExitCode.NOT_HEALTHY,
         )
 
@@ -273,7 +280,7 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> B
     elif CHECK_AGAIN not in suggestions and not any(start.rendered or start.change.is_new for start in failed):
         suggestions.append(Verb.CHECK.suggest(purpose="shows whether all members can start again"))
     if not parts.isdisjoint(READ_FROM_HOST):
-        suggestions.append(manual_step(f"if you know that it would start, add --accept {NEXT_START}"))
+        suggestions.append(Waiver(f"if you know that it would start, add --accept {NEXT_START}", NEXT_START))
 
     again = "" if all(start.change.is_new for start in failed) else " again"
     what = f"{names} would not start{again}"

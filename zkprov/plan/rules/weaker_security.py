@@ -26,4 +26,5 @@ def refuse_weakening(losses: Sequence[str], accepted: Collection[str], command: 
             Suggestion(accepting, "instead, if you mean to give it up"),
         ),
         code=ExitCode.WRONG_USAGE,
+        waived_by=(WEAKER_SECURITY,),
     )

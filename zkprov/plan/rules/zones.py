@@ -12,9 +12,11 @@ from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.cluster.zones import Zones, ids_by_zone, zone_loss
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Command, Suggestions, inventory_edit, manual_step, suggest_override
+from zkprov.model.suggestion import Command, Suggestion, Suggestions, inventory_edit, manual_step
 from zkprov.plan.plan import Plan
 
+ZONE_LOSS = "zone-loss"
+"""The word for `--accept` that waives only this part of R4."""
 SPREAD_VOTERS = (
     manual_step("choose hosts so that each zone has less than half of the votes"),
     manual_step("to add two voters, or to replace one, use a single command"),
@@ -58,11 +60,13 @@ def check_zones(topology: Topology, command: Command, plan: Plan) -> Plan | Bloc
     only_drops_dead = plan.final.voters == plan.base.voters - dead
     # a static configuration changes by one server at a time, and some servers have the new one already
     is_necessary = plan.other_members is not None or (dead and (only_drops_dead or not after.critical))
-    if not (before.is_survived or after.critical) or is_necessary or Rule.SPARE_VOTER in plan.options.overrides:
+    is_waived = ZONE_LOSS in plan.options.accepted or Rule.SPARE_VOTER in plan.options.overrides
+    if not (before.is_survived or after.critical) or is_necessary or is_waived:
         return plan.with_warnings(what)
     by_zone = ids_by_zone(zones, plan.final.voters)
     evidence = [f"voters in {zone} then: {', '.join(map(plan.name_of, ids))}" for zone, ids in by_zone.items()]
     evidence.append(
         f"the present configuration {'survives' if before.is_survived else 'may survive'} the loss of any zone"
     )
-    return Blocker(Rule.SPARE_VOTER, what, tuple(evidence), (*remedy, suggest_override(command, "if you accept that")))
+    accept = Suggestion(command.with_options(accept=ZONE_LOSS), "if you accept that")
+    return Blocker(Rule.SPARE_VOTER, what, tuple(evidence), (*remedy, accept), waived_by=(ZONE_LOSS, Rule.SPARE_VOTER))

@@ -160,7 +160,7 @@ class CiAccount:
 
     def refused(self, refused: Blocker) -> None:
         kind = refused.rule or MEANINGS.get(refused.exit_code, "refused")
-        self.failure = CaseFailure(kind, str(refusal_of(refused)), evidence=refused.evidence, next=refused.next)
+        self.failure = CaseFailure(kind, str(refusal_of(refused)), evidence=refused.whole_evidence, next=refused.next)
 
     def judged(self, document: StatusDocument) -> None:
         head = document.ensemble

@@ -86,6 +86,12 @@ def test_where_tls_is_optional_a_broker_is_told_the_ports_that_it_uses(port: int
     assert ",".join(f"10.0.0.{number}:{port}" for number in (2, 3, 4, 5)) in refused.next[0].purpose
 
 
+def test_the_refusal_for_an_unhealthy_cluster_names_the_brokers_that_its_override_would_strand() -> None:
+    refused = with_brokers(removing(1), [cluster("12", offline=("t-0",))], inventory(9))
+    assert isinstance(refused, Blocker) and "not healthy" in refused.headline
+    assert "--override R13 also waives: Kafka brokers would know fewer than two members" in refused.whole_evidence
+
+
 def test_one_known_member_is_too_few_even_if_another_one_leaves() -> None:
     assert isinstance(with_brokers(removing(1), [cluster("3")], inventory(9)), Blocker)
 

@@ -10,7 +10,7 @@ from ansible.module_utils.zkprov.files.file_changes import make_folders, own_fol
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.programs import run_program
 from ansible.module_utils.zkprov_failure import failing_on_problem
-from ansible.module_utils.zkprov_owned import differs
+from ansible.module_utils.zkprov_owned import differs, mode_for
 
 if TYPE_CHECKING:
     from ansible.module_utils.zkprov.requests.modules import Folders, OwnedFolder
@@ -71,7 +71,7 @@ def create_user(name: str, home: str) -> None:
 def set_up_folder(wanted: "OwnedFolder", user: str) -> None:
     owner = pwd.getpwnam(wanted["owner"]).pw_uid, pwd.getpwnam(user).pw_gid
     make_folders(wanted["path"])
-    own_folder(wanted["path"], int(wanted["mode"], 8), owner)
+    own_folder(wanted["path"], mode_for(wanted, user), owner)
 
 
 if __name__ == "__main__":

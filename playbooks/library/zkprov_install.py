@@ -7,6 +7,8 @@ An empty `release` or `unit_text` leaves that part out. `module_utils/` has link
 from typing import TYPE_CHECKING
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.zkprov.files.start_paths import with_own_link
+from ansible.module_utils.zkprov.software.shared_link import separate
 from ansible.module_utils.zkprov_failure import failing_on_problem
 from ansible.module_utils.zkprov_folders import set_up_folders
 from ansible.module_utils.zkprov_release import ARGUMENT_SPEC, install, place_of
@@ -35,7 +37,10 @@ def main() -> None:
         # the action plugin then sends the archive, and runs this module again
         awaits_archive = release.get("wants") and not module.check_mode
         if params["unit_text"] and not awaits_archive:
-            diffs.append(write_unit(params["unit"], params["unit_text"], module.check_mode))
+            if params["install_dir"] + "/current/" in params["unit_text"] and not module.check_mode:
+                separate(params["install_dir"], params["unit"])
+            text = with_own_link(params["unit_text"], params["install_dir"], params["unit"])
+            diffs.append(write_unit(params["unit"], text, module.check_mode))
     diffs = [diff for diff in diffs if diff["after"]]
     module.exit_json(**{**release, "changed": bool(diffs), "diff": diffs})
 

@@ -11,6 +11,7 @@ import pwd
 from typing import TYPE_CHECKING, Any
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.zkprov.files.start_paths import as_in_template
 from ansible.module_utils.zkprov.process.fence import holder
 from ansible.module_utils.zkprov.process.java import heap_of, memory_kb
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
@@ -25,14 +26,15 @@ if TYPE_CHECKING:
     from ansible.module_utils.zkprov.requests.modules import Look
 
 
-def sha1_of(path: str) -> str:
-    """The hash of a file that belongs to root and has the mode 0644; empty for any other."""
+def sha1_of_unit(unit: str, install_dir: str) -> str:
+    """The hash of its file `as_in_template`, if that belongs to root and has the mode 0644; otherwise empty."""
     try:
-        with open(path, "rb") as file:
+        with open(f"/etc/systemd/system/{unit}.service", "rb") as file:
             status = os.fstat(file.fileno())
             ours = (status.st_uid, status.st_gid, status.st_mode & 0o7777) == (0, 0, 0o644)
             # zkprov writes no larger file, so the hash of its beginning is enough to tell the difference
-            return hashlib.sha1(file.read(1_000_000)).hexdigest() if ours else ""  # noqa: S324
+            text = as_in_template(file.read(1_000_000), install_dir, unit)
+            return hashlib.sha1(text).hexdigest() if ours else ""  # noqa: S324
     except OSError:
         return ""
 
@@ -63,7 +65,7 @@ def read_host(params: "Look") -> "dict[str, Any]":
         "user": has_user,
         "systemd_version": systemd_version(),
         "foreign_unit": foreign,
-        "unit_sha1": sha1_of(f"/etc/systemd/system/{params['unit']}.service"),
+        "unit_sha1": sha1_of_unit(params["unit"], params["install_dir"]),
         "folders": folder_changes(params, foreign),
         "at_rest": at_rest(f"{params['config_dir']}/zoo.cfg", params["unit"]),
         "data": [

@@ -1,6 +1,6 @@
 #!/usr/bin/python
 # ruff: noqa: PTH112, PTH208, PTH110, PTH114, PTH115, PTH118, PTH119, PTH120, PTH123
-"""Installs one release in its own folder, next to the others. With `current`, the link `current` then leads to it.
+"""Installs one release in its own folder, next to the others. With `current`, the unit's link then leads to it.
 
 The archive is checked, unpacked under a temporary name, and then renamed. So a folder of a release is always complete.
 """
@@ -27,6 +27,7 @@ from ansible.module_utils.zkprov.files.file_changes import (
     sync_folder,
 )
 from ansible.module_utils.zkprov.files.safe_files import Place, entries, is_there
+from ansible.module_utils.zkprov.files.start_paths import release_link
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.process.service import at_rest
@@ -230,8 +231,8 @@ def remove_unfinished(install_dir: str) -> None:
 
 
 def point(params: "Release", check: bool) -> bool:
-    """Makes the link `current` lead to the release. Returns whether it has changed, or would with `check`."""
-    current = f"{params['install_dir']}/current"
+    """Makes the unit's link lead to the release. Returns whether it has changed, or would with `check`."""
+    current = release_link(params["install_dir"], params["unit"])
     wanted = os.path.basename(place_of(params))
     if os.path.islink(current) and os.readlink(current) == wanted:
         return False
@@ -239,7 +240,7 @@ def point(params: "Release", check: bool) -> bool:
         text = f"a server runs here from {os.path.realpath(current)}, so {params['release']} is installed but not made current"
         raise Problem("unhealthy", text, "stop it first, or leave zkprov_release as it is")
     if not check:
-        point_to(params["install_dir"], params["release"])
+        point_to(params["install_dir"], params["unit"], params["release"])
     return True
 
 

@@ -3,6 +3,7 @@
 import grp
 import pwd
 import stat
+from pathlib import Path
 from typing import TYPE_CHECKING, Dict  # noqa: UP035
 
 from ansible.module_utils.zkprov.files.file_changes import SYSTEM_FOLDERS
@@ -20,13 +21,22 @@ def differs(wanted: "OwnedFolder", user: str) -> Dict[str, str]:  # noqa: UP006
     path = wanted["path"]
     if wanted["owner"] == "root" and path in SYSTEM_FOLDERS:
         return {}
-    after = "{}:{} {:04o}".format(wanted["owner"], group_of_user(user), int(wanted["mode"], 8))
+    after = "{}:{} {:04o}".format(wanted["owner"], group_of_user(user), mode_for(wanted, user))
     try:
         status = status_of(path)
         before = f"{name_of(status.st_uid)}:{group_of(status.st_gid)} {stat.S_IMODE(status.st_mode):04o}"
     except FileNotFoundError:
         before = "not there"
     return {} if before == after else {"path": path, "before": before, "after": after}
+
+
+def mode_for(wanted: "OwnedFolder", user: str) -> int:
+    """A folder with releases stays open to the server of another user, which may start from it."""
+    if wanted["owner"] == "root" and any(Path(wanted["path"]).glob("current*")):
+        status = status_of(wanted["path"])
+        if status.st_mode & stat.S_IXOTH or group_of(status.st_gid) != group_of_user(user):
+            return 0o755
+    return int(wanted["mode"], 8)
 
 
 def group_of_user(user: str) -> str:

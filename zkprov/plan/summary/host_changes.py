@@ -120,12 +120,18 @@ def _installation(host: InventoryHost, release: str) -> _Change:
     return f"{host.install_dir}/apache-zookeeper-{release}-bin", "is installed"
 
 
+def _own_link(host: InventoryHost) -> Iterator[_Change]:
+    if host.other_servers:
+        yield f"{host.install_dir}/current-{host.unit}", "replaces `current` in the unit, if another server uses that"
+
+
 def _changes_by_restart(host: InventoryHost, step: Step) -> Iterator[_Change]:
     yield _starter(host), "is restarted, and enabled" if host.has_unit else "is restarted"
     if step.reboots:
         yield "the host", "is rebooted"
     if step.release and step.layout != FORMER and not host.has_image:
         yield f"{host.install_dir}/current", "leads to the release"
+        yield from _own_link(host)
     if step.layout:
         yield from _files_of_drop_in(host, "is removed" if step.layout == FORMER else "is written")
     if step.writes_drop_in and not host.config_file:
@@ -174,6 +180,7 @@ def _changes_for_new_server(host: InventoryHost, *, without_unit: bool) -> Itera
         yield f"{UNITS}/{host.unit}.service*", f"is written{unless}"
         yield f"/etc/needrestart/conf.d/{host.unit}.service.conf", "is written with the unit, if that folder exists"
         yield host.install_dir, "gets the release"
+        yield from _own_link(host)
         if may_be_adopted(host) and not without_unit:
             yield from _files_of_drop_in(host, "is written if your own unit stays")
     for folder in dict.fromkeys(folders):

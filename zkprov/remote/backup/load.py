@@ -26,6 +26,7 @@ from ..files.data_properties import OF_LOADING, of_backup
 from ..files.file_changes import create_file, discard, make_folder, remove_tree
 from ..files.locks import lock, try_lock
 from ..files.safe_files import list_folder, open_file, status_of
+from ..files.start_paths import release_link
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..logins.names import is_plain_value, setting_of
 from ..problem import Problem, result_of
@@ -330,14 +331,14 @@ def inventory_java(request: "Load") -> str:
 
 
 def inventory_class_path(request: "Load") -> str:
-    return request["classpath"] or request["install_dir"] + "/current/lib/*"
+    return request["classpath"] or release_link(request["install_dir"], request["unit"]) + "/lib/*"
 
 
 def running_class_path(pid: int, words: List[str], request: "Load") -> str:
     """The class path with the release that the server runs. `words`: its command line before the main class."""
     if unit_of(pid) == request["unit"] + ".service" and starts_current(request["install_dir"], request["unit"]):
         # the command line of an adopted server names its old folder, which has the new jars only inside the unit
-        return request["install_dir"] + "/current/lib/*"
+        return release_link(request["install_dir"], request["unit"]) + "/lib/*"
     for at, option in enumerate(words[:-1]):
         if option in ("-cp", "-classpath", "--class-path"):
             return words[at + 1]

@@ -1,4 +1,6 @@
-"""Where the files are that let an operator's unit start the release in `current` (see `server/drop_in_files.py`)."""
+"""Where a unit's link to its release is, and the files that let an operator's unit start it (see `server/drop_in_files.py`)."""
+
+import os
 
 UNIT_FOLDER = "/etc/systemd/system"
 START_FOLDERS = "/var/lib/zkprov-start"
@@ -7,6 +9,22 @@ PLAIN_FOLDERS = "/var/lib/zookeeper-start"
 PLAIN_DROP_IN = "zookeeper-release.conf"
 UNIT_FLAGS = "unit_flags"
 """Among the files of a new server: the flags for `flags_drop_in_path`, one on each line."""
+
+
+def release_link(install_dir: str, unit: str) -> str:
+    """The link to the release of a unit: its own if it has one (see `software/shared_link.py`), otherwise `current`."""
+    own = f"{install_dir}/current-{unit}"
+    return own if os.path.lexists(own) else install_dir + "/current"
+
+
+def with_own_link(text: str, install_dir: str, unit: str) -> str:
+    """A text from the template of the unit, as this host must have it. Templates always name `current`."""
+    return text.replace(install_dir + "/current/", release_link(install_dir, unit) + "/")
+
+
+def as_in_template(text: bytes, install_dir: str, unit: str) -> bytes:
+    """Undoes `with_own_link`."""
+    return text.replace(os.fsencode(release_link(install_dir, unit) + "/"), os.fsencode(install_dir + "/current/"))
 
 
 def drop_in_path(unit: str) -> str:

@@ -6,6 +6,7 @@ import os
 import subprocess
 
 from ..files.safe_files import Refused, open_file
+from ..files.start_paths import as_in_template
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.java import find_java, memory_kb
@@ -39,7 +40,7 @@ def content(path: str, max_bytes: int) -> "dict[str, Any]":
         return {"problem": error.strerror}
 
 
-def read_unit(name: str, max_bytes: int) -> "dict[str, Any] | None":
+def read_unit(name: str, install_dir: str, max_bytes: int) -> "dict[str, Any] | None":
     if not name or not runs_systemd():
         return None
     try:
@@ -52,7 +53,9 @@ def read_unit(name: str, max_bytes: int) -> "dict[str, Any] | None":
         return {"problem": "systemctl cannot be run"}
 
     path = properties.get("FragmentPath", "")
-    file = content(path, max_bytes) if path else {"absent": True}
+    file: "dict[str, Any]" = content(path, max_bytes) if path else {"absent": True}
+    if "data" in file:
+        file["data"] = base64.b64encode(as_in_template(base64.b64decode(file["data"]), install_dir, name)).decode()
     # without a path, the file was removed after systemd had read it
     return {
         "path": "" if file.get("absent") else path,
@@ -76,8 +79,8 @@ def main(wanted: "Installed") -> "dict[str, Any]":
     return {
         "files": {name: content(path, max_bytes) for name, path in files.items()},
         "zoo_cfg": files["zoo.cfg"],
-        "unit": read_unit(wanted["unit"], max_bytes),
-        "current": current(wanted["install_dir"]),
+        "unit": read_unit(wanted["unit"], wanted["install_dir"], max_bytes),
+        "current": current(wanted["install_dir"], wanted["unit"]),
         "releases": releases_in(wanted["install_dir"]),
         "java": find_java(wanted["java"]) or "",
         "memory_kb": memory_kb(),

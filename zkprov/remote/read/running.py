@@ -110,7 +110,7 @@ def running_differences(wanted: "Running") -> "Dict[str, Any]":
         except OSError:
             differences["unread"] = proc_path(server.pid).rstrip("/")
     adopted = start_folder(wanted["unit"]) + "/current"
-    if os.path.islink(adopted) and os.readlink(adopted) != wanted["install_dir"] + "/current":
+    if os.path.islink(adopted) and os.path.dirname(os.readlink(adopted)) != wanted["install_dir"]:
         values["install_dir"] = os.path.dirname(os.readlink(adopted))
     others = {field: value for field, value in values.items() if value}
     return dict(differences, values=others)

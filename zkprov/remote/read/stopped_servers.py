@@ -3,19 +3,17 @@
 import glob
 import os
 import pwd
-import re
 from typing import Dict, List, NamedTuple, Optional
 
 from ..process.server_owner import writer_of
 from ..shell.trace import SERVER_CLASS, java_calls
 from ..shell.words import UNKNOWN
 from ..software.unit_command import JavaStart, command_of_line, environment_of_unit, start_of_call, with_specifiers
-from ..software.unit_files import UNIT_FOLDERS, fragment_of, text_of, unit_settings
+from ..software.unit_files import list_units, may_start_server, unit_settings
 
 USUAL_PLACES = ["/etc/zookeeper/zoo.cfg"] + [
     folder + "/conf/zoo.cfg" for folder in ("/etc/zookeeper", "/opt/*", "/usr/local/*", "/srv/*")
 ]
-MAY_START_SERVER = re.compile(r"(?i)zoo|zk")
 
 
 class Installation(NamedTuple):
@@ -29,7 +27,7 @@ class Installation(NamedTuple):
 
 def find_installations(expected: List[str]) -> List[Installation]:
     """`expected`: paths of zoo.cfg to try first. Two units with one file are both returned."""
-    found = [one for one in map(installation_of_unit, list_units()) if one is not None]
+    found = [one for one in map(installation_of_unit, filter(may_start_server, list_units())) if one is not None]
     # the shorter path is mostly a link that outlives an upgrade
     usual = sorted((path for pattern in USUAL_PLACES for path in glob.glob(pattern)), key=len)
     for path in filter(os.path.isfile, expected + usual):
@@ -38,19 +36,9 @@ def find_installations(expected: List[str]) -> List[Installation]:
     return found
 
 
-def list_units() -> List[str]:
-    """The services and the enabled instances of templates, without aliases and without `.service`."""
-    patterns = [folder + pattern for folder in UNIT_FOLDERS for pattern in ("/*.service", "/*.wants/*@*.service")]
-    paths = [path for pattern in patterns for path in glob.glob(pattern)]
-    names = {os.path.basename(path if "@" in path else os.path.realpath(path)) for path in paths}
-    return sorted(name[: -len(".service")] for name in names if re.fullmatch(r".*[^@]\.service", name))
-
-
 def installation_of_unit(unit: str) -> Optional[Installation]:
     """None unless the unit's commands lead to a server on one known file."""
     try:
-        if not MAY_START_SERVER.search(unit + text_of(fragment_of(unit))):
-            return None
         settings = unit_settings(unit)
     except OSError:
         return None

@@ -1,4 +1,4 @@
-"""The texts of the files that let an operator's unit start the release in `current`. Nothing here reads or writes a file.
+"""The texts of the files that let an operator's unit start the release in `current`. Nothing here writes a file.
 
 The unit runs its own commands, which read their own files. A drop-in adds bind mounts, which exist only for the processes of that unit:
 
@@ -22,6 +22,7 @@ from ..files.start_paths import (
     links_unit_path,
     parked_drop_in_path,
     plain_folder,
+    release_link,
     start_folder,
 )
 
@@ -153,7 +154,7 @@ def drop_in(start: "Dict[str, Any]") -> str:
     links_service = links_unit_path(start["unit"]).rpartition("/")[2]
     about_command = "# Your own command, with the moved zoo.cfg. If you change yours, run: zkprov adopt"
     lines = [
-        f"# Written by zkprov. Inside this unit, the jars of {start['install_dir']}/current",
+        f"# Written by zkprov. Inside this unit, the jars of {release_link(start['install_dir'], start['unit'])}",
         "# are in the place of the former ones. To undo that: zkprov adopt --revert",
         "[Unit]",
         "Requires=" + links_service,
@@ -200,7 +201,7 @@ def links_unit(start: "Dict[str, Any]") -> str:
 
 def link_script(start: "Dict[str, Any]", own: str, links: str) -> str:
     values = {
-        "current": start["install_dir"] + "/current",
+        "current": release_link(start["install_dir"], start["unit"]),
         "links": links,
         "former": start["folder"],
         "former_in_unit": own + "/former" + start["rest"],

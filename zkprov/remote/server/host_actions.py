@@ -6,7 +6,7 @@ import shlex
 from ..files.file_changes import make_folders
 from ..files.records import own_zoo_cfg, write
 from ..files.safe_files import follow_no_links_in
-from ..files.start_paths import retired_drop_in_path
+from ..files.start_paths import retired_drop_in_path, with_own_link
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.command_user import ServerFiles
@@ -187,7 +187,10 @@ def result_of_act(request: "HostRequest") -> "Any":  # noqa: C901, PLR0911, PLR0
     if request["act"] == "check_voters":
         return check_same_voters(zoo_cfg, request["server"], request["others"])
     if request["act"] == "lay_files":
-        return replace_files(kept_by(request["run"]), request["files"], unit)
+        files = dict(request["files"])
+        for path in [path for path in files if path.endswith(f"/{unit}.service")]:
+            files[path] = with_own_link(files[path], request["install_dir"], unit)
+        return replace_files(kept_by(request["run"]), files, unit)
     if request["act"] == "read_zoo_cfg":
         return read_zoo_cfg(request["moved"] or zoo_cfg)
     if request["act"] == "edit_zoo_cfg":

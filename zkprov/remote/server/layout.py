@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Tuple
 from ..files.file_changes import make_folders, remove_file, replace_link
 from ..files.records import layout_record, own_zoo_cfg, plain_record, record_in, text_in, write
 from ..files.safe_files import is_folder, is_there, read_file, status_of
-from ..files.start_paths import drop_in_path, parked_drop_in_path, plain_drop_in_path, start_folder
+from ..files.start_paths import drop_in_path, parked_drop_in_path, plain_drop_in_path, release_link, start_folder
 from ..files.volatile import lasting_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..links.ports import listeners_beside
@@ -39,7 +39,7 @@ from ..process.shared_unit import why_not_stopped, why_shared
 from ..process.systemd import systemctl
 from ..secrets.disclosure import passes_password
 from ..software.jar_places import jars_in_folder
-from ..software.releases import current, has_release, point_current_to, releases, starts_current
+from ..software.releases import has_release, inseparable_from, point_current_to, releases, starts_current
 from ..software.server_software import release_of_jars
 from .drop_in_files import start_files
 from .drop_in_setup import describe_start, former_places
@@ -63,8 +63,9 @@ def look_at_layout(arguments: "Fenced") -> Dict[str, Any]:
     places = former_places(arguments["unit"], 0, {}) if has_drop_in else {}
     plain = plain_start(arguments["unit"])
     folder = folder_for_zoo_cfg(arguments, pid)
+    install_dir, unit = arguments["install_dir"], arguments["unit"]
     layout: Dict[str, Any] = {
-        "switches": starts_current(arguments["install_dir"], arguments["unit"]),
+        "switches": starts_current(install_dir, unit) and not inseparable_from(install_dir, unit),
         "moved": has_drop_in or (linked and not plain.get("folder")),
         "has_drop_in": has_drop_in,
         "whole": has_drop_in and (linked or not record.get("folder")),
@@ -105,6 +106,10 @@ def ports_of(pid: int) -> List[int]:
 def is_edited(unit: str, record: Dict[str, Any]) -> bool:
     """Whether the drop-in differs from the text in the record, if that has one."""
     return "drop_in" in record and text_in(drop_in_path(unit)) != record["drop_in"].strip()
+
+
+def link_of(arguments: "Server") -> str:
+    return release_link(arguments["install_dir"], arguments["unit"])
 
 
 def running_server(arguments: "Server") -> int:
@@ -194,7 +199,7 @@ def is_in_place(arguments: "Server", start: Dict[str, Any], pid: int) -> bool:
 
 def runs_current(arguments: "Server", pid: int) -> bool:
     """Whether the server has opened a jar in `current`."""
-    folder = arguments["install_dir"] + "/current/lib/"
+    folder = link_of(arguments) + "/lib/"
     # inside the unit, a jar may have another path
     jars = {identity_of(folder + name) for name in jars_in_folder(folder)} - {None}
     return any(identity_of(descriptor) in jars for descriptor in descriptors_of(pid))
@@ -242,8 +247,7 @@ def take_layout(arguments: "WithRelease") -> None:
     write(os.path.join(arguments["control"], "layout"), json.dumps(record).encode())
     if noted:
         remove_file(os.path.join(arguments["control"], NOTED))
-    if current(arguments["install_dir"]) != arguments["release"]:
-        point_current_to(arguments["install_dir"], arguments["release"])
+    point_current_to(arguments["install_dir"], arguments["unit"], arguments["release"])
     if record["folder"]:
         move_zoo_cfg(arguments["control"], arguments["zoo_cfg"], record["folder"], record["owner"])
     with contextlib.suppress(OSError):  # the server does not need it
@@ -251,7 +255,7 @@ def take_layout(arguments: "WithRelease") -> None:
     write_start(arguments, record)
 
     if not starts_current(arguments["install_dir"], arguments["unit"]):
-        text = f"{arguments['unit']}.service still does not start {arguments['install_dir']}/current"
+        text = f"{arguments['unit']}.service still does not start {link_of(arguments)}"
         raise Problem(
             "unhealthy", text, f"see which file overrides the drop-in: systemctl cat {shlex.quote(arguments['unit'])}"
         )
@@ -264,7 +268,7 @@ def write_start(arguments: "Server", record: Dict[str, Any]) -> None:
     if "start" in record:
         files = start_files(record["start"])
         make_folders(own + "/former", 0o755)
-        replace_link(own + "/current", record["start"]["install_dir"] + "/current")
+        replace_link(own + "/current", release_link(record["start"]["install_dir"], arguments["unit"]))
         replace_link(own + "/zoo.cfg", arguments["zoo_cfg"])
     else:
         remove_start_files(arguments["unit"])
@@ -293,9 +297,7 @@ def confirm_layout(arguments: "Server") -> None:
             "unhealthy", f"{arguments['unit']}.service has not started a server on {arguments['zoo_cfg']}", remedy
         )
     if not runs_current(arguments, pid):
-        raise Problem(
-            "unhealthy", f"{arguments['unit']}.service has not started {arguments['install_dir']}/current", remedy
-        )
+        raise Problem("unhealthy", f"{arguments['unit']}.service has not started {link_of(arguments)}", remedy)
     commands = [command for command in list_server_commands() if command.pid == pid]
     started_on = [os.fsdecode(full_path(pid, command.argument)) for command in commands]
     if folder and started_on != [folder + "/zoo.cfg"]:
@@ -323,7 +325,7 @@ def take_previous_layout(arguments: "WithRelease") -> None:
     elif record["previous"].get("folder") and is_linked(arguments):
         move_zoo_cfg(arguments["control"], arguments["zoo_cfg"], record["previous"]["folder"], record["owner"])
     if has_release(arguments["install_dir"], arguments["release"]):
-        point_current_to(arguments["install_dir"], arguments["release"])
+        point_current_to(arguments["install_dir"], arguments["unit"], arguments["release"])
     write_start(arguments, record["previous"])
     write(os.path.join(arguments["control"], "layout"), json.dumps(record["previous"]).encode())
 

@@ -142,7 +142,7 @@ def park_plain_drop_in(arguments: "Server") -> bool:
     remove_tree(plain)
     make_folders(plain + "/former", 0o755)
     about: Dict[str, Any] = {key: record[key] for key in ("folder", "owner", "rights", "places") if key in record}
-    about["release"] = current(arguments["install_dir"])
+    about["release"] = current(arguments["install_dir"], unit)
     if "start" in record:
         about.update(fixed=record["start"]["fixed"], logging=record["start"]["logging"])
         files = plain_files(record["start"], link_jars(record["start"], plain))

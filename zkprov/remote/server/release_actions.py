@@ -8,7 +8,15 @@ from ..process.fence import check_fence
 from ..process.programs import answer_of
 from ..process.service import expect_server
 from ..software.operator_unit import keeps_operator_unit
-from ..software.releases import check_java_version, check_starts_current, current, is_installed, releases, switch
+from ..software.releases import (
+    check_java_version,
+    check_starts_current,
+    check_switchable,
+    current,
+    is_installed,
+    releases,
+    switch,
+)
 from ..software.requirements import problem_with, read_requirements
 
 if TYPE_CHECKING:
@@ -36,13 +44,16 @@ def run_act(arguments: "ReleaseRequest") -> Any:
     if arguments["act"] == "switch":
         return switch(install_dir, arguments["release"], zoo_cfg, arguments["unit"])
 
-    if not arguments.get("any_unit"):
-        # the releases in a folder from which the server does not start say nothing about the server
+    # the releases in a folder from which the server does not start say nothing about the server
+    if arguments["act"] == "current":
         check_starts_current(install_dir, arguments["unit"])
+        return current(install_dir, arguments["unit"])
+    if not arguments.get("any_unit"):
+        check_switchable(install_dir, arguments["unit"])
     if arguments["act"] == "has_release":
         check_java_version(zoo_cfg, arguments["release"], arguments["least_java"])
         return is_installed(install_dir, arguments["release"])
-    return releases(install_dir) if arguments["act"] == "releases" else current(install_dir)
+    return releases(install_dir)
 
 
 def answer(arguments: "ReleaseRequest") -> Dict[str, Any]:

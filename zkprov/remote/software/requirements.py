@@ -36,7 +36,7 @@ def read_requirements(arguments: "Requirements") -> "dict[str, Any]":
         "systemd": bool(state),
         "unit": state,
         "release_there": bool(arguments["release"]) and is_installed(arguments["install_dir"], arguments["release"]),
-        "current": current(arguments["install_dir"]),
+        "current": current(arguments["install_dir"], arguments["unit"]),
         "free_mb": {folder: free_mb(folder) for folder in folders},
     }
 

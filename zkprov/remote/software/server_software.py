@@ -5,11 +5,12 @@ import os
 import re
 import subprocess
 
-from ..files.start_paths import START_FOLDERS, start_folder
+from ..files.start_paths import START_FOLDERS
 from ..problem import Problem
 from ..process.proc import environment_of, variables_in
 from ..process.systemd import systemctl
 from .releases import current, starts_current
+from .shared_link import adopted_link
 from .unit_command import classpath_of_call
 
 DEFAULT_INSTALL_DIR = "/opt/zookeeper"
@@ -66,9 +67,8 @@ def text_of_unit(unit: str) -> str:
 
 def install_dir_of_unit(unit: str) -> str:
     """The folder with the releases that zkprov has installed for the unit; empty if there is none."""
-    adopted = start_folder(unit) + "/current"
-    if os.path.islink(adopted):
-        return os.path.dirname(os.readlink(adopted))
+    if adopted_link(unit):
+        return os.path.dirname(adopted_link(unit))
     paths = re.findall(r"/[\w./+@~-]*", text_of_unit(unit))
     matches = [re.match(r"(/.*?)/current\b", path) for path in paths]
     named = [match.group(1) for match in matches if match]
@@ -78,7 +78,7 @@ def install_dir_of_unit(unit: str) -> str:
 def release_started_by(unit: str, install_dir: str) -> str:
     """The release `current` in that folder, if the unit starts it; otherwise empty."""
     try:
-        return current(install_dir) if install_dir and starts_current(install_dir, unit) else ""
+        return current(install_dir, unit) if install_dir and starts_current(install_dir, unit) else ""
     except (OSError, Problem, subprocess.TimeoutExpired):
         return ""
 
@@ -96,4 +96,4 @@ def former_place(zoo_cfg: str, classpath: "list[str]", unit_text: str) -> str:
 
 def is_foreign_release(folder: str) -> bool:
     """Whether the folder is a release that another tool has unpacked, or a link to one, without zkprov's releases."""
-    return not current(folder) and any(glob.glob(os.path.join(folder, name)) for name in FILES_OF_RELEASE)
+    return not current(folder, unit="") and any(glob.glob(os.path.join(folder, name)) for name in FILES_OF_RELEASE)

@@ -1,6 +1,8 @@
 """Reads a systemd service from its files, as the next `daemon-reload` would read it."""
 
+import glob
 import os
+import re
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,6 +35,22 @@ def names_of_service(unit: str) -> "List[str]":
     name = service_name(unit)
     prefix, at, _ = name.partition("@")
     return [name, prefix + "@.service"] if at else [name]
+
+
+def list_units() -> "List[str]":
+    """The services and the enabled instances of templates, without aliases and without `.service`."""
+    patterns = [folder + pattern for folder in UNIT_FOLDERS for pattern in ("/*.service", "/*.wants/*@*.service")]
+    paths = [path for pattern in patterns for path in glob.glob(pattern)]
+    names = {os.path.basename(path if "@" in path else os.path.realpath(path)) for path in paths}
+    return sorted(name[: -len(".service")] for name in names if re.fullmatch(r".*[^@]\.service", name))
+
+
+def may_start_server(unit: str) -> bool:
+    """A quick test, by which few units need to be traced."""
+    try:
+        return re.search(r"(?i)zoo|zk", unit + text_of(fragment_of(unit))) is not None
+    except OSError:
+        return False
 
 
 def fragment_of(unit: str) -> str:

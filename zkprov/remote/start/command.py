@@ -7,7 +7,14 @@ import shlex
 
 from ..files.records import plain_record
 from ..files.safe_files import read_file
-from ..files.start_paths import links_unit_path, parked_drop_in_path, plain_folder, start_folder
+from ..files.start_paths import (
+    links_unit_path,
+    parked_drop_in_path,
+    plain_folder,
+    release_link,
+    start_folder,
+    with_own_link,
+)
 from ..files.zoo_cfg import properties, settings_in, zoo_cfg_in_use
 from ..process.java_options import expanded, options_in_file
 from ..process.proc import open_by
@@ -60,7 +67,10 @@ class StartCommand:
 
     def __init__(self, wanted: "NextStart") -> None:
         self.wanted = wanted
-        self.planned = wanted["files"]
+        self.link = release_link(wanted["install_dir"], wanted["unit"])
+        self.planned = dict(wanted["files"])
+        if "unit" in self.planned:
+            self.planned["unit"] = with_own_link(self.planned["unit"], wanted["install_dir"], wanted["unit"])
         self.awaits_install = wanted["is_new"] and "unit" in self.planned
         self.zoo_cfg = zoo_cfg_in_use(wanted)
         users = server_users(self.zoo_cfg, wanted["user"], wanted["data_folders"])
@@ -221,7 +231,7 @@ class StartCommand:
     def check_own_classpath(self, unit: str) -> None:
         """A drop-in only replaces jars, so the unit's own classpath must still lead to them."""
         own = self.own_start
-        follows_link = any(entry.startswith(self.wanted["install_dir"] + "/current/") for entry in own.classpath)
+        follows_link = any(entry.startswith(self.link + "/") for entry in own.classpath)
         if follows_link or jar_places(own.classpath) or reaches_mount(own.classpath, mounts_in(unit_settings(unit))):
             return
         if own.complete and not has_hidden_entry(own.classpath):
@@ -236,17 +246,17 @@ class StartCommand:
             start.needs += missing
             self.facts["outdated_drop_in"] = True
 
-        install_dir = self.wanted["install_dir"]
-        if starts_current(install_dir, unit):
+        if starts_current(self.wanted["install_dir"], unit):
             self.mounts_release = True
-            start.classpath = [install_dir + "/current/lib/*"]
+            start.classpath = [self.link + "/lib/*"]
             start.complete = True
         else:
             self.facts["outdated_drop_in"] = True
 
     def switch_release(self, start: "JavaStart", unit: str) -> None:
         """Changes the classpath to the one after `current` has been switched."""
-        link = self.wanted["install_dir"] + "/current/"
+        link = self.link + "/"
+        start.classpath = [with_own_link(entry, self.wanted["install_dir"], unit) for entry in start.classpath]
         folder = folder_of(self.wanted["install_dir"], self.wanted["release"]) + "/"
         if not is_installed(self.wanted["install_dir"], self.wanted["release"]):
             self.add_obstacle("jars", "{} is not installed in {}".format(self.wanted["release"], folder[:-1]))
@@ -282,15 +292,14 @@ class StartCommand:
         self.facts["same_jar"] = self.opened is not None and self.opened.issuperset(jars)
 
     def note_no_jar(self, start: "JavaStart") -> None:
-        link = self.wanted["install_dir"] + "/current"
         folders = [entry[:-2] for entry in start.classpath if entry.endswith("/*")]
         # a vendor may have ZooKeeper in a jar of another name
         had_one = had_server_jar(self.opened) and not self.wanted["release"]
         expected = had_one or self.mounts_release or not any(jars_of_entry(entry) for entry in start.classpath)
         if has_hidden_entry(start.classpath) or not start.complete or not expected:
             self.add_unknown(UNKNOWN_JARS)
-        elif any(folder.startswith(link + "/") for folder in folders):
-            self.add_obstacle("jars", link + " does not lead to ZooKeeper's jars")
+        elif any(folder.startswith(self.link + "/") for folder in folders):
+            self.add_obstacle("jars", self.link + " does not lead to ZooKeeper's jars")
         else:
             self.add_obstacle("jars", describe_missing_jar(start.classpath))
 

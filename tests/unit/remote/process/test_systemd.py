@@ -25,10 +25,10 @@ def test_a_failed_question_is_an_error_only_where_systemd_runs(tmp_path, monkeyp
     (tmp_path / "system").mkdir()
     with pytest.raises(Problem, match="Connection timed out"):
         systemd.unit_state("zookeeper")
-    assert "Connection timed out" in installed.read_unit("zookeeper", 100)["problem"]
+    assert "Connection timed out" in installed.read_unit("zookeeper", "/opt/zookeeper", 100)["problem"]
 
     systemctl.unlink()
-    assert "problem" in installed.read_unit("zookeeper", 100)
+    assert "problem" in installed.read_unit("zookeeper", "/opt/zookeeper", 100)
 
 
 def test_a_host_that_cannot_start_a_program_has_no_stopped_unit(monkeypatch):

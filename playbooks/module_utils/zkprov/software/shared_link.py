@@ -1,0 +1,1 @@
+../../../../zkprov/remote/software/shared_link.py

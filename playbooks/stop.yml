@@ -26,4 +26,8 @@
         is_active_command: "{{ zkprov_is_active_command }}"
         run: "{{ zkprov_run }}"
         attempt: "{{ zkprov_attempt }}"
+        ports:
+          zkprov_client_port: "{{ zkprov_client_port }}"
+          zkprov_quorum_port: "{{ zkprov_quorum_port }}"
+          zkprov_election_port: "{{ zkprov_election_port }}"
         timeout: "{{ zkprov_stop_timeout }}"

@@ -33,15 +33,16 @@ def start(params: "Service", check: bool) -> bool:
 
 
 def stop(params: "Service", check: bool) -> bool:
+    ports = [int(port) for port in params["ports"].values()]
     if params["stop_command"]:
         if not runs_by_command(params):
             return False
         if not check:
-            commands(params).stop(params["stop_command"], params["timeout"])
+            commands(params).stop(params["stop_command"], ports, params["timeout"])
         return True
     if check:
         return not at_rest(zoo_cfg_in_use(params), params["unit"])
-    return stop_unit(zoo_cfg_in_use(params), params["unit"], params["timeout"])
+    return stop_unit(zoo_cfg_in_use(params), params["unit"], ports, params["timeout"])
 
 
 def runs_by_command(params: "Service") -> bool:

@@ -80,6 +80,8 @@ INSTALLING = frozenset({StepKind.FOUND, StepKind.START, StepKind.RETURN, StepKin
 """Set up a server on a host that has none."""
 RETIRING = frozenset({StepKind.RETIRE, StepKind.FENCE})
 """Stop and disable a server for good, and move its data aside."""
+MAY_STOP = STOPPING | RETIRING | {StepKind.REFILL, StepKind.RETURN, StepKind.ELECT, StepKind.STOP, StepKind.REUNITE}
+"""Stop the server of `Step.host` or of `Step.hosts`, if it runs."""
 WITHOUT_QUORUM = frozenset({StepKind.FREEZE, StepKind.FENCE, StepKind.ALONE, StepKind.SEED, StepKind.ELECT})
 """Repair a split. They rely on the journal and the fences on the hosts alone."""
 

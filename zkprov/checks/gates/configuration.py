@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.cluster.overwritten import as_overwritten, has_static_file, overwritten, second_side
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.disk_space import suggest_freeing_disks, why_no_new_config
+from zkprov.checks.gates.embedded import refuse_embedded
 from zkprov.checks.gates.members_to_check import (
     NO_RESTARTS,
     CheckedMember,
@@ -276,6 +277,7 @@ def _how_to_read(members: Sequence[ServerFacts]) -> Suggestion:
 
     disks = [facts.disk.value for facts in members if facts.disk.value]
     has_unknown_server = any(facts.disk.outcome is FactOutcome.ANOTHERS for facts in members)
+    has_unknown_server |= any(facts.application and facts.disk.value is None for facts in members)
     if has_unknown_server or any(disk.needs_discovery for disk in disks):
         return DISCOVER
 
@@ -387,6 +389,9 @@ def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(
             full.append(Evidence(facts.name, why))
 
     remedy = Verb.ADOPT.suggest(purpose="make the configuration dynamic")
+    if objections.failed and (embedded := refuse_embedded(topology.members)):
+        objections.extend(Evidence("", line) for line in embedded.evidence)
+        (remedy,) = embedded.next  # `adopt` would refuse
     closed = members_that_cannot_write_config(topology, excused)
     if closed and purpose is Purpose.CHANGE and not objections.failed:
         objections.extend(Evidence(name, CANNOT_WRITE) for name in closed)

@@ -41,6 +41,7 @@ from zkprov.remote.files.disk_space import (
 )
 from zkprov.remote.files.safe_files import open_file, read_whole
 from zkprov.remote.process import tcp_peers
+from zkprov.remote.process.application import application_at
 from zkprov.remote.process.java_options import started_options
 from zkprov.remote.process.proc import bytes_read
 from zkprov.remote.process.server_owner import may_write
@@ -106,6 +107,8 @@ class LocalReader(HostReader):
         flags = _flags_of(process) if process else None
         pid = process.pid if process else 0
         fact = read_host(host, LocalFiles(walk=process is None, pid=pid), flags, working_folder(pid))
+        if process is None:
+            fact = replace(fact, application=application_at((host.client_port, host.quorum_port, host.election_port)))
         if fact.value is None:
             return replace(fact, fence=_fence_holder(local_host))
 

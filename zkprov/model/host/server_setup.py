@@ -153,6 +153,7 @@ class HostSetup(msgspec.Struct, frozen=True):
 
     `others`: further ones that run there
     `installed`: the servers that its units, files and stopped containers describe, whether they run or not
+    `application`: the program whose process has a server at the wanted ports inside, such as NiFi
     `hostname`: what the host calls itself
     `hidden`: whether it hides the processes of other users
     `problem`, `remedy`: why the host was not read, and what to do
@@ -171,3 +172,4 @@ class HostSetup(msgspec.Struct, frozen=True):
     install_dir_taken: bool = False
     addresses: dict[str, tuple[str, ...]] = {}
     installed: tuple[ServerSetup, ...] = ()
+    application: str = ""

@@ -98,6 +98,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     `has_forbidden_part`: whether `detail` names a znode or a file that zkprov's user has no right to read
     `has_no_route`: whether the network has refused the connection, and not the host
     `fence`: for a host without files, the run that has its fence
+    `application`: for a disk, the program whose process has a server at the host's ports inside, such as NiFi
     `no_access`: for a question to a host, if the login, sudo or Python has failed
     """
 
@@ -110,6 +111,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     has_forbidden_part: bool = False
     has_no_route: bool = False
     fence: str = ""
+    application: str = ""
     no_access: NoAccess | None = None
 
     def __post_init__(self) -> None:
@@ -508,6 +510,11 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         """Whether a ZooKeeper server runs there, serving clients or not."""
         answered = {FactOutcome.OK, FactOutcome.NOT_SERVING, FactOutcome.CLOSED}
         return self.serving or self.srvr.outcome in answered or self.zabstate.value is not None
+
+    @property
+    def application(self) -> str:
+        """The program that this server runs inside; empty if it has a process of its own, or is down."""
+        return self.disk.application if self.up else ""
 
     @property
     def has_process(self) -> bool:

@@ -129,6 +129,7 @@ def arguments_of(host: InventoryHost, more: Sequence[str] = ()) -> Facts:
         "log": host.log_dir,
         "fence": f"{CONTROL}/{host.name}/run",
         "ports": [host.quorum_port, host.election_port],
+        "client_port": host.client_port,
         "others": list(host.other_servers),
         "unit": host.unit,
         "is_active_command": host.is_active_command,
@@ -156,6 +157,7 @@ class HostAnswer(msgspec.Struct, frozen=True):
     config_room: DiskSpace | None = None
     without_inodes: tuple[str, ...] = ()
     working_folder: str = ""
+    application: str = ""
 
     @property
     def own_server(self) -> RunningServer | None:
@@ -173,6 +175,7 @@ def interpret_answer(host: InventoryHost, answer: HostAnswer) -> HostFacts:
     server = answer.own_server
     flags = flags_of(server.flags) if server else None
     disk = _with_servers(read_host(host, answer.files, flags, answer.working_folder), host, answer, active)
+    disk = msgspec.structs.replace(disk, application=answer.application)
     return HostFacts(disk, answer.servers, active, inventory_stores(host, answer.files))
 
 

@@ -56,6 +56,7 @@ class _Answer(msgspec.Struct):
     install_dir_taken: bool
     addresses: dict[str, tuple[str, ...]]
     installed: tuple[dict[str, Any], ...] = ()
+    application: str = ""
 
 
 class Wanted(msgspec.Struct, frozen=True):
@@ -84,6 +85,7 @@ def setup_of(answer: Any) -> HostSetup:
         servers=servers,
         installed=installed,
         others=host.others,
+        application=host.application,
         hostname=host.hostname,
         hidden=host.hidden,
         install_dir_taken=host.install_dir_taken,

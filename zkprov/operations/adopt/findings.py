@@ -186,7 +186,8 @@ def find_gaps(
     disks = member_disks(topology)
     notes += _overridden_flags(members, disks)
 
-    other_password = needs_digest and all(_has_active_digest(disk, static=static) for disk in disks.values())
+    has_digests = bool(disks) and all(_has_active_digest(disk, static=static) for disk in disks.values())
+    other_password = needs_digest and has_digests
     right = "" if with_password else no_right
     if other_password:
         right = f"the given password does not match {SUPER_DIGEST} in zoo.cfg of {', '.join(disks)}"

@@ -6,6 +6,7 @@ from collections.abc import Container, Mapping
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.cluster.overwritten import overwritten
+from zkprov.checks.gates.embedded import refuse_embedded
 from zkprov.checks.health import Health
 from zkprov.checks.topology.releases import running_releases
 from zkprov.checks.topology.standalone import lone_standalone
@@ -42,6 +43,8 @@ def request_adopt(
     Raises NotHealthyError if no server serves or reports the configuration.
     """
     first = ensemble.survey()
+    if embedded := refuse_embedded(topology_of(first).members or first.servers):
+        return Decision(embedded, Observation(first))
     # it is useless to wait for the gates before a conversion, or before the repair of an overwritten file
     needs_no_gates = lone_standalone(first) is not None or bool(overwritten(topology_of(first)))
     observation = Observation(first) if needs_no_gates else observe(ensemble, _judge_with_any_gap, first)

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from zkprov.checks.gates.embedded import MOVE_OUT
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.config.system_properties import comparable_value
@@ -324,6 +325,9 @@ def gaps_of_unread(member: Member) -> Iterator[Gap]:
         yield Gap(servers, f"zkprov cannot become root there: {host.no_sudo}", host.remedy)
     if setup is None and host.problem:
         yield Gap(servers, f"the host was not read: {host.problem}", host.remedy, blind=True)
+    elif host.application and not (setup and setup.pid):
+        what = f"the server runs inside {host.application}, which zkprov does not stop"
+        yield Gap(servers, what, MOVE_OUT, blind=True)
     elif setup is None and host.hidden:
         yield Gap(servers, "the host hides the processes of other users", "read it as root", blind=True)
     elif setup is None:

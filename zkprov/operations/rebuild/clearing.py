@@ -13,6 +13,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.copies.all_copies import Copies
 from zkprov.checks.copies.contradiction import why_not_lost
 from zkprov.checks.copies.copy import Copy, CopyKind, may_serve_unseen, newest_on
+from zkprov.checks.gates.embedded import refuse_embedded
 from zkprov.checks.silence.unread_hosts import suggest_reaching
 from zkprov.checks.topology.server_reports import config_on_disk, our_ids_in
 from zkprov.checks.topology.topology import ServerStanding, Topology
@@ -110,6 +111,7 @@ def plan_clearing(
     doubtful = copies.of_kind(CopyKind.FORMER) if is_agreed else named
     refusal = (
         _refuse_other_ensemble(doubtful, base, copies.topology, again)
+        or refuse_embedded(copy.facts for copy in cleared)
         or _refuse_wrong_files(cleared, again)
         or refuse_alive(copies, unreachable, command)
         or _refuse_undecided(cleared, again)

@@ -20,6 +20,7 @@ from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.logging_library import JarsFrom, logging_notes
 from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.embedded import refuse_embedded
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
 from zkprov.checks.topology.names import listed, names_in
@@ -216,7 +217,8 @@ def _refuse_hosts(
     switched = [host for host in hosts if host.name not in request.defined]
     switched_members = [member for member in asked if member.name not in request.defined]
     return (
-        _refuse_unswitchable(switched, request)
+        refuse_embedded(health.topology.members)
+        or _refuse_unswitchable(switched, request)
         or _refuse_other_definition(hosts, path, request)
         or refuse_failing_start(health, hosts, path, then=(again,))
         or _refuse_unavailable(switched, path, inventory, request)

@@ -2,10 +2,9 @@
 
 import contextlib
 import os
-from itertools import takewhile
 
 from ..process.proc import ProcessStatus, list_pids, open_by, owner_of, proc_path
-from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, UID, readable, split_endpoint
+from ..process.tcp_peers import INODE, LOCAL, UID, listening_rows, readable, split_endpoint
 from .greeting import MARK
 
 TYPE_CHECKING = False
@@ -64,14 +63,3 @@ def lasting_rows(pid: int) -> "List[List[str]]":
         names = {line.rpartition("@")[2].strip() for line in table}
     rows = listening_rows(pid)
     return [row for row in rows if row[INODE] in earlier and MARK % split_endpoint(row[LOCAL])[1] not in names]
-
-
-def listening_rows(pid: int) -> "List[List[str]]":
-    rows = []  # type: List[List[str]]
-    for name in ("net/tcp", "net/tcp6"):
-        # a host may have no IPv6
-        with contextlib.suppress(FileNotFoundError), open(proc_path(pid, name)) as file:
-            next(file, None)
-            # the kernel lists them first, and a busy server has thousands of other sockets
-            rows += takewhile(lambda fields: fields[STATE] == LISTENS, map(str.split, file))
-    return rows

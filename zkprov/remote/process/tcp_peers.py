@@ -1,6 +1,7 @@
 """The TCP ports on which this host listens, and the connections between its server and other servers."""
 
 import sys
+from itertools import takewhile
 
 from .proc import descriptors_of, proc_path, targets_of
 
@@ -52,6 +53,19 @@ def socket_rows(folder: str) -> "Iterator[list[str]]":
                 yield from map(str.split, file)
         except OSError:
             continue
+
+
+def listening_rows(pid: int) -> "list[list[str]]":
+    rows = []  # type: list[list[str]]
+    for name in ("net/tcp", "net/tcp6"):
+        try:
+            with open(proc_path(pid, name)) as file:
+                next(file, None)
+                # the kernel lists them first, and a busy server has thousands of other sockets
+                rows += takewhile(lambda fields: fields[STATE] == LISTENS, map(str.split, file))
+        except FileNotFoundError:
+            continue  # a host may have no IPv6
+    return rows
 
 
 def established(

@@ -71,6 +71,7 @@ def main(wanted: "Facts") -> "dict[str, Any]":
         "working_folder": files.folder,
         "stores": files.read_stores(own_server),
         "servers": servers,
+        "application": "" if own_server else find_application(wanted),
         "hidden": hidden,
         "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
         "room": {path: disk_space_at(path) for path in measured},
@@ -82,6 +83,13 @@ def main(wanted: "Facts") -> "dict[str, Any]":
         "unit": read_unit(unit_query),
         "command": wait_for(is_active_query),
     }
+
+
+def find_application(wanted: "Facts") -> str:
+    # imported late, because most surveys find a server
+    from ..process.application import application_at
+
+    return application_at([wanted["client_port"], *wanted["ports"]])
 
 
 def start_is_active(wanted: "Facts", zoo_cfg: str) -> "Child | OSError":

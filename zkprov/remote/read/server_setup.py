@@ -14,9 +14,10 @@ import socket
 
 from ..files.safe_files import may_read, open_file
 from ..files.zoo_cfg import properties
-from ..links.ports import listeners_beside, listening_rows
+from ..links.ports import listeners_beside
 from ..logins.jaas import QUORUM_LEARNER, SERVER, JaasSyntaxError, kerberos_options, parse_jaas
 from ..logins.names import is_login_flag, jaas_path
+from ..process.application import application_at
 from ..process.java import find_java
 from ..process.java_options import public_flags, started_options
 from ..process.proc import (
@@ -40,7 +41,7 @@ from ..process.started_by import (
     unit_of_server,
 )
 from ..process.supervisor import supervised_by
-from ..process.tcp_peers import INODE, LOCAL, readable, split_endpoint
+from ..process.tcp_peers import INODE, LOCAL, listening_rows, readable, split_endpoint
 from ..secrets.disclosure import hidden_in_comment, masked_from, public_flag
 from ..secrets.disclosure_files import is_public_variable
 from ..shell.words import UNKNOWN
@@ -119,6 +120,7 @@ def main(wanted: "Setup") -> "dict[str, Any]":
         "hostname": socket.gethostname(),
         "servers": servers,
         "others": others,
+        "application": application_at(wanted["ports"]),
         "installed": describe_installed(wanted["zoo_cfgs"]) if wanted["installed"] else [],
         "hidden": hides_processes(),
         "install_dir_taken": is_foreign_release(DEFAULT_INSTALL_DIR),

@@ -63,6 +63,7 @@ class Facts(TypedDict):
     log: str
     fence: str
     ports: list[int]
+    client_port: int
     others: list[str]
     unit: str
     is_active_command: str

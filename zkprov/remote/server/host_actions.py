@@ -9,10 +9,11 @@ from ..files.safe_files import follow_no_links_in
 from ..files.start_paths import retired_drop_in_path, with_own_link
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
+from ..process.application import check_no_application
 from ..process.command_user import ServerFiles
 from ..process.fence import borrow, check_fence, fence, holder, unfence
 from ..process.programs import answer_of
-from ..process.service import at_rest, expect_server, is_active
+from ..process.service import at_rest, expect_server, is_active, servers
 from ..process.systemd import systemctl, unit_state
 from .data_folders import add_vote_barrier, content_of_folder, empty_data, holds_data, set_aside
 from .disabled_marker import enable, enable_after_repair, is_disabled, marker_in, note_unit_was_enabled, write_marker
@@ -118,6 +119,8 @@ def run_act(arguments: "HostRequest") -> "Any":
     zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(arguments))
     if needs_stopped_server(arguments) and not at_rest(zoo_cfg, arguments["unit"]):
         raise Problem("unhealthy", "a server is running here", "stop it first")
+    if arguments["act"] == "disable" and not servers(zoo_cfg):
+        check_no_application(arguments["ports"].values(), arguments["unit"])
     if arguments["act"] in ("check_files", "lay_files"):
         arguments["files"] = with_zoo_cfg_at(zoo_cfg, arguments["zoo_cfg"], arguments["files"])
     arguments["zoo_cfg"] = zoo_cfg

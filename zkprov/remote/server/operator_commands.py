@@ -5,9 +5,11 @@ import os
 import shlex
 import subprocess
 import tempfile
+from typing import Collection
 
 from ..files.safe_files import Refused
 from ..problem import Problem
+from ..process.application import check_no_application
 from ..process.command_user import ServerFiles, as_right_user, leaves_root, program_on_host, without_roots_variables
 from ..process.proc import shares_with_us
 from ..process.programs import run_program
@@ -38,8 +40,10 @@ class OperatorCommands(object):
     def start(self, text: str) -> None:
         self.run_successfully(text, outlives=True)
 
-    def stop(self, text: str, timeout_s: float) -> None:
+    def stop(self, text: str, ports: "Collection[int]", timeout_s: float) -> None:
         """Returns when the server has ended. `zkServer.sh stop` does not wait for that, and never fails."""
+        if not self.is_server_running():
+            check_no_application(ports)
         self.run_successfully(text)
         wait_s = max(timeout_s, ENDS_WITHIN_S)
         if not wait_until(lambda: not self.is_server_running(), wait_s, interval_s=0.05):

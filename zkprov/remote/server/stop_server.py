@@ -59,7 +59,7 @@ def stop(arguments: "StopRequest") -> bool:
             check_own_fence()
         return may_stop
 
-    stop_unit(zoo_cfg, arguments["unit"], arguments["patience"], await_handover)
+    stop_unit(zoo_cfg, arguments["unit"], arguments["ports"].values(), arguments["patience"], await_handover)
     if starts:
         # the stop may have taken long
         check_own_fence()

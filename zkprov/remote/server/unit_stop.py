@@ -10,6 +10,7 @@ import time
 from ..files.file_changes import make_folders, remove_file
 from ..files.records import write
 from ..problem import Problem
+from ..process.application import check_no_application
 from ..process.proc import ProcessStatus, threads_of
 from ..process.programs import run_program
 from ..process.server_processes import unit_of
@@ -22,7 +23,7 @@ from .bound_units import record_bound_units
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Callable, Dict, Iterator, List, Sequence, Tuple
+    from typing import Callable, Collection, Dict, Iterator, List, Sequence, Tuple
 
 
 ENDED = ("inactive", "failed")
@@ -38,7 +39,11 @@ STOP_DROP_IN = "# Written by zkprov while it stops the server.\n[Service]\nSucce
 
 
 def stop_unit(
-    zoo_cfg: str, unit: str, timeout_s: float, may_stop: "Callable[[List[Tuple[int, int]]], bool]" = lambda _: True
+    zoo_cfg: str,
+    unit: str,
+    ports: "Collection[int]",
+    timeout_s: float,
+    may_stop: "Callable[[List[Tuple[int, int]]], bool]" = lambda _: True,
 ) -> bool:
     """Stops the unit and any other server on this zoo.cfg, by force after `timeout_s` seconds. Returns whether anything was stopped.
 
@@ -55,6 +60,8 @@ def stop_unit(
         name = unit + ".service"
         own = [(pid, started) for pid, started in running if unit_of(pid) == name]
         check_not_shared(name, own)
+        if not own:
+            check_no_application(ports, unit)
         record_bound_units(name, state.get("BoundBy", "").split())
         with expected_end(unit, state):
             if not may_stop(running):

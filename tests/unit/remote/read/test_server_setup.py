@@ -150,7 +150,7 @@ def test_a_moved_zoo_cfg_is_known_by_the_link_that_an_adoption_has_left(tmp_path
 class TestStoppedServer:
     @pytest.fixture(autouse=True)
     def _own_folders(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(module, "UNIT_FOLDERS", [str(tmp_path)])
+        monkeypatch.setattr(unit_files, "UNIT_FOLDERS", [str(tmp_path)])
         monkeypatch.setattr(stopped_servers, "USUAL_PLACES", [f"{tmp_path}/*/zoo.cfg"])
         monkeypatch.setattr(server_setup, "list_server_commands", list)
         monkeypatch.setattr(discovery, "RUNTIMES", ())

@@ -123,9 +123,9 @@ def test_a_stop_command_that_leaves_the_server_running_fails(home: Path, monkeyp
     ) as server:
         wait_for(commands(home).is_server_running, what="its command line")
         with pytest.raises(Problem) as failed:
-            commands(home).stop("true", 0.0)
+            commands(home).stop("true", (), 0.0)
         assert "the server still runs" in failed.value.text
-        commands(home).stop(f"sh -c '(sleep 0.2; kill {server.pid}) &'", 60.0)
+        commands(home).stop(f"sh -c '(sleep 0.2; kill {server.pid}) &'", (), 60.0)
         assert not commands(home).is_server_running()
 
 

@@ -9,6 +9,7 @@ from typing import NamedTuple, assert_never
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.embedded import refuse_embedded
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.kept_side import fence_blocker, prove_correction
 from zkprov.checks.stop.repair import lost_config_blocker, repair_stop_blocker
@@ -202,7 +203,8 @@ def _ask_rule(host: Host, reason: StopReason) -> Blocker | None:  # noqa: C901, 
     name = host.name
     match reason:
         case OthersAreQuorum(health, overrides):
-            return first_not_overridden(quorum_allows_stop(health, [name]).reasons, overrides)
+            embedded = refuse_embedded([health.topology.survey.by_name(name)])
+            return embedded or first_not_overridden(quorum_allows_stop(health, [name]).reasons, overrides)
         case Rollback(ensemble, plan):
             return undo_stop_blocker(ensemble, plan, host)
         case NoMember(members, server_id):

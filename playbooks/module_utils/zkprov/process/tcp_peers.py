@@ -1,0 +1,1 @@
+../../../../zkprov/remote/process/tcp_peers.py

@@ -17,6 +17,7 @@ from zkprov.checks.blocker import Blocker, first_of
 from zkprov.checks.cluster.client_ports import mixed_lines_warning
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.gates.digests import NOT_COMPARED
+from zkprov.checks.gates.embedded import refuse_embedded
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.security.weakening import Protection, ProtectionChange, new_server_warnings, weakening_warnings
@@ -64,7 +65,7 @@ from zkprov.plan.rules.server_settings import with_server_settings
 from zkprov.plan.rules.start_checks import PlannedStart, with_start_checks
 from zkprov.plan.rules.weaker_security import refuse_weakening
 from zkprov.plan.rules.zones import check_zones, zones_in
-from zkprov.plan.step_kinds import INSTALLING, RECONFIGURING, StepKind
+from zkprov.plan.step_kinds import INSTALLING, MAY_STOP, RECONFIGURING, StepKind
 from zkprov.plan.summary.complete import with_summary
 from zkprov.plan.summary.duration import Experience
 from zkprov.plan.summary.host_changes import makes_backup, with_host_changes
@@ -83,9 +84,11 @@ def check_plan(
         return earlier or plan
     topology = observation.topology
     command = traits_of(plan).command(plan)
+    stopped = {name for step in plan.steps if step.kind in MAY_STOP for name in (step.host, *step.hosts)}
     refusal = first_of(
         earlier,
-        _refuse_silence(plan, topology, command)
+        refuse_embedded(facts for facts in topology.survey.servers if facts.name in stopped)
+        or _refuse_silence(plan, topology, command)
         or _refuse_forgetful(plan, topology, command)
         or refuse_unremovable(plan, topology.survey, command)
         or refuse_last_known_server(plan, topology, command)

@@ -165,7 +165,8 @@ FOLDERS = (
     Variable(
         "zkprov_install_dir",
         kinds.FOLDER,
-        "zkprov installs releases side by side in this folder. The link `current` points to the one in use.",
+        "zkprov installs releases side by side in this folder. The link `current` points to the one in use; "
+        "a further server of the host gets the link `current-UNIT`.",
     ),
 )
 

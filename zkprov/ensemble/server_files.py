@@ -12,22 +12,36 @@ from zkprov.checks.cluster.profiles import listeners_of
 from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_config
 from zkprov.checks.topology.topology import Topology, topology_of
 from zkprov.inventory.sasl_users import jaas_of
-from zkprov.inventory.super_user import super_settings
+from zkprov.inventory.super_user import (
+    ALGORITHM,
+    algorithm_of,
+    credential_of,
+    former_credential,
+    hashed,
+    super_identity,
+    super_settings,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jaas import NAME
-from zkprov.model.errors import BadInput
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
+from zkprov.model.errors import BadInput, NotAllowed
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
-from zkprov.model.suggestion import Verb
+from zkprov.model.suggestion import Verb, inventory_edit, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.kept_settings import kept_settings
 from zkprov.model.survey.listening import ADMIN, ALL
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
+
+MATCH_DIGEST = (
+    inventory_edit(f"correct the password, or {SUPER_DIGEST} in the inventory or in your template"),
+    manual_step("to compute the digest, see `zkprov help security/logins rotate`"),
+)
 
 
 class _Wanted(NamedTuple):
@@ -109,7 +123,26 @@ def render_checked(  # noqa: PLR0913 - the arguments of `check_rendered_files`
     violations = check_rendered_files(
         files, wish=wish, server_id=server_id, host=host, release=release, live=live, joiner=joiner
     )
+    if not violations:
+        _check_digest(ensemble.inventory, host, files["zoo.cfg"], topology)
     return files, violations
+
+
+def _check_digest(inventory: Inventory, host: InventoryHost, zoo_cfg: str, topology: Topology) -> None:
+    """Raises `NotAllowed` if the server would get a digest that is not of the given password, and so lock zkprov out.
+
+    Outside a rotation, the digest that all members have is no change. Their sessions then show a wrong password.
+    """
+    settings = scan_zoo_cfg(zoo_cfg, host.name).settings
+    digest = settings.get(SUPER_DIGEST)
+    auth = credential_of(inventory)
+    if digest is None or auth is None or not super_identity(inventory):
+        return
+    present = {disk.real_settings.get(SUPER_DIGEST) for facts in topology.members if (disk := facts.disk.value)}
+    is_unchanged = present == {digest} and not former_credential()
+    if not is_unchanged and digest.strip() != hashed(auth[1], settings.get(ALGORITHM) or algorithm_of(inventory)):
+        problem = f"{host.name} would get a digest that does not match the super user's password"
+        raise NotAllowed(problem, place=inventory.path, remedy=MATCH_DIGEST)
 
 
 def _with_usual_admin_server(

@@ -146,7 +146,7 @@ def test_an_aborted_rotation_is_finished_by_a_sync_that_adds_a_server(
             running.signal(signal.SIGKILL)
             running.wait()
         mine("abort", "--yes", *hook.options).expect(0, "not revoked")
-        mine("check").expect(0, "differ in the super user's password")
+        mine("check").expect(4, "password is rejected by", "differ in the super user's password")
 
         stopped = next(host for host in members if mode(host) == "leader")
         years.made.machines[stopped.name].shell("systemctl stop zookeeper")

@@ -138,7 +138,7 @@ ENVIRONMENT = {
     "ZKPROV_JOURNAL": "File that records all runs, if --journal is not given. An empty value is an error.",
     "ZKPROV_NOTIFY": "Command, webhook or service for status --watch, notify test, and runbooks with notify: {env: …}.",
     "ZKPROV_SUPER_PASSWORD": "Password of ZooKeeper's super user. It overrides the inventory.",
-    "ZKPROV_FORMER_SUPER_PASSWORD": "Former password of the super user, while `zkprov sync` rotates it.",
+    "ZKPROV_FORMER_SUPER_PASSWORD": "Former password of the super user, while `zkprov sync` or `zkprov restart` rotates it.",
     "ZKPROV_QUORUM_SASL_PASSWORD": "SASL password between servers.",
     "ZKPROV_SASL_USER": "SASL user name for the servers of --connect, if --sasl-user is not given.",
     "ZKPROV_SASL_PASSWORD": "SASL password of zkprov, also with --connect. It overrides password files.",

@@ -82,7 +82,7 @@ class Gate(StrEnum):
     PACE = "pace"
     """After any stop, the remaining quorum logs writes as fast as now, and a new leader is ready in time."""
     PASSWORDS = "passwords"
-    """After a rotation, all members accept the super user's new password. In `check`, no member has the password `$REDACTED$`."""
+    """Each new or restarted server accepts the super user's password. In `check`, all members do, and it is not `$REDACTED$`."""
     PREFLIGHT = "preflight"
     """The hosts can work together. They check each other before a server is added, replaced or moved.
 

@@ -6,13 +6,14 @@ import contextlib
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from zkprov.model.security.acls import Acl, Identity, Right
+from zkprov.model.security.acls import ANYONE, READ, Acl, Identity, Right
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 CONFIG = "/zookeeper/config"
 LEDGER = "/zkprov"
+NEVER_CREATED = "/zookeeper/zkprov-test"
 ANSWER_S = 8.0
 IMPOSSIBLE_ZNODE_VERSION = 0x7FFFFFFF
 """No znode has this version, so a write that expects it only tests the permission."""
@@ -68,6 +69,24 @@ def may_write(client: KazooClient, path: str) -> bool:
         return True
     except NoAuthError:
         return False
+    return True
+
+
+def overrides_acls(client: KazooClient) -> bool:
+    """Whether no ACL holds for this client: it is the super user, or the leader has `skipACL`. Raises kazoo's exceptions.
+
+    One transaction creates a znode that no identity may write, and writes it. It always fails, so nothing is changed.
+    """
+    from kazoo.exceptions import BadVersionError, NoAuthError
+
+    transaction = client.transaction()
+    transaction.create(NEVER_CREATED, acl=kazoo_acls((Right(ANYONE, READ),)))
+    transaction.set_data(NEVER_CREATED, b"", IMPOSSIBLE_ZNODE_VERSION)
+    created, written = transaction.commit_async().get(timeout=ANSWER_S)
+    if isinstance(created, NoAuthError) or isinstance(written, NoAuthError):
+        return False
+    if not isinstance(written, BadVersionError):
+        raise created
     return True
 
 

@@ -1,6 +1,7 @@
 """The part of kazoo's client that zkprov uses, on a simulated world.
 
-The client has the rights of the super user: ACLs are stored, but never checked.
+The client has the rights of the super user: ACLs are stored, but never checked. Only `acls.overrides_acls` gets the
+answer of a real server, by the digest and the `skipACL` with which that has started.
 
 Each change has two points, such as `before write /zkprov/run` and `after write /zkprov/run`. The second one is reached
 when the request was sent, and before its answer is read.
@@ -13,15 +14,17 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from kazoo.exceptions import InvalidACLError, KazooException, RolledBackError, RuntimeInconsistency
+from kazoo.exceptions import InvalidACLError, KazooException, NoAuthError, RolledBackError, RuntimeInconsistency
 from kazoo.security import ACL, OPEN_ACL_UNSAFE, Id, make_digest_acl_credential
 
 from tests.simulation.edges.session import Call, Read, Session
 from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Change, Reconfig
 from tests.simulation.world.tree import ANY_VERSION, Stamp, Tree, parent_of
+from zkprov.ensemble.acls import NEVER_CREATED
 from zkprov.ensemble.write.reconfig import IMPOSSIBLE_CONFIG_VERSION
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 
 WRITE_S = 0.001
 CONTENDER = re.compile(r"/[0-9a-f]+__lock__\d*$")
@@ -29,11 +32,11 @@ CONTENDER = re.compile(r"/[0-9a-f]+__lock__\d*$")
 
 
 class SimulatedClient:
-    """`auth`: the scheme and the credential with which it has authenticated."""
+    """`auths`: the schemes and the credentials with which it has authenticated."""
 
-    def __init__(self, process: Process, endpoints: Sequence[HostPort], auth: tuple[str, str] | None = None) -> None:
+    def __init__(self, process: Process, endpoints: Sequence[HostPort], auths: Sequence[tuple[str, str]] = ()) -> None:
         self._process = process
-        self._auth = auth
+        self._auths = auths
         self.session = Session(process, endpoints)
         self.default_acl: Sequence[ACL] | None = None
 
@@ -140,10 +143,19 @@ class SimulatedClient:
         return [ACL(entry.perms, self._identity()) if entry.id.scheme == "auth" else entry for entry in entries]
 
     def _identity(self) -> Id:
-        if self._auth is None:
+        if not self._auths:
             raise InvalidACLError
-        user, _, password = self._auth[1].partition(":")
+        user, _, password = self._auths[0][1].partition(":")
         return Id("digest", make_digest_acl_credential(user, password))
+
+    def _overrides_acls(self) -> bool:
+        server = self.session.server
+        if server is None:
+            return False
+        flags = dict(flag.removeprefix("-Dzookeeper.").partition("=")[::2] for flag in server.flags)
+        settings = flags | server.settings
+        digests = [make_digest_acl_credential(*credential.split(":", 1)) for _, credential in self._auths]
+        return settings.get("skipACL") == "yes" or settings.get(SUPER_DIGEST) in digests
 
 
 class Transaction:
@@ -160,7 +172,8 @@ class Transaction:
         self._changes.append((path, create))
 
     def set_data(self, path: str, value: bytes, version: int = ANY_VERSION) -> None:
-        self._changes.append((path, partial(_set, path, value, version)))
+        is_denied = path == NEVER_CREATED and not self._client._overrides_acls()
+        self._changes.append((path, _deny if is_denied else partial(_set, path, value, version)))
 
     def delete(self, path: str, version: int = ANY_VERSION) -> None:
         self._changes.append((path, partial(_delete, path, version)))
@@ -185,6 +198,10 @@ class Transaction:
 def _set(path: str, value: bytes, version: int, tree: Tree, stamp: Stamp) -> tuple[Tree, Any]:
     changed = tree.set(path, value, stamp, version)
     return changed, changed.stat(path)
+
+
+def _deny(_tree: Tree, _stamp: Stamp) -> tuple[Tree, Any]:
+    raise NoAuthError
 
 
 def _delete(path: str, version: int, tree: Tree, _: Stamp) -> tuple[Tree, bool]:

@@ -126,7 +126,7 @@ class SimulatedServers:
         unlisted = [at for at in endpoints if at not in listed]
         if not listed:
             raise no_session(listed, unlisted)
-        client = SimulatedClient(self._process, listed, keyring.credentials_for(listed[0]).auth)
+        client = SimulatedClient(self._process, listed, keyring.credentials_for(listed[0]).auths)
         deadline = self._world.now + CONNECT_S
         while not client.connected:
             if stop is not None and stop.is_set():

@@ -284,7 +284,6 @@ def check(args: CheckArguments) -> None:
         if is_plugin or args.metrics_file or args.trees:
             raise click.UsageError(_NOT_FOR_FLEETS)
         show_fleet_status(args.target, args.fleet, args.output, strict=True)
-    from zkprov.checks.masked_passwords import with_password_gate
     from zkprov.model.host.start_facts import ROUTINE, UNCHANGED
 
     if (args.subtree or args.max_znodes) and not args.trees:
@@ -303,7 +302,7 @@ def check(args: CheckArguments) -> None:
         if args.trees:
             health, compared = _compare_trees(watcher, health, args.subtree or "/", max_znodes)
         health = watcher.with_brokers(health)
-        health = with_password_gate(health)
+        health = watcher.with_passwords(health)
 
     monitoring.publish(health, _print(health, watcher, args.output, is_check=True, trees=compared), _selection(watcher))
     overall = health.overall

@@ -97,9 +97,19 @@ class OwnCredentials:
     def for_surveys(self) -> Keyring:
         return self._keyring(auth=None, sasl=self._sasl)
 
-    def for_changes(self, *, with_former: bool = True) -> Keyring:
+    def for_changes(self) -> Keyring:
         """Raises `BadInput` if the credentials cannot be read."""
-        return self._keyring(auth=acting_credential(self._inventory), sasl=self._sasl, with_former=with_former)
+        return self._keyring(auth=acting_credential(self._inventory), sasl=self._sasl)
+
+    def for_password_test(self, auth: tuple[str, str]) -> list[Keyring]:
+        """The ways to send only this password: with zkprov's login, and in a rotation also without SASL.
+
+        Outside a rotation, there is none if zkprov does not need the password, because it may travel in clear.
+        """
+        logins = [self._sasl] if acting_identity(self._inventory) else []
+        if former_credential() and None not in logins:
+            logins.append(None)
+        return [self._keyring(auth=auth, sasl=sasl, with_former=False) for sasl in logins]
 
     def for_identity(self, identity: Identity) -> Keyring:
         """The credentials that authenticate zkprov only as `identity`, and by its certificate if it has one."""

@@ -111,6 +111,13 @@ class Watcher:
 
         return with_broker_gate(self._ensemble, health)
 
+    def with_passwords(self, health: Health) -> Health:
+        """The same result, with the gate `passwords`."""
+        from zkprov.checks.masked_passwords import with_password_gate
+        from zkprov.ensemble.write.super_password import members_password_gate
+
+        return with_password_gate(health, members_password_gate(self._ensemble, health))
+
     def with_readiness(self, health: Health, changes: Mapping[str, StartChange]) -> Health:
         """The same survey, judged again with the latent faults. `changes`: see `measure_readiness`."""
         topology = health.topology

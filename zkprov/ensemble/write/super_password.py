@@ -1,33 +1,37 @@
 """Asks each member which password of the super user it has. During a rotation, they have different ones.
 
 A server compares a password with its own digest, which it reads only at its start. So a session is the best proof. But
-if SASL or a certificate makes zkprov the super user, a session proves nothing about the password, and zoo.cfg must tell.
+if a login or `skipACL` gives the same rights with a wrong password, a session proves nothing, and zoo.cfg must tell.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from zkprov.checks.blocker import Blocker
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.health import Condition, Health
 from zkprov.checks.topology.topology import topology_of
-from zkprov.checks.verdict import listed
+from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, gate_result, listed
 from zkprov.connect.keyring import Keyring
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
 from zkprov.ensemble.write.reconfig import Rejection, find_acl_blocker
-from zkprov.inventory.super_user import acting_identity, former_credential, super_identity
+from zkprov.inventory.super_user import USER, algorithm_of, credential_of, former_credential, hashed, super_identity
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
-from zkprov.model.errors import NotAllowed, ZkprovError
+from zkprov.model.errors import BadInput, NotAllowed, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
 from zkprov.model.rules import Rule
 from zkprov.model.security.ansible_mask import comes_from_mask
-from zkprov.model.suggestion import manual_step
-from zkprov.model.survey.facts import Survey
+from zkprov.model.suggestion import Command, Suggestion, Verb, manual_step, only_if
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.plan.plan import Plan
+from zkprov.plan.rules.refusals import AFTER_THAT
 from zkprov.plan.step_kinds import StepKind
 from zkprov.system.tasks import at_once
 
@@ -37,32 +41,79 @@ if TYPE_CHECKING:
 GIVE_BOTH = manual_step(
     f"give the new password as usual, such as in {SUPER_PASSWORD}, and the former one in {FORMER_SUPER_PASSWORD}"
 )
+CORRECT_IT = manual_step(f"correct the password; or, to rotate it, give the former one in {FORMER_SUPER_PASSWORD}")
 REPEAT = manual_step("then repeat the command")
+REPLACE_DIGEST = (
+    Verb.RESTART.suggest(config=True, purpose="if the password is right: writes its digest"),
+    *only_if("another tool writes the digest, as in containers, correct it there", Verb.RESTART.command()),
+)
+GIVE_DIGEST = manual_step(
+    f"remove {SUPER_DIGEST} from zkprov_settings, and give the new password without zkprov_auth_file; "
+    "if zkprov does not write zoo.cfg, as in many containers, put the new digest where the servers get it"
+)
+TEST_MANUALLY = manual_step(
+    f"if a login or skipACL hides the password, unset {FORMER_SUPER_PASSWORD}, and compare the digests manually"
+)
+WRONG_PASSWORD = ("digest", f"{USER}:zkprov tests a wrong password")
 
 
-def ask_for_present_password(ensemble: Ensemble, survey: Survey, *, restarted: bool = False) -> dict[str, bool | None]:
-    """Name → whether the member has the present password of the super user; None if that is unknown.
+def accepts(ensemble: Ensemble, facts: ServerFacts, auth: tuple[str, str], *, restarted: bool = False) -> bool | None:
+    """Whether this password makes a client the super user of the running server; None if that is unknown.
 
-    `restarted`: whether the members have started since their digests were written
+    `restarted`: whether the server has started since its digest was written
     """
-    names = [facts.name for facts in topology_of(survey).members if facts.serving and not facts.accepts_no_clients]
-    if (present := super_identity(ensemble.inventory)) and _needs_no_password(ensemble, survey, names):
-        return {name: has_no_other_digest(survey.disk(name), present.id, restarted=restarted) for name in names}
-    return _ask(ensemble, survey, names, _may_administer, ensemble.credentials.for_changes(with_former=False))
+    keyrings = ensemble.credentials.for_password_test
+    for given, wrong in zip(keyrings(auth), keyrings(WRONG_PASSWORD), strict=True):
+        answer = _ask(ensemble, facts, acls.overrides_acls, given)
+        if answer is False or (answer and _ask(ensemble, facts, acls.overrides_acls, wrong) is False):
+            return answer
+    digest = hashed(auth[1], algorithm_of(ensemble.inventory))
+    return has_no_other_digest(facts.disk.value, digest, restarted=restarted)
 
 
-def _needs_no_password(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> bool:
-    """Whether a login may give the rights of the super user. Of Kerberos, only the servers know that."""
-    if not acting_identity(ensemble.inventory):
-        return True
-    if not ensemble.credentials.has_certificate_or_sasl:
-        return False
-    answers = _ask(ensemble, survey, names, _may_administer, ensemble.credentials.for_surveys())
-    return any(answer is not False for answer in answers.values())
+def ask_for_present_password(
+    ensemble: Ensemble, servers: Iterable[ServerFacts], *, restarted: bool = False
+) -> dict[str, bool | None]:
+    """Name → `accepts`, for each server that serves clients. Empty if zkprov has no password of the super user."""
+    auth = credential_of(ensemble.inventory)
+    if auth is None or not super_identity(ensemble.inventory):
+        return {}
+    asked = [facts for facts in servers if facts.serving and not facts.accepts_no_clients]
+    answers = at_once(ensemble.tasks, lambda facts: accepts(ensemble, facts, auth, restarted=restarted), asked)
+    return {facts.name: answer for facts, answer in zip(asked, answers, strict=True)}
 
 
-def _may_administer(client: KazooClient) -> bool:
-    return acls.may_write(client, acls.CONFIG)
+def password_gate(ensemble: Ensemble, servers: Sequence[ServerFacts], *, restarted: bool = False) -> GateResult:
+    """Whether the servers accept the present password. Only in a rotation must each have a digest, and give a proof."""
+    answers = ask_for_present_password(ensemble, servers, restarted=restarted)
+    rotates = former_credential() is not None
+    refusing = [name for name, answer in answers.items() if answer is False]
+    failed = refusing if rotates else with_other_password(servers, answers)
+    reasons = {
+        "has no super user's password that zkprov can see": refusing,
+        "cannot determine the super user's password": [name for name, answer in answers.items() if answer is None],
+    }
+    return gate_result(
+        Gate.PASSWORDS,
+        [Evidence("", f"the super user's password is rejected by {listed(failed)}")] if failed else [],
+        [OutOfReach(listed(names), reason) for reason, names in reasons.items() if names],
+        passed="no member has another password of the super user",
+        sources=("a session on each server",),
+        required=rotates,
+        if_failed=REPLACE_DIGEST if rotates or any(answers.values()) else CORRECT_IT,
+        if_unknown=TEST_MANUALLY if rotates else (),
+    )
+
+
+def members_password_gate(ensemble: Ensemble, health: Health) -> GateResult | None:
+    """For `check`. None if zkprov has no password, or if the ensemble is not fit for the requests of the proof."""
+    if health.condition not in (Condition.SAFE, Condition.DEGRADED):
+        return None
+    try:
+        return password_gate(ensemble, health.topology.members) if super_identity(ensemble.inventory) else None
+    except BadInput as error:
+        unread = OutOfReach("", f"the super user's password cannot be read: {error.problem}")
+        return gate_result(Gate.PASSWORDS, [], [unread], passed="", sources=(), required=False)
 
 
 def has_no_other_digest(disk: Disk | None, digest: str, *, restarted: bool = False) -> bool | None:
@@ -80,9 +131,9 @@ def has_no_other_digest(disk: Disk | None, digest: str, *, restarted: bool = Fal
     return True if disk.written_since is False or (restarted and disk.written_by_server) else None
 
 
-def with_other_password(survey: Survey, answers: dict[str, bool | None]) -> list[str]:
-    """The members that have refused the present password, except those that are known to have none."""
-    refusing = {name: survey.disk(name) for name, accepts in answers.items() if accepts is False}
+def with_other_password(servers: Iterable[ServerFacts], answers: dict[str, bool | None]) -> list[str]:
+    """The servers that have refused the present password, except those that are known to have none."""
+    refusing = {facts.name: facts.disk.value for facts in servers if answers.get(facts.name) is False}
     return [name for name, disk in refusing.items() if disk is None or SUPER_DIGEST in disk.effective]
 
 
@@ -93,20 +144,37 @@ def refuse_unknown_password(ensemble: Ensemble, survey: Survey, names: Sequence[
         blocker = find_acl_blocker(client)
         return blocker is not None and blocker.rejection is Rejection.NO_RIGHT
 
-    answers = _ask(ensemble, survey, names, is_refused, ensemble.credentials.for_changes())
-    refusing = listed(name for name in names if answers[name])
-    return refuse_other_password(refusing) if refusing else None
+    asked = [facts for facts in survey.servers if facts.name in names]
+    keyring = ensemble.credentials.for_changes()
+    answers = at_once(ensemble.tasks, lambda facts: _ask(ensemble, facts, is_refused, keyring), asked)
+    refusing = [facts.name for facts, answer in zip(asked, answers, strict=True) if answer]
+    return refuse_other_password(survey, refusing) if refusing else None
 
 
-def refuse_other_password(refusing: str) -> Blocker:
-    """`refusing`: the names of the members."""
+def refuse_other_password(survey: Survey, names: Sequence[str]) -> Blocker:
+    """The given password may be wrong, or the digest of these members. Only a restart can correct that."""
+    ledger = ledger_of(survey)
+    end_run = (Verb.ABORT.suggest(purpose="otherwise, before the next command"),) if ledger and ledger.open_run else ()
     if former_credential():
-        what = f"both the new and the former password of the super user are rejected by {refusing}"
-        advice = GIVE_BOTH
+        what = f"both the new and the former password of the super user are rejected by {listed(names)}"
+        advice = (GIVE_BOTH, *end_run, *REPLACE_DIGEST)
     else:
-        what = f"the super user's password is rejected by {refusing}"
-        advice = manual_step(f"correct it; or, to rotate it, give the former one in {FORMER_SUPER_PASSWORD}")
-    return Blocker(Rule.NONE, what, next=(advice, REPEAT), code=ExitCode.NOT_HEALTHY)
+        what = f"the super user's password is rejected by {listed(names)}"
+        fits_others = len(names) < len(topology_of(survey).members)
+        advice = (CORRECT_IT, *end_run, *REPLACE_DIGEST) if fits_others else (CORRECT_IT, REPEAT)
+    return Blocker(Rule.NONE, what, next=advice, code=ExitCode.NOT_HEALTHY)
+
+
+def refuse_kept_password(names: Sequence[str], command: Command) -> Blocker:
+    """For a rotation by `command` that would not give these members the new password."""
+    restart = Verb.RESTART.suggest(only=",".join(names), purpose="if the new digest is in place, but not in force")
+    return Blocker(
+        Rule.NONE,
+        f"{listed(names)} may keep the former password of the super user",
+        evidence=("the new password is not confirmed there, and zkprov has no other digest to write",),
+        next=(GIVE_DIGEST, restart, Suggestion(command, AFTER_THAT)),
+        code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def check_passwords(ensemble: Ensemble, survey: Survey, plan: Plan, head: int) -> None:
@@ -116,10 +184,12 @@ def check_passwords(ensemble: Ensemble, survey: Survey, plan: Plan, head: int) -
     """
     check_password_is_current(ensemble, survey)
     last = plan.steps[-1]
-    if last.kind is not StepKind.REVOKE:
+    ledger = ledger_of(survey)
+    if last.kind is not StepKind.REVOKE or (ledger and ledger.has_done(plan.id)):
         return
-    answers = ask_for_present_password(ensemble, survey)
-    if refusal := refuse_unknown_password(ensemble, survey, with_other_password(survey, answers)):
+    members = topology_of(survey).members
+    answers = ask_for_present_password(ensemble, members)
+    if refusal := refuse_unknown_password(ensemble, survey, with_other_password(members, answers)):
         raise NotAllowed(refusal.what, place=plan.ensemble, remedy=refusal.next)
 
     restarts = [step for step in plan.steps if step.kind is StepKind.RESTART]
@@ -138,28 +208,19 @@ def check_password_is_current(ensemble: Ensemble, survey: Survey) -> None:
     if not disks or not all(digests) or any(map(comes_from_mask, digests)):
         return
     if (present := super_identity(ensemble.inventory)) and present.id not in digests:
-        refusal = refuse_other_password(listed(disks))
+        refusal = refuse_other_password(survey, list(disks))
         raise NotAllowed(refusal.what, place=ensemble.inventory.ensemble, remedy=refusal.next)
 
 
 def _ask(
-    ensemble: Ensemble,
-    survey: Survey,
-    names: Sequence[str],
-    question: Callable[[KazooClient], bool],
-    keyring: Keyring,
-) -> dict[str, bool | None]:
-    """Name → the answer over a session on that member; None if there is none."""
+    ensemble: Ensemble, facts: ServerFacts, question: Callable[[KazooClient], bool], keyring: Keyring
+) -> bool | None:
+    """The answer over a session on that server; None if there is none."""
     failures: tuple[type[Exception], ...] = (ZkprovError, *request_errors())
-
-    def ask(name: str) -> bool | None:
-        facts = survey.by_name(name)
-        if facts is None or facts.client is None:
-            return None
-        try:
-            with ensemble.clients.session_at(facts.client, keyring) as client:
-                return question(client)
-        except failures:
-            return None
-
-    return dict(zip(names, at_once(ensemble.tasks, ask, names), strict=True))
+    if facts.client is None:
+        return None
+    try:
+        with ensemble.clients.session_at(facts.client, keyring) as client:
+            return question(client)
+    except failures:
+        return None

@@ -242,6 +242,10 @@ class LedgerEntries(msgspec.Struct, frozen=True):
             return None
         return OpenRun(run=match[1], step=int(match[2]), who=match[3] or "", running=bool(self.lock_holder))
 
+    def has_done(self, run: str) -> bool:
+        """Whether this is the last run, and it has reached its end."""
+        return self.run.startswith(f'{{"run":"{run}","state":"done"')
+
     @property
     def locking_run(self) -> str:
         """The id of the run that has the lock; empty if the lock is free, or if its holder has no id."""

@@ -11,7 +11,6 @@ import msgspec
 
 from zkprov.checks.gates.leaders import deposed_limit_s
 from zkprov.checks.health import Health
-from zkprov.checks.masked_passwords import with_password_gate
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveyor import MembersReader, should_ask_again
@@ -53,7 +52,7 @@ class _WatchedEnsemble:
         if self.health is not None:
             changes = {facts.name: UNCHANGED for facts in self.health.topology.members}
             self.health = self.watcher.with_readiness(self.health, changes)
-            self.health = with_password_gate(self.health)
+            self.health = self.watcher.with_passwords(self.health)
 
     def is_settled(self, health: Health) -> bool:
         """Whether another survey would show nothing new."""

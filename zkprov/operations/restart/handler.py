@@ -13,11 +13,11 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, Verb, manual_step
 from zkprov.operations.restart import recreation_steps
-from zkprov.operations.restart.new_member_steps import create, undo_creation
+from zkprov.operations.restart.new_member_steps import undo_creation
+from zkprov.operations.restart.passwords import create_and_prove, restart_and_prove
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.recreation import instead_of_restart, is_outdated
 from zkprov.operations.restart.static_change import after_finished_change
-from zkprov.operations.restart.steps import restart
 from zkprov.operations.restart.texts import change_text
 from zkprov.operations.restart.traits import restart_command
 from zkprov.operations.restart.turns import reorder_leader_last
@@ -28,8 +28,8 @@ from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
-STEPS = {StepKind.RESTART: StepHandler(restart, undo_restart)}
-NEW_MEMBER = {StepKind.CREATE: StepHandler(create, undo_creation, hooks="local")}
+STEPS = {StepKind.RESTART: StepHandler(restart_and_prove, undo_restart)}
+NEW_MEMBER = {StepKind.CREATE: StepHandler(create_and_prove, undo_creation, hooks="local")}
 
 
 class RollingHandler(Handler):

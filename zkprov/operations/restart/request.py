@@ -23,7 +23,9 @@ from zkprov.ensemble.surveys.host_answers import ask_host, is_alive, is_missed
 from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.ensemble.surveys.readiness import try_links
 from zkprov.ensemble.write.reconfig import Reconfigurer
+from zkprov.ensemble.write.super_password import ask_for_present_password, refuse_kept_password
 from zkprov.ensemble.write.write_session import acting_session
+from zkprov.inventory.super_user import former_credential
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
@@ -59,6 +61,7 @@ from zkprov.operations.restart.security_rounds import rounds_of
 from zkprov.operations.restart.start_plan import StartRequest
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.operations.restart.static_change import awaited_before_plan, stopped_pods
+from zkprov.operations.restart.traits import restart_command
 from zkprov.plan.plan import Options, Plan, Unchanged
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import refuse_for_state
@@ -134,6 +137,21 @@ def _names_to_restart(observation: Observation, servers: Sequence[str], options:
 
 
 def _plan(
+    ensemble: Ensemble, observation: Observation, servers: Sequence[str], options: Options, made_by: str | None
+) -> Plan | Blocker | Unchanged | None:
+    """A restart without names leaves out the members at which nothing has changed. A rotation has forgotten those."""
+    outcome = _plan_restarts(ensemble, observation, servers, options, made_by)
+    topology = observation.topology
+    rotates = former_credential() and not servers and not topology.change and not lacks_quorum(topology)
+    if not rotates or not isinstance(outcome, Plan | Unchanged):
+        return outcome
+    restarted = [member.host for member in outcome.restarted] if isinstance(outcome, Plan) else []
+    answers = ask_for_present_password(ensemble, [facts for facts in topology.members if facts.name not in restarted])
+    keeping = [name for name, answer in answers.items() if not answer]
+    return refuse_kept_password(keeping, restart_command((), options)) if keeping else outcome
+
+
+def _plan_restarts(
     ensemble: Ensemble, observation: Observation, servers: Sequence[str], options: Options, made_by: str | None
 ) -> Plan | Blocker | Unchanged | None:
     topology = observation.topology

@@ -9,14 +9,17 @@ from __future__ import annotations
 
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import GateResult, failed_gate, listed, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.step_helpers.effects import prove
+from zkprov.engine.step_helpers.passwords import CORRECT_DIGEST
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.super_password import (
     GIVE_BOTH,
     ask_for_present_password,
+    refuse_kept_password,
     refuse_other_password,
     refuse_unknown_password,
     with_other_password,
@@ -25,22 +28,14 @@ from zkprov.ensemble.write.write_session import acting_session
 from zkprov.inventory.super_user import credential_of, former_credential, super_identity
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, Verb, manual_step
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.sync.comparison import Comparison
 from zkprov.operations.sync.rotation_plan import Rotation
 from zkprov.operations.sync.traits import COMMAND
-from zkprov.plan.rules.refusals import AFTER_THAT
 from zkprov.plan.step import Step
-
-GIVE_DIGEST = manual_step(
-    f"remove {SUPER_DIGEST} from zkprov_settings, and give the new password without zkprov_auth_file; "
-    "if zkprov does not write zoo.cfg, as in many containers, put the new digest where the servers get it"
-)
 
 
 def find_rotation(ensemble: Ensemble, survey: Survey, comparison: Comparison, drift: Drift) -> Rotation | Blocker:
@@ -52,18 +47,19 @@ def find_rotation(ensemble: Ensemble, survey: Survey, comparison: Comparison, dr
     if present is None:
         return Rotation()
 
-    answers = ask_for_present_password(ensemble, survey)
-    others = with_other_password(survey, answers)
+    members = topology_of(survey).members
+    answers = ask_for_present_password(ensemble, members)
+    others = with_other_password(members, answers)
     if refusal := refuse_unknown_password(ensemble, survey, others):
         return refusal
     unknown = [name for name, accepts in answers.items() if former and accepts is None]
     hosts = [member.host.name for member in comparison.staying if member.host.name in (*others, *unknown)]
     getting_digest = _hosts_with_new_digest(drift)
-    if not former and (replaced := listed(name for name in hosts if name in getting_digest)):
+    if not former and (replaced := [name for name in hosts if name in getting_digest]):
         # a login may give zkprov its rights, and an outdated password must not undo a rotation then
-        return refuse_other_password(replaced)
+        return refuse_other_password(survey, replaced)
     if former and (keeping := [name for name in hosts if name not in getting_digest]):
-        return _refuse_kept_password(keeping)
+        return refuse_kept_password(keeping, COMMAND)
 
     with acting_session(ensemble, survey, for_plan=True) as client:
         znodes = Ledger.of(ensemble, client).find_former_passwords(present)
@@ -76,17 +72,6 @@ def find_rotation(ensemble: Ensemble, survey: Survey, comparison: Comparison, dr
 def _hosts_with_new_digest(drift: Drift) -> set[str]:
     settings = ((host.host, setting) for host in drift.hosts for file in host.files for setting in file.settings)
     return {name for name, setting in settings if setting.key == SUPER_DIGEST}
-
-
-def _refuse_kept_password(names: list[str]) -> Blocker:
-    restart = Verb.RESTART.suggest(only=",".join(names), purpose="if the new digest is in place, but not in force")
-    return Blocker(
-        Rule.NONE,
-        f"{listed(names)} may keep the former password of the super user",
-        evidence=("the new password is not confirmed there, and zkprov has no other digest to write",),
-        next=(GIVE_DIGEST, restart, Suggestion(COMMAND, AFTER_THAT)),
-        code=ExitCode.NOT_HEALTHY,
-    )
 
 
 def _notes_on_flags(survey: Survey, names: tuple[str, ...]) -> tuple[str, ...]:
@@ -106,10 +91,10 @@ def revoke(run: ActiveRun, step: Step) -> str:
     run.gates.wait_until_passed(expect=step.after)
 
     def why_not() -> GateResult | None:
-        survey = run.gates.take_survey()
-        answers = ask_for_present_password(ensemble, survey, restarted=True)
-        if keeping := listed(with_other_password(survey, answers)):
-            return failed_gate(Gate.PASSWORDS, f"the new password is rejected by {keeping}", remedy=GIVE_DIGEST)
+        members = topology_of(run.gates.take_survey()).members
+        answers = ask_for_present_password(ensemble, members, restarted=True)
+        if keeping := listed(with_other_password(members, answers)):
+            return failed_gate(Gate.PASSWORDS, f"the new password is rejected by {keeping}", remedy=CORRECT_DIGEST)
         if unknown := listed(name for name in (*step.hosts, *answers) if not answers.get(name)):
             return unknown_gate(Gate.PASSWORDS, f"the new password is not confirmed by {unknown}", remedy=STATUS)
         return None

@@ -6,6 +6,7 @@
 # 1. Copy this file to .github/workflows/zookeeper.yml, and set ZKPROV_ENSEMBLE to your ensemble's group.
 # 2. Copy github-action.yml to .github/actions/zkprov/action.yml, and set the address and the version of zkprov in it.
 # 3. Add the repository secrets SSH_KEY, ZKPROV_SUPER_PASSWORD and VAULT_PASSWORD.
+#    Add ZKPROV_FORMER_SUPER_PASSWORD only while you rotate that password.
 # 4. Create the environment `zookeeper`, and give it required reviewers. Without them, `apply` starts without an approval.
 #    In a private repository, required reviewers need GitHub Enterprise Cloud.
 # 5. In the settings of Actions, leave "Run workflows from fork pull requests" off.
@@ -38,6 +39,7 @@ env:
   ZKPROV_JOURNAL: run/journal.db
   SYNC_OPTIONS: "" # for `zkprov plan sync`, such as --soak 10m
   ZKPROV_SUPER_PASSWORD: ${{ secrets.ZKPROV_SUPER_PASSWORD }}
+  ZKPROV_FORMER_SUPER_PASSWORD: ${{ secrets.ZKPROV_FORMER_SUPER_PASSWORD }}
   VAULT_PASSWORD: ${{ secrets.VAULT_PASSWORD }}
   SSH_KEY: ${{ secrets.SSH_KEY }}
 

@@ -10,6 +10,7 @@
 #      masked:        ZKPROV_SUPER_PASSWORD, COMMENT_TOKEN
 #      of type File:  ANSIBLE_PRIVATE_KEY_FILE, ANSIBLE_VAULT_PASSWORD_FILE
 #    COMMENT_TOKEN is a project access token with the scope `api`. The SSH key must end with a line break.
+#    Add ZKPROV_FORMER_SUPER_PASSWORD, protected and masked, only while you rotate that password.
 # 4. Protect the runner, and the branches `zookeeper/*`. Open merge requests from such branches, as a user who may merge
 #    into main. Other merge requests get neither the runner nor the secrets.
 # 5. Turn on "Allow merge request pipelines to access protected variables and runners".

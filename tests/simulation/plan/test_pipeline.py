@@ -22,6 +22,7 @@ from tests.simulation.support.process import Process
 from tests.simulation.support.scene import Scene
 from tests.simulation.world.tree import CONFIG
 from zkprov.model.exit_codes import HAS_CHANGES, ExitCode
+from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 COMMAND = re.compile(r"\bzkprov ((?:plan|show|apply|resume|abort|report)\b[^>;\n]*)")
@@ -104,7 +105,10 @@ class Pipeline:
 
     def create_three(self) -> None:
         self.change("zk1", "zk2", "zk3")
-        # As on real servers. While any client may write this znode, a job without a journal trusts no run in the ledger.
+        self.close_config()
+
+    def close_config(self) -> None:
+        """As on real servers. While any client may write this znode, a job without a journal trusts no run in the ledger."""
         client = SimulatedClient(Process(self.scene.world), [self.scene["zk1"].host.client])
         assert client.connected
         client.set_acls_async(CONFIG, READ_ACL_UNSAFE).get()
@@ -184,3 +188,14 @@ def test_a_cancelled_change_is_aborted_by_another_job(commands: dict[str, list[s
     pipeline.assert_report_is_kept()
     assert pipeline.scene.stage.members() == "{1,2,3}" and not pipeline.scene.fenced
     assert pipeline.run_job("drift").exit_code == HAS_CHANGES
+
+
+def test_a_rotation_is_cancelled_and_resumed(commands: dict[str, list[str]], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(SUPER_PASSWORD, "former")
+    pipeline = Pipeline(commands, "healthy 3", "sync")
+    pipeline.close_config()
+    monkeypatch.setenv(SUPER_PASSWORD, "new")
+    monkeypatch.setenv(FORMER_SUPER_PASSWORD, "former")
+    pipeline.change("revoke", cancel_at="event step.done #2")
+    monkeypatch.setenv(FORMER_SUPER_PASSWORD, "")  # what GitHub makes of a deleted secret
+    pipeline.assert_in_sync()

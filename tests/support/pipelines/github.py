@@ -141,6 +141,7 @@ class Github(Service):
             "secrets.SSH_KEY": self.team.ssh_key.strip(),
             "secrets.VAULT_PASSWORD": self.team.vault_password,
             "secrets.ZKPROV_SUPER_PASSWORD": self.team.super_password,
+            "secrets.ZKPROV_FORMER_SUPER_PASSWORD": self.team.former_password,
             **run.outputs,
         }
 

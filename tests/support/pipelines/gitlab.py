@@ -121,6 +121,8 @@ class Gitlab(Service):
             "COMMENT_TOKEN": COMMENT_TOKEN,
             "ZKPROV_SUPER_PASSWORD": team.super_password,
         }
+        if team.former_password:
+            variables["ZKPROV_FORMER_SUPER_PASSWORD"] = team.former_password
         files = {"ANSIBLE_PRIVATE_KEY_FILE": team.ssh_key, "ANSIBLE_VAULT_PASSWORD_FILE": team.vault_password}
         for name, content in files.items():
             if content:

@@ -28,6 +28,7 @@ class Team:
     variables: dict[str, str] = field(default_factory=dict)
     ssh_key: str = "no key"
     super_password: str = ""
+    former_password: str = ""
     vault_password: str = ""
     zkprov: str = ZKPROV
     jobs: list[Job] = field(default_factory=list)

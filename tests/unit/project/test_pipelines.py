@@ -18,6 +18,7 @@ pytestmark = pytest.mark.programs
 ZKPROV = """#!/bin/sh
 wanted=$(cat inventory/hosts)
 echo "zkprov $1 for $wanted;" >&2
+[ -z "$ZKPROV_FORMER_SUPER_PASSWORD" ] || echo "$1 has the former password;" >&2
 [ "$1" != resume ] || echo "with $* and the hook $(cat hooks/before-remove);" >&2
 case "$1 $wanted" in
   "plan in sync") echo "in sync" ;;
@@ -95,6 +96,15 @@ def test_a_manual_start_makes_a_new_plan(service: Service) -> None:
     again = service.plan_again()
     assert shown_plan(again) != shown_plan(stale)
     service.apply(again).expect(0, shown_plan(again))
+
+
+def test_a_rotation_needs_only_a_second_secret(service: Service, team: Team) -> None:
+    assert "former password" not in review_and_merge(service, "five").plan.expect(0).log
+    team.former_password = "c4nary"
+    pipeline = service.plan_again()
+    pipeline.plan.expect(0, "plan has the former password;")
+    service.apply(pipeline).expect(0, "apply has the former password;")
+    service.resume(pipeline).expect(0, "resume has the former password;")
 
 
 def test_nothing_is_applied_without_a_difference(service: Service) -> None:

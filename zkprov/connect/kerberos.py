@@ -12,6 +12,7 @@ from zkprov.connect.digest_md5 import Refused
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
+from zkprov.model.extras import how_to_install
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import ShellCommand
@@ -22,7 +23,7 @@ GET_TICKET = (
     Suggestion(ShellCommand("kinit"), "gets a new ticket"),
     manual_step("or name a keytab in $KRB5_CLIENT_KTNAME"),
 )
-_INSTALL = "install zkprov with the extra kerberos: zkprov[kerberos]. It needs gcc, python3-dev and libkrb5-dev"
+_INSTALL = f"install gcc, python3-dev and libkrb5-dev\n{how_to_install('kerberos')}"
 _NO_SECURITY_LAYER = b"\x01\x00\x00\x00"
 """ZooKeeper protects no message after the login, so its clients choose no layer and no buffer."""
 

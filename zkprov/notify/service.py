@@ -20,6 +20,7 @@ import msgspec
 
 from zkprov.limited_read import read_stream
 from zkprov.model.errors import BadInput
+from zkprov.model.extras import how_to_install
 from zkprov.model.limits import CHILD_OUTPUT
 from zkprov.notify.failure import Failure, FailureKind, network_failure, status_failure
 from zkprov.notify.message import Level, NotificationText
@@ -29,7 +30,7 @@ LONGEST_S = 60
 """The process ends itself after this time, in case zkprov was killed."""
 PAGERDUTY_TITLE = 1024
 """PagerDuty rejects an event with a longer summary."""
-INSTALL = "install zkprov with the extra notify: zkprov[notify]"
+INSTALL = how_to_install("notify")
 FORMS = {
     "slack": "slack://TOKEN_A/TOKEN_B/TOKEN_C",
     "pagerduty": "pagerduty://INTEGRATION_KEY@API_KEY",

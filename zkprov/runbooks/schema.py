@@ -95,7 +95,7 @@ NOTIFY: Schema = _mapping(
     properties={
         "command": {"type": "array", "items": COMMAND_WORD, "minItems": 1},
         "webhook": {"type": "string", "pattern": "^https?://"},
-        "service": {"type": "string", "description": "Such as slack://…; needs zkprov[notify]."},
+        "service": {"type": "string", "description": "Such as slack://…; needs the extra `notify`."},
         "env": {"enum": ["ZKPROV_NOTIFY"], "description": "Take the receiver from this variable."},
     },
     description="Where notifications go: one of command (JSON on its standard input), webhook, service and env.",

@@ -265,7 +265,7 @@ OWN = {
             "Send the state of the run. This step never fails the runbook.",
             Option("command", _COMMAND, many=True),
             Option("webhook", "URL that gets JSON by POST."),
-            Option("service", "Address of a service such as slack://…; needs zkprov[notify]."),
+            Option("service", "Address of a service such as slack://…; needs the extra `notify`."),
             Option("env", "ZKPROV_NOTIFY: take the receiver from this variable."),
         ),
         _own(

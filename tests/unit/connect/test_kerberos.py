@@ -37,7 +37,7 @@ def test_without_the_library_the_error_names_the_extra(tmp_path: Path, monkeypat
     assert kerberos_of(read_inventory(written(tmp_path, zkprov_client_port="2181"))) is None
     with pytest.raises(BadInput, match="gssapi is not installed") as refused:
         kerberos_of(read_inventory(written(tmp_path, zkprov_kerberos_service="zookeeper/_HOST")))
-    assert "zkprov[kerberos]" in refused.value.remedy
+    assert "pipx install --force '.[kerberos]'" in refused.value.remedy
 
 
 @pytest.mark.parametrize("wrong", ["true story", "zookeeper@EXAMPLE.COM", "/zk1", "zookeeper/zk1/more"])

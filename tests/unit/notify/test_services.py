@@ -160,4 +160,4 @@ def test_without_the_extra_the_message_names_it(monkeypatch):
     monkeypatch.setitem(sys.modules, "apprise", None)
     with pytest.raises(BadInput, match="slack:// needs apprise") as wrong:
         receiver_of(SLACK, "--notify")
-    assert "zkprov[notify]" in wrong.value.remedy
+    assert "pipx install --force '.[notify]'" in wrong.value.remedy

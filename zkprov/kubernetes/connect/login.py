@@ -21,10 +21,11 @@ from zkprov.kubernetes.connect.credential_plugin import CredentialPlugin
 from zkprov.kubernetes.connect.errors import ApiError, Failure, short_text
 from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
+from zkprov.model.extras import how_to_install
 from zkprov.model.limits import KUBECONFIG
 
 DEFAULT_FILE = "~/.kube/config"
-INSTALL = "pip install 'zkprov[kubernetes]'"
+INSTALL = how_to_install("kubernetes")
 LOGINS_APART_S = 10.0
 """Credentials that stay wrong must not start a plugin for each request."""
 

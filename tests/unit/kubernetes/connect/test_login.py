@@ -169,4 +169,4 @@ def test_says_how_to_install_the_client(kubeconfigs: Kubeconfigs, monkeypatch: p
     monkeypatch.setitem(sys.modules, "kubernetes.client", None)
     with pytest.raises(BadInput, match="not installed") as raised:
         log_in()
-    assert raised.value.remedy == "pip install 'zkprov[kubernetes]'"
+    assert raised.value.remedy == "in your clone of zkprov's repository, run: pipx install --force '.[kubernetes]'"

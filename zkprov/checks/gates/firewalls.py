@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from typing import NamedTuple
 
 from zkprov.checks.silence.unread_hosts import for_hosts
@@ -70,7 +70,7 @@ def suggest_opening(closed: Sequence[Closed], seen: Sequence[Reach]) -> Suggesti
         of_peers = [one for one in own if not one.is_for_clients]
         steps[name] = _open_for_peers(target, of_peers, seen) if of_peers else ()
         if len(of_peers) < len(own) and target.client_port:
-            steps[name] += (_open_for_clients(target, target.client_port[1], to_all=_do_members_admit_all(seen)),)
+            steps[name] += (_open_for_clients(target, target.client_port[1], seen),)
     return for_hosts(steps)
 
 
@@ -86,8 +86,7 @@ def _open_for_peers(target: Reach, closed: Sequence[Closed], seen: Sequence[Reac
     """These ports need no login, so they are opened only for servers: those that have failed, or could not try."""
     untried = [reach for reach in seen if reach.problem and reach is not target and (reach.is_new or target.is_new)]
     names = {name for reach in (*(one.source for one in closed), *untried) for name, _ in reach.peer_ports}
-    resolved = {name: {found for reach in seen for found in reach.names.get(name, ())} for name in names}
-    addresses = sorted(address for found in resolved.values() for address in found if not loopback(address))
+    addresses = _addresses_of(names, seen)
     ports = sorted({one.at[1] for one in closed})
 
     if not target.firewall or not addresses:
@@ -104,10 +103,20 @@ def _open_for_peers(target: Reach, closed: Sequence[Closed], seen: Sequence[Reac
     return tuple(Suggestion(_rich_rules(family, own, ports), purpose) for family, own in by_family.items() if own)
 
 
+def _addresses_of(names: Set[str], seen: Sequence[Reach]) -> list[str]:
+    found = {address for reach in seen for name in names for address in reach.names.get(name, ())}
+    return sorted(address for address in found if not loopback(address))
+
+
 def _rich_rules(family: str, addresses: Sequence[str], ports: Sequence[int]) -> ShellCommand:
-    """A reload would drop the rules that are not permanent, which may admit a member's clients."""
+    """For the zone of the interface that leads to each address, because the default zone may be a public one.
+
+    A reload would drop the rules that are not permanent, which may admit a member's clients.
+    """
     return shell_command(
-        "for a in {}; do for p in {}; do for o in '' --permanent; do sudo firewall-cmd $o --add-rich-rule "
+        r"for a in {}; do i=$(ip route get $a | grep -Po ' dev \K\S+') && "
+        "z=$(sudo firewall-cmd --get-zone-of-interface $i || sudo firewall-cmd --get-default-zone) && "
+        "for p in {}; do for o in '' --permanent; do sudo firewall-cmd $o --zone $z --add-rich-rule "
         '"rule family={} source address=$a port port=$p protocol=tcp accept"; done; done; done',
         addresses,
         list(map(str, ports)),
@@ -115,13 +124,21 @@ def _rich_rules(family: str, addresses: Sequence[str], ports: Sequence[int]) -> 
     )
 
 
-def _open_for_clients(target: Reach, port: int, *, to_all: bool) -> Suggestion:
-    if not to_all or not target.firewall:
+def _open_for_clients(target: Reach, port: int, seen: Sequence[Reach]) -> Suggestion:
+    of_members = _addresses_of({name for reach in seen if not reach.is_new for name, _ in reach.peer_ports}, seen)
+    if not _do_members_admit_all(seen) or not target.firewall or not of_members:
         return manual_step(f"open TCP {port} for your clients, as on the members")
-    command = shell_command("for o in '' --permanent; do sudo firewall-cmd $o --add-port {}/tcp; done", port)
+    purpose = "run it there; it admits clients from any address"
     if target.firewall == "ufw":
-        command = shell_command("sudo ufw allow {}/tcp", port)
-    return Suggestion(command, "run it there; it admits clients from any address")
+        return Suggestion(shell_command("sudo ufw allow {}/tcp", port), purpose)
+    command = shell_command(
+        r"i=$(ip route get {} | grep -Po ' dev \K\S+') && "
+        "z=$(sudo firewall-cmd --get-zone-of-interface $i || sudo firewall-cmd --get-default-zone) && "
+        "for o in '' --permanent; do sudo firewall-cmd $o --zone $z --add-port {}/tcp; done",
+        of_members[0],
+        port,
+    )
+    return Suggestion(command, f"{purpose}, in the zone that leads to the members")
 
 
 def _joined(values: Sequence[object]) -> str:

@@ -66,10 +66,24 @@ def end(name: str, closed: tuple[int, ...] = (), **more: Any) -> Reach:
     )
 
 
-def opened_by(gate: GateResult) -> list[str]:
-    """What sudo would run for the suggested commands."""
-    script = 'sudo() { echo "$@"; }\n' + "\n".join(step.text for step in gate.next)
-    return subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=True).stdout.splitlines()
+HOST = """
+ip() { test -n "$INTERFACE" && echo "$3 dev $INTERFACE src 10.0.0.9 uid 0"; }
+sudo() {
+    case "$2 $3" in
+        "--get-zone-of-interface eth1") echo internal;;
+        --get-zone-of-interface*) echo "no zone" >&2; return 2;;
+        --get-default-zone*) echo public;;
+        *) echo "$@";;
+    esac
+}
+"""
+
+
+def opened_by(gate: GateResult, interface: str = "eth1") -> list[str]:
+    """What sudo would change for the suggested commands, if `interface` leads to the other servers."""
+    script = f"INTERFACE={interface}{HOST}" + "\n".join(step.text for step in gate.next)
+    done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=bool(interface))
+    return done.stdout.splitlines()
 
 
 @pytest.mark.programs
@@ -84,8 +98,20 @@ def test_one_refusal_names_all_closed_ports_and_opens_those_of_servers_only_for_
 def test_the_members_are_opened_for_the_new_host() -> None:
     gate = preflight([end("zk4", (3888,)), end("zk1", firewall="firewalld"), end("zk2", firewall="firewalld")])
     rule = "rule family=ipv4 source address=10.0.0.4 port port=3888 protocol=tcp accept"
-    assert opened_by(gate) == [f"firewall-cmd{kept} --add-rich-rule {rule}" for kept in ("", " --permanent")]
+    assert opened_by(gate) == [
+        f"firewall-cmd{kept} --zone internal --add-rich-rule {rule}" for kept in ("", " --permanent")
+    ]
     assert gate.next[0].purpose.startswith("zk1, zk2: ")
+
+
+@pytest.mark.programs
+@pytest.mark.parametrize(("interface", "zones"), [("eth1", ["internal"] * 10), ("eth2", ["public"] * 10), ("", [])])
+def test_firewalld_opens_only_the_zone_that_leads_to_the_members(interface: str, zones: list[str]) -> None:
+    """eth2 has no zone, so the default one applies to it. Without a route, nothing is opened."""
+    gate = preflight([end("zk4", firewall="firewalld"), end("zk1", ALL_PORTS), end("zk2", ALL_PORTS)])
+    opened = opened_by(gate, interface)
+    assert [line.partition(" --zone ")[2].partition(" ")[0] for line in opened] == zones
+    assert not zones or opened[-1] == f"firewall-cmd --permanent --zone {zones[0]} --add-port 2181/tcp"
 
 
 def test_a_firewall_is_named_although_its_host_does_not_resolve() -> None:

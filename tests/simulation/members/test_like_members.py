@@ -142,6 +142,14 @@ def test_check_names_a_server_with_another_tick_and_its_advice_works() -> None:
     assert_in_sync(scene)
 
 
+def test_before_an_adoption_check_advises_no_value_and_leaves_the_files_to_the_role() -> None:
+    scene = Scene("static 3")
+    rewrite(scene, "zk3", {"maxClientCnxns": "200"})
+    text = said(scene, "zkprov check")
+    assert "maxClientCnxns is 200 on zk3" in text and "the tool that writes their files" in text
+    assert "--config" not in text and "zkprov_settings" not in text
+
+
 # Addresses
 
 

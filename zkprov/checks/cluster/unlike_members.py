@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from zkprov.checks.cluster.client_ports import mixed_lines_warning
+from zkprov.checks.cluster.due_restart import due_for_restart
 from zkprov.checks.cluster.likeness import (
     DECIDE_ON_DATA,
     EQUAL,
@@ -18,6 +19,7 @@ from zkprov.checks.cluster.likeness import (
     shown,
     weigh,
 )
+from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.profiles import Profile, running_members, running_profile
 from zkprov.checks.topology.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult, Hazard, HazardKind, Verdict, listed
@@ -39,7 +41,11 @@ def with_unlike_members(result: GateResult, topology: Topology) -> GateResult:
 
     warnings = [Evidence("", warning)] if (warning := mixed_lines_warning(topology)) else []
     # the gate `release` compares that
-    for name in sorted({name for member in members.values() for name in member.traits} - {RELEASE}):
+    names = {name for member in members.values() for name in member.traits} - {RELEASE}
+    ledger = ledger_of(topology.survey)
+    if due_for_restart(topology) or (ledger and ledger.open_run):
+        names -= SETTINGS.keys()  # halfway through a change, most members may still have the former value
+    for name in sorted(names):
         is_for_all = name in (*EQUAL, *PORTS)
         compared = {server: member for server, member in members.items() if is_for_all or server in voters}
         warnings += _warnings(name, compared, topology)
@@ -89,6 +95,9 @@ def _remedy(name: str, usual: str, servers: list[str], topology: Topology) -> st
     restart = Verb.RESTART.command()
     if any(facts.has_container for facts in topology.members if facts.name in servers):
         return f"give it that value where its container is defined, and run `{restart}`"
+    if topology.live and topology.live.version == 0:
+        # before an adoption, the operator's role writes the files, and may be changing this value
+        return f"give all members one value in the tool that writes their files, and run `{restart}`"
     if name in SETTINGS:
         return f"set {name}: {usual} in zkprov_settings, and run `{Verb.RESTART.command(config=True)}`"
     variable = f"zkprov_heap: {usual}" if name == HEAP else "it in zkprov_jvm_flags"

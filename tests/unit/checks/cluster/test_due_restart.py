@@ -51,6 +51,21 @@ def test_status_names_the_difference_and_the_restart(running, written, times, di
     assert status.ensemble.verdict == "safe" and not [note for note in status.notes if "zoo.cfg" in note]
 
 
+def test_halfway_through_a_change_only_the_due_restart_is_advised():
+    """zk1 still runs with the former value, and zk2 and zk3 with the new one, or the reverse."""
+    survey = healthy(3)
+    for due in ({"zk1"}, {"zk1", "zk2"}):
+        servers = []
+        for facts in survey.servers:
+            running = DEFAULTS | {"maxClientCnxns": "60" if facts.name in due else "200"}
+            conf = replace(facts.conf, value=replace(facts.conf.value, settings=facts.conf.value.settings | running))
+            written = facts.disk.value.settings | {"tickTime": "2000", "maxClientCnxns": "200"}
+            servers.append(with_disk(replace(facts, conf=conf), settings=written, written_since=facts.name in due))
+        status = status_document(replace(survey, servers=tuple(servers)).health())
+        assert str(Verb.RESTART.command(only=",".join(sorted(due)))) in [step.text for step in status.next]
+        assert "--config" not in str(status.next) and "zkprov_settings" not in str(status.next)
+
+
 @pytest.mark.parametrize(("times", "is_noted"), [({}, True), ({"written_by_server": True}, False)])
 def test_a_server_without_conf_gets_only_a_note(times, is_noted):
     status = status_of(None, {WHITELIST: "srvr"}, **times)

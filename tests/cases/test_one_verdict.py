@@ -22,6 +22,7 @@ from zkprov.cli.inspect import status
 from zkprov.reports.status.changes import SHAKY_S, Changes
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.fleet import seen_row
+from zkprov.reports.status.monitoring import nagios
 
 CASES = {f"{file.name}:{case.line}": case.command for file in FILES for case in read(file.read_text()) if case.command}
 
@@ -74,6 +75,8 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
     quorum = head["quorum"]
     no_writes = quorum in ("lost", "unreachable")
     status_code, check_code, word = OUTCOMES[verdict, no_writes]
+    if word == "OK" and len(head["voters"]) > 1 and head["spare"] == 0:
+        word = "WARNING"
     assert head["severity"] == word.lower()
     assert (text.exit_code, as_json.exit_code, plugin.exit_code) == (status_code, check_code, NAGIOS.index(word))
 
@@ -120,6 +123,19 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
 )
 def test_the_state_of_the_quorum_matches_the_survey(survey: str, quorum: str) -> None:
     assert health_of((*survey.split("; "), "look")).overall.quorum == quorum
+
+
+@pytest.mark.parametrize(
+    ("survey", "word"),
+    [("healthy 1", "OK"), ("healthy 2", "WARNING"), ("healthy 2 observers 3", "WARNING"), ("healthy 3", "OK")],
+)
+def test_several_voters_that_tolerate_no_failure_are_a_warning(survey: str, word: str) -> None:
+    health = health_of((survey, "look"))
+    text, code = nagios(status_document(health))
+    assert text.startswith(f"ZOOKEEPER {word} - kafka-zk: safe, ")
+    assert code == health.overall.severity.plugin_code == NAGIOS.index(word)
+    assert ("tolerates no failure|" in text) == ("add-node NEW" in text) == (word == "WARNING")
+    assert health.overall.exit_code(strict=True) == 0
 
 
 def test_a_watch_reports_when_an_unknown_ensemble_loses_its_quorum() -> None:

@@ -40,7 +40,7 @@ from zkprov.checks.incidents.lost_history import LastHealthy
 from zkprov.checks.incidents.recognize import find_incidents, incidents_gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition as Condition  # noqa: PLC0414 — most callers need both names
-from zkprov.checks.overall import Overall
+from zkprov.checks.overall import Overall, is_fragile
 from zkprov.checks.readiness.gates import readiness_gates
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.security.certificates import certificates
@@ -84,7 +84,8 @@ class Health(msgspec.Struct, frozen=True):
         """The verdict from which every output of `status` and `check` is made."""
         ledger = ledger_of(self.topology.survey)
         run = ledger.open_run if ledger else None
-        return Overall(self.condition, quorum_state(self.topology), unfinished=run is not None and not run.running)
+        fragile = is_fragile(self.condition, len(self.topology.live_voters), self.spare)
+        return Overall(self.condition, quorum_state(self.topology), run is not None and not run.running, fragile)
 
     @property
     def known_newcomers(self) -> tuple[Newcomer, ...]:

@@ -38,12 +38,18 @@ class Severity(StrEnum):
         return {Severity.OK: 0, Severity.WARNING: 1, Severity.CRITICAL: 2, Severity.UNKNOWN: 3}[self]
 
 
+def is_fragile(condition: Condition, voters: int, tolerated: int) -> bool:
+    """Whether a safe ensemble has several voters, but tolerates no failure. Two are left after one of three was lost."""
+    return condition is Condition.SAFE and voters > 1 and tolerated == 0
+
+
 class Overall(msgspec.Struct, frozen=True):
-    """`unfinished`: whether a run was interrupted, and has been neither resumed nor aborted."""
+    """`unfinished`: whether a run was interrupted, and has been neither resumed nor aborted. `fragile`: see `is_fragile`."""
 
     condition: Condition
     quorum: QuorumState
     unfinished: bool = False
+    fragile: bool = False
 
     @property
     def severity(self) -> Severity:
@@ -51,7 +57,7 @@ class Overall(msgspec.Struct, frozen=True):
             return Severity.CRITICAL
         if self.condition is Condition.UNKNOWN:
             return Severity.UNKNOWN
-        if self.condition is Condition.DEGRADED or self.unfinished:
+        if self.condition is Condition.DEGRADED or self.unfinished or self.fragile:
             return Severity.WARNING
         return Severity.OK
 

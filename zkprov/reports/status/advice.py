@@ -278,12 +278,17 @@ def _about_absent_members(topology: Topology) -> list[Suggestion]:
 
 
 def _about_missing_voters(health: Health) -> list[Suggestion]:
-    """After a rebuild, until the ensemble tolerates a failure again."""
+    """With two voters, or after a rebuild, until the ensemble tolerates a failure again."""
     ledger = ledger_of(health.topology.survey)
     former = [entry.last_list for entry in ledger.retired if entry.is_of_rebuild and entry.last_list] if ledger else []
     voters = max((len(members.voters) for members in former), default=0)
-    add = Verb.ADD_NODE.suggest("NEW", wait=True, purpose=f"it had {voters} voters; NEW is an empty host")
-    return [add] if health.condition is Condition.SAFE and len(health.topology.live_voters) < min(voters, 3) else []
+    present = len(health.topology.live_voters)
+    why = f"it had {voters} voters" if voters > present else "two voters tolerate no failure"
+    is_short = present < min(voters, 3) or (
+        present == 2 and health.overall.fragile and not (ledger and ledger.open_run)
+    )
+    add = Verb.ADD_NODE.suggest("NEW", wait=True, purpose=f"{why}; NEW is an empty host")
+    return [add] if health.condition is Condition.SAFE and is_short else []
 
 
 def _about_unfinished_removals(topology: Topology) -> list[Suggestion]:

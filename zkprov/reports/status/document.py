@@ -13,7 +13,7 @@ from zkprov.checks.gate_names import label_of
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import Incident, Shape
 from zkprov.checks.incidents.sides import SplitSide
-from zkprov.checks.overall import Overall, Severity
+from zkprov.checks.overall import Overall, Severity, is_fragile
 from zkprov.checks.silence.absent_members import suggest_bringing_back
 from zkprov.checks.topology.releases import table_age_notes
 from zkprov.checks.topology.shared_addresses import shared_address_notes
@@ -79,7 +79,8 @@ class EnsembleRow(msgspec.Struct, frozen=True):
     @property
     def overall(self) -> Overall:
         """The verdict from which this row was made."""
-        return Overall(self.verdict, self.quorum, self.unfinished is not None)
+        fragile = is_fragile(self.verdict, len(self.voters), self.spare)
+        return Overall(self.verdict, self.quorum, self.unfinished is not None, fragile)
 
 
 class SideRow(msgspec.Struct, frozen=True):
@@ -324,7 +325,8 @@ def _idle(facts: ServerFacts, health: Health) -> bool:
 
 def _leader_text(health: Health) -> str:
     leader = next((leader for leader in health.leaders if not leader.stranger), None)
-    return f"one leader: {leader.name}" if leader else "one leader, name unknown"
+    text = f"one leader: {leader.name}" if leader else "one leader, name unknown"
+    return f"{text}; tolerates no failure" if health.overall.fragile else text
 
 
 def _run(text: str) -> str | None:

@@ -163,6 +163,8 @@ def test_a_new_host_with_a_closed_firewall(start: Start, zookeeper_archive: tupl
 
     zkprov = operator.of(1)
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0)
+    zkprov(*CHECK).expect(4, "zkprov_tunnel")
+    zkprov = operator.of(1, zkprov_tunnel=True)
     reloads = "journalctl --boot _PID=1 | grep -c Reloading"
     before = machine.shell(reloads)
     zkprov("restart", *QUICK, *ALONE, timeout_s=300).expect(0)

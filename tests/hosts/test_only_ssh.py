@@ -43,7 +43,7 @@ PULSAR = InWorkingFolder(
 )
 
 
-def test_members_are_checked_adopted_and_joined_without_a_variable(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_members_need_the_variable_and_a_new_host_does_not(make_machines: MakeMachines, tmp_path: Path) -> None:
     old = Years(make_machines, tmp_path, PULSAR, spares=1, prepared=True)
     first, second = old.machines[:2]
 
@@ -51,9 +51,12 @@ def test_members_are_checked_adopted_and_joined_without_a_variable(make_machines
         machine.shell(FIREWALL.format(here=old.made.machines.gateway, verdict=verdict))
 
     close(first, "drop")
-    old.zkprov("check").expect(0, "SAFE", "zk1: unlike other members")
+    old.zkprov("check").expect(4, "zk1", "zkprov_tunnel: true")
     for machine, verdict in zip(old.machines, VERDICTS, strict=True):
         close(machine, verdict)
+    for name in ("zk1", "zk2", "zk3"):
+        old.made.variables["host_vars"][name]["zkprov_tunnel"] = True
+    old.made.of(4)
     assert "SSH" not in old.zkprov("check").expect(0, "SAFE").said
 
     second.shell("systemctl stop zookeeper")
@@ -62,9 +65,10 @@ def test_members_are_checked_adopted_and_joined_without_a_variable(make_machines
     old.zkprov("restart", "--only", "zk2", *QUICK, timeout_s=200).expect(0)
 
     old.change("adopt", "--soak", "0s", *QUICK).expect(0, "zkprov can change the members")
-    old.change("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
+    old.change("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}", "zk4: its client port")
 
-    assert old.made.of(4, zkprov_tunnel=False)("status").code != 0
+    old.zkprov("check").expect(4, "zk4", "zkprov_tunnel: true")
+    old.made.of(4, zkprov_tunnel=True)("check").expect(0, "SAFE")
 
 
 def test_an_empty_host_joins_with_names_that_only_the_hosts_know(make_machines: MakeMachines, tmp_path: Path) -> None:
@@ -76,6 +80,7 @@ def test_an_empty_host_joins_with_names_that_only_the_hosts_know(make_machines: 
     variables = old.made.variables
     for of_hosts in (variables, *variables["host_vars"].values()):
         of_hosts.pop("zkprov_tunnel", None)
+    variables["host_vars"]["zk1"]["zkprov_tunnel"] = True
     zkprov = old.made.of(2, zkprov_address="{{ inventory_hostname }}")
     zkprov(*ADOPT, *ALONE, timeout_s=300).expect(0)
     zkprov("add-node", "zk2", *QUICK, timeout_s=300).expect(0, "has the members {1,2}")

@@ -265,6 +265,8 @@ class Dialer:
         direct = self._loop.create_task(self._open_directly(at, turn))
         try:
             listener = await self._ask_host_if_unreached(at, direct)
+            if listener.is_free and at not in self.tunnels:
+                self.tunnels.found.pop(at, None)
             if not _is_unreached(direct) or not listener.is_known or (listener.is_free and _is_refused(direct)):
                 return await direct
         finally:
@@ -277,7 +279,7 @@ class Dialer:
             async with asyncio.timeout(self.at_least(HEAD_START_S)):
                 return await self._open_directly(at, turn + 1)
         self.tunnels.found[at] = HostPort(listener.address, at.port)
-        return await self._open_through_tunnel(at)
+        return await (self._open_through_tunnel(at) if at in self.tunnels else self._open_directly(at, turn))
 
     async def _ask_host_if_unreached(self, at: HostPort, direct: asyncio.Task[socket.socket]) -> Listener:
         """What the host says about the port. Nothing if `direct` succeeds first, or if the host is too late."""

@@ -1,13 +1,15 @@
 """Ports that are reached over SSH, because they listen only on their own host, or are closed to this machine.
 
-The inventory shows that for some ports. For any other, `Dialer` finds it out, and the result lasts for the command. A port that
-has accepted a direct connection never gets a tunnel, which would hide that a change has closed it to clients.
+The inventory shows that for some ports. For any other, `Dialer` finds it out, and the result lasts for the command.
+
+A tunnel hides that a port is closed to clients. So only the inventory gives one to the client port of a member, unless this
+command has added that member. A port that has accepted a direct connection never gets one either.
 """
 
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -63,8 +65,12 @@ class Tunnels:
         self._hosts: dict[HostPort, InventoryHost] = {}
         self._allowed: dict[HostPort, InventoryHost] = {}
         self._only_direct: set[HostPort] = set()
+        self._of_members: set[HostPort] | None = None
+        """The client ports at which any survey has shown a member. None before the first, when each host may have one."""
+        self.new_hosts: set[str] = set()
+        """The hosts that the runs of this command make members."""
         self.found: dict[HostPort, HostPort] = {}
-        """Endpoint as known on this machine → endpoint on the host, for the tunnels that the inventory does not ask for."""
+        """Endpoint as known on this machine → endpoint on the host, for the ports that have turned out to be closed."""
         for host in hosts:
             self.add(host)
 
@@ -76,7 +82,21 @@ class Tunnels:
         self._allowed |= {at: host for at in (host.client, host.admin) if at is not None and at not in self._hosts}
 
     def __contains__(self, at: HostPort) -> bool:
-        return at in self._hosts or at in self.found
+        if not self.is_closed(at):
+            return at in self._hosts
+        host = self._allowed[at]
+        may_be_member = self._of_members is None or at in self._of_members
+        return at in self._hosts or at != host.client or host.name in self.new_hosts or not may_be_member
+
+    def is_closed(self, at: HostPort) -> bool:
+        """Whether a server has listened there, but has never accepted a connection from this machine."""
+        return at in self.found and at not in self._only_direct
+
+    def note_members(self, client_ports: Iterable[HostPort]) -> bool:
+        """Take note of the members in a survey. Returns whether a port gains or loses its tunnel by that."""
+        before = {at: at in self for at in tuple(self.found)}
+        self._of_members = {*(self._of_members or ()), *client_ports}
+        return any((at in self) != had_tunnel for at, had_tunnel in before.items())
 
     def may_find(self, at: HostPort, *, is_refused: bool = False) -> bool:
         """Whether the host may be asked about this port. `is_refused`: whether the answer was that nothing listens.

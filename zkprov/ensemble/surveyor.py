@@ -117,14 +117,15 @@ class Surveys:
         """Take note of a full survey.
 
         Returns False instead if it shows servers that were not asked: retired ones in its ledger, or further services
-        in a Compose project, or those that turned out to need a tunnel. The next survey asks them.
+        in a Compose project, or those that gain or lose a tunnel. The next survey asks them.
         """
         retired = retired_in(survey)
         lacks_services = self.compose.complete(survey, frozenset(server.host for server in retired))
+        has_other_ways = self.targets.note_members(topology_of(survey))
         if not set(retired).issubset(self._retired):
             self._retired = retired
             return False
-        if lacks_services or any(map(_has_new_tunnel, survey.servers)):
+        if lacks_services or has_other_ways or any(map(_has_new_tunnel, survey.servers)):
             return False
 
         if any(facts.srvr.value for facts in survey.servers):

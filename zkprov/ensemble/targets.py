@@ -57,6 +57,10 @@ class SurveyTargets:
         if self._hosts.endpoints and is_same_ensemble:
             self._followed = tuple(filter(None, seen))
 
+    def note_members(self, topology: Topology) -> bool:
+        """Returns whether the next survey reaches a host in another way, now that it is known as a member or as none."""
+        return self._tunnels.note_members(facts.client for facts in topology.members if facts.client)
+
     def of_retired(self, retired: Sequence[Retired]) -> list[Target]:
         """The former addresses of retired servers, except those that a host of the inventory has now."""
         in_use = {host.client for host in self._hosts.inventory.hosts}

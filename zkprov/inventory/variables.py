@@ -136,7 +136,7 @@ NETWORK = (
         kinds.BOOLEAN,
         "If true, zkprov reaches the client port and the AdminServer over SSH, without trying them directly. If false, it uses "
         "SSH only for a port that the inventory binds to `127.0.0.1`.",
-        default="over SSH if the port gives this machine no answer",
+        default="over SSH if an AdminServer or a new host gives no answer",
     ),
 )
 

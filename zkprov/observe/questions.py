@@ -466,8 +466,14 @@ class SurveyRound:
         )
 
     def _with_way(self, server: ServerFacts) -> ServerFacts:
-        is_closed = server.client in self._dialer.tunnels.found
-        return msgspec.structs.replace(server, is_closed_here=True) if is_closed else server
+        if server.client is None or not self._dialer.tunnels.is_closed(server.client):
+            return server
+        if server.client in self._dialer.tunnels:
+            return msgspec.structs.replace(server, is_closed_here=True)
+        if not server.is_port_closed and server.zabstate.value is None:
+            return server  # a server that hangs accepts no more connections either
+        srvr = msgspec.structs.replace(server.srvr, detail="closed to this machine", has_no_route=True)
+        return msgspec.structs.replace(server, srvr=srvr)
 
     def _note_crowded(self, servers: Sequence[ServerFacts]) -> None:
         for server in servers:

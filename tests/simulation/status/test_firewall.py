@@ -69,10 +69,3 @@ def test_an_sshd_that_refuses_the_tunnel_is_not_taken_for_a_refused_certificate(
     status = status_behind(monkeypatch, denied, AT_CLIENT_PORT + AT_ADMIN_SERVER, {"zk1", "zk2", "zk3"})
     assert str(status.next).count("AllowTcpForwarding") == 1
     assert "zkprov_cert_file" not in str(status) and "zkprov_tunnel" not in str(status)
-
-
-@pytest.mark.parametrize(("closed", "warned"), [({"zk2"}, 1), ({"zk1", "zk2", "zk3"}, 0)])
-def test_a_member_that_needs_a_tunnel_is_named_unless_all_do(monkeypatch, closed, warned):
-    status = status_behind(monkeypatch, True, ["is_closed_here"], closed)
-    assert status.ensemble.verdict == "safe"
-    assert str(status.next).count("zk2: unlike other members") == warned

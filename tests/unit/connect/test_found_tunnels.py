@@ -1,4 +1,4 @@
-"""A port that gives this machine no answer gets a tunnel if its host says that the server listens there."""
+"""A port that gives this machine no answer gets a tunnel if its host says that the server listens there, and it is no member's."""
 
 from __future__ import annotations
 
@@ -17,15 +17,16 @@ from tests.support.peers import SRVR, says, stubs
 from tests.support.ssh_peer import connections, keys, sshds
 from zkprov.connect import dial
 from zkprov.connect.kazoo_handler import KazooHandler
-from zkprov.connect.tunnels import Listener, Tunnels
+from zkprov.connect.tunnels import Listener, Tunnels, no_connections
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.errors import UnreachableError
+from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.host.listener import read_listener
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
+from zkprov.operations.add_node.request import check_resolves
 from zkprov.remote.process.server_processes import MAIN_CLASS
 
 pytestmark = pytest.mark.programs
@@ -58,6 +59,7 @@ def scene(keys, sshds, connections, monkeypatch):
 
     def survey(at, timeout_s=20):
         host = replace(keys.host(scene.sshd), address=at.host, client_port=at.port, admin_port=None)
+        scene.host = host
         scene.tunnels.allow(host)
         with Sessions(tunnels=scene.tunnels) as sessions:
             options = {"want_sessions": False, "words": (), "discover": False, "timeout_s": paced(timeout_s)}
@@ -65,6 +67,7 @@ def scene(keys, sshds, connections, monkeypatch):
 
     monkeypatch.setattr(dial.Dialer, "_connect_to", through_firewall)
     scene.tunnels = Tunnels([], lambda: connections, ask_host)
+    scene.tunnels.note_members([])
     scene.survey = survey
     return scene
 
@@ -79,6 +82,59 @@ def test_a_server_behind_a_firewall_answers_and_the_command_remembers_the_way(sc
     tries = scene.direct, scene.asked
     assert scene.survey(at).serving
     assert (scene.direct, scene.asked) == tries
+
+
+@pytest.mark.parametrize("firewall", ["rejects", "has no route"])
+def test_the_client_port_of_a_member_gets_no_tunnel_until_the_command_adds_its_host(scene, stubs, firewall):
+    at = stubs.listen(says(SRVR))
+    scene.firewall = firewall
+    scene.tunnels.note_members([at])
+    facts = scene.survey(at)
+    assert not facts.up and not facts.has_no_listener
+    assert scene.tunnels.is_closed(at) and not scene.sshd.forwarded
+
+    scene.tunnels.new_hosts.add(scene.host.name)
+    assert scene.survey(at).serving
+
+
+@pytest.mark.parametrize("firewall", FIREWALLS)
+def test_a_member_behind_a_firewall_that_has_stopped_since_is_down(scene, firewall):
+    at = HostPort(HERE, 1)
+    scene.firewall = firewall
+    scene.tunnels.note_members([at])
+    scene.tunnels.found[at] = at
+    assert scene.survey(at).has_no_listener
+
+
+def test_a_member_whose_port_is_opened_again_answers_directly(scene, stubs):
+    at = stubs.listen(says(SRVR))
+    scene.firewall = "rejects"
+    scene.tunnels.note_members([at])
+    assert not scene.survey(at).up
+    scene.firewall = ""
+    assert scene.survey(at).serving
+    assert not scene.tunnels.is_closed(at) and not scene.sshd.forwarded
+
+
+@pytest.mark.parametrize(
+    ("surveys", "has_tunnel", "is_repeated"),
+    [
+        ([], False, None),
+        (["member"], False, False),
+        (["none"], True, True),
+        (["none", "none"], True, False),
+        (["none", "member"], False, True),  # a watch sees that another command has added it
+        (["none", "member", "none"], False, False),  # it has shown that only through the tunnel
+    ],
+)
+def test_only_a_host_that_no_survey_has_shown_as_a_member_gets_a_tunnel(surveys, has_tunnel, is_repeated):
+    host = InventoryHost("zk1", "192.0.2.1", access=Access("192.0.2.1"), admin_port=8080, admin_address=None)
+    tunnels = Tunnels([], no_connections)
+    tunnels.allow(host)
+    tunnels.found |= {at: HostPort(HERE, at.port) for at in (host.client, host.admin)}
+    repeated = [tunnels.note_members([host.client] if seen == "member" else []) for seen in surveys]
+    assert (host.client in tunnels, repeated[-1] if repeated else None) == (has_tunnel, is_repeated)
+    assert host.admin in tunnels
 
 
 @pytest.mark.parametrize("firewall", FIREWALLS)
@@ -182,3 +238,16 @@ def test_only_an_explicit_false_forbids_a_tunnel(variables, tunnel, may):
     inventory = Inventory("zk", "hosts", (host,), "", variables_of={"zk1": frozenset(variables)})
     assert inventory.may_tunnel(host) is may
     assert not inventory.may_tunnel(replace(host, access=None))
+
+
+def test_the_name_of_a_member_must_resolve_here_unless_the_inventory_gives_it_a_tunnel():
+    def resolve(name):
+        raise OSError("unknown")
+
+    host = InventoryHost("zk1", "zk1.test", access=Access("192.0.2.1"))
+    inventory = Inventory("zk", "hosts", (host,), "")
+    ensemble = SimpleNamespace(inventory=inventory, machines=SimpleNamespace(resolve=resolve))
+    check_resolves(ensemble, host, is_new=True)
+    check_resolves(ensemble, replace(host, tunnel=True))
+    with pytest.raises(NotHealthyError):
+        check_resolves(ensemble, host)

@@ -64,3 +64,21 @@ def test_a_stale_plan_names_what_has_changed(tmp_path: Path, old: str, new: str,
     with pytest.raises(StaleError) as stale:
         check_same_sources(SimpleNamespace(inventory=after), made)
     assert stale.value.problem.endswith(ending)
+
+
+@pytest.mark.parametrize(
+    ("then", "now", "is_same"),
+    [
+        ("", "zkprov_tunnel=true", True),
+        ("zkprov_tunnel=true", "zkprov_tunnel=true", True),
+        ("zkprov_tunnel=true", "", False),
+        ("", "zkprov_tunnel=true\nzkprov_client_port=2182", False),
+    ],
+)
+def test_a_run_that_stopped_at_a_closed_port_may_get_a_tunnel(
+    tmp_path: Path, then: str, now: str, is_same: bool
+) -> None:
+    (tmp_path / "old.ini").write_text(PLANNED + then)
+    (tmp_path / "new.ini").write_text(PLANNED + now)
+    before, after = (read_inventory(str(tmp_path / name)) for name in ("old.ini", "new.ini"))
+    assert after.has_digest(before.stored_digest) is is_same

@@ -63,10 +63,6 @@ from zkprov.model.suggestion import Suggestions, Verb, inventory_edit, manual_st
 from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, ZabState
 
 SERVED_IN_PART = "served during only a part of the survey"
-CLOSED_HERE = (
-    "unlike other members, it answers this machine only over SSH; "
-    "open its client port for your clients, or set zkprov_tunnel: true if they reach it"
-)
 
 
 def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -111,7 +107,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         if_failed=(*remedy, remedy_for_doubt) if knows_how_to_ask else remedy,
         if_unknown=remedy_for_doubt if topology.live else (),
         if_unanswered=manual_step("try again; if the servers are only slow, give a longer --timeout"),
-    ).with_warnings(_closed_unlike_others(topology))
+    )
 
 
 def _why_unasked(topology: Topology, server: Server, facts: ServerFacts) -> Evidence:
@@ -119,14 +115,6 @@ def _why_unasked(topology: Topology, server: Server, facts: ServerFacts) -> Evid
     if is_certainly_out(topology, server.id):
         return Evidence(facts.name, "does not follow the leader")
     return why_unknown(facts, facts.srvr)
-
-
-def _closed_unlike_others(topology: Topology) -> list[Evidence]:
-    """The members that serve zkprov only over SSH, if others do so directly. Their clients may be kept out too."""
-    serving = [facts for facts in topology.members if facts.serving]
-    if all(facts.is_closed_here for facts in serving):
-        return []
-    return [Evidence(facts.name, CLOSED_HERE) for facts in serving if facts.is_closed_here]
 
 
 def _other_port_in_line(server: Server, facts: ServerFacts) -> int | None:

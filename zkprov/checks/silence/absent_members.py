@@ -104,8 +104,8 @@ def _advice_with_quorum(topology: Topology, down: _FactsById) -> Suggestions:
 
 
 def _advice_without_quorum(topology: Topology, down: _FactsById) -> str:
-    hung = _timed_out(down)
     unseen = _unseen(topology, down)
+    hung = _timed_out(down) - unseen
     stopped = down.keys() - hung - unseen
     steps = [_advice_for_unseen(topology, unseen)] if unseen else []
     if stopped:
@@ -118,7 +118,9 @@ def _advice_without_quorum(topology: Topology, down: _FactsById) -> str:
 
 def _advice_for_unseen(topology: Topology, unseen: Set[int]) -> str:
     subject = "it" if len(unseen) == 1 else "they"
-    return f"make {topology.names_of(unseen)} reachable for zkprov: {subject} may still serve"
+    advice = f"make {topology.names_of(unseen)} reachable for zkprov: {subject} may still serve"
+    is_closed = any(facts.is_behind_firewall for facts in topology.members)
+    return f"{advice}; open the client port, or set zkprov_tunnel: true" if is_closed else advice
 
 
 def _unseen(topology: Topology, members: _FactsById) -> set[int]:

@@ -67,7 +67,7 @@ def _read(ensemble: Ensemble) -> tuple[ListedRun, ...]:
     questions = questions._replace(targets=[replace(target, disk=None, admin=None) for target in questions.targets])
     topology = topology_of(ensemble.surveys.targets.identify(ensemble.servers.survey(questions, ensemble.timeout_s)))
     others = [facts for facts in topology.survey.servers if facts not in topology.members]
-    if not is_ledger_known(topology) and any(facts.serving or facts.is_closed_here for facts in others):
+    if not is_ledger_known(topology) and any(facts.serving for facts in others):
         # only their files may tell which members these are
         topology = topology_of(ensemble.survey(clients=False))
     ledger = ledger_in(topology)

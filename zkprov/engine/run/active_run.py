@@ -62,6 +62,7 @@ if TYPE_CHECKING:
 
 SURVEY_EVERY_S = 0.3
 """Time between two surveys while a run waits for the ensemble."""
+ONLY_SSH = "its client port answers only over SSH; for later commands, open it, or set zkprov_tunnel: true"
 
 
 class RunContext(Protocol):
@@ -183,6 +184,7 @@ class PlanRun(BaseRun):
         self.whole_plan = plan
         """The plan with all its steps, as the journal and the ledger have it."""
         self.ensemble.connect_string = connect_string(plan, self.ensemble.inventory.hosts)
+        self.ensemble.tunnels.new_hosts.update(joiner.host for joiner in plan.joiners)
         self._number_in_part = 1
         self.journal = context.journal
         self.who = context.who
@@ -294,7 +296,10 @@ class PlanRun(BaseRun):
             result = msgspec.structs.replace(result, longest_pause_s=pause_s)
         said = "; ".join((result.headline.removesuffix("."), *result.evidence))
         not_undone = dict.fromkeys(_without_repeated_reason(line, said) for line in self.not_undone)
-        return msgspec.structs.replace(result, evidence=(*result.evidence, *not_undone))
+        result = msgspec.structs.replace(result, evidence=(*result.evidence, *not_undone))
+        tunnels, hosts = self.ensemble.tunnels, self.ensemble.inventory.hosts
+        closed = [host.name for host in hosts if host.name in tunnels.new_hosts and tunnels.is_closed(host.client)]
+        return msgspec.structs.replace(result, warnings=(*result.warnings, *(f"{name}: {ONLY_SSH}" for name in closed)))
 
     def take_steps(self, first: int, last: int) -> None:
         """Runs the steps with these numbers. If one raises an exception, it is `current_step`."""

@@ -178,13 +178,13 @@ def find_named_host(inventory: Inventory, name: str) -> InventoryHost:
     return host
 
 
-def check_resolves(ensemble: Ensemble, host: InventoryHost) -> None:
+def check_resolves(ensemble: Ensemble, host: InventoryHost, *, is_new: bool = False) -> None:
     """Raises `NotHealthyError` if this machine cannot resolve the host's address."""
-    if host.tunnel or ensemble.inventory.may_tunnel(host):
+    if host.tunnel or (is_new and ensemble.inventory.may_tunnel(host)):
         return  # only the far end of the tunnel must resolve its name
     try:
         ensemble.machines.resolve(host.address)
     except (OSError, UnicodeError) as error:
         reason = getattr(error, "strerror", None) or error
-        remedy = "set its ansible_host or zkprov_address in the inventory, or correct your DNS"
+        remedy = "set its ansible_host, zkprov_address or zkprov_tunnel in the inventory, or correct your DNS"
         raise NotHealthyError(f"{host.address} does not resolve: {reason}", place=host.name, remedy=remedy) from None

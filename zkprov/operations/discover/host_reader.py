@@ -48,7 +48,7 @@ class SetupReader:
     def members(self, known: Sequence[Known]) -> tuple[Member, ...]:
         """The members, still without names. Raises `NotHealthyError` if several processes of a host look like one."""
         candidates = at_once(THREADS, self._candidate_addresses, known)
-        lines_resolve = at_once(THREADS, _resolves_here, [line for line, _ in known])
+        lines_resolve = at_once(THREADS, resolves_here, [line for line, _ in known])
         wanted = [wanted_for(line, facts) for line, facts in known]
         reaches = self._read_first_reachable(candidates, wanted)
 
@@ -164,7 +164,7 @@ class SetupReader:
             self._setups |= read_hosts(self._ensemble, [(host, self._wanted[host.name]) for host in hosts])
 
 
-def _resolves_here(line: Server | None) -> bool:
+def resolves_here(line: Server | None) -> bool:
     return line is None or bool(addresses_of(line.address.host))
 
 

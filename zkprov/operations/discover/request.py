@@ -29,6 +29,7 @@ from zkprov.operations.discover.host_reader import (
     SetupReader,
     only_server,
     read_hosts,
+    resolves_here,
     wanted_for,
 )
 from zkprov.operations.discover.matching import server_on, stopped_server
@@ -223,7 +224,8 @@ def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, Invent
     misplaced = [(host, wanted_for(line, None)) for host, line in lines if _must_read_again(setups[host.name], line)]
     setups |= read_hosts(ensemble, misplaced)
 
-    members = tuple(_member_on(host, line, topology, setups[host.name]) for host, line in lines)
+    is_closed = ensemble.tunnels.is_closed
+    members = tuple(_member_on(host, line, topology, setups[host.name], is_closed(host.client)) for host, line in lines)
     return DiscoveredEnsemble(members, live), {host.name: host for host in hosts}
 
 
@@ -243,7 +245,7 @@ def _id_at_client_port(topology: Topology, live: Members, host: InventoryHost) -
     return next((member_id for member_id in live.ids if topology.member(member_id) is facts), None)
 
 
-def _member_on(host: InventoryHost, line: Server, topology: Topology, setup: HostSetup) -> Member:
+def _member_on(host: InventoryHost, line: Server, topology: Topology, setup: HostSetup, is_closed: bool) -> Member:
     if host.is_local:
         reach = THIS_MACHINE
     elif host.access:
@@ -251,11 +253,14 @@ def _member_on(host: InventoryHost, line: Server, topology: Topology, setup: Hos
     else:
         reach = host.address
     facts = topology.survey.by_name(host.name)
+    # zkprov_address will be corrected to the name in its line
+    gets_name = all(address.host != host.address for address in line.addresses) and host.client.host == host.address
     return Member(
         name=host.name,
         line=line,
         facts=facts,
         reach=reach,
+        tunnel=is_closed or (gets_name and host.access is not None and not resolves_here(line)),
         host=setup,
         setup=only_server(host.name, setup, line, facts),
     )

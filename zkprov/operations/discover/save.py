@@ -27,11 +27,13 @@ def read_text_as_inventory(text: str, group: str, out: Path | None) -> Inventory
 def unreached_servers(written: Ensemble, found: DiscoveredEnsemble) -> tuple[Gap, ...]:
     """The servers that run, but give no answer to a survey through the new inventory."""
     running = [member.name for member in found.members if member.answers or (member.setup and member.setup.ports)]
-    how = "correct its zkprov_address and zkprov_client_port"
+    how = "correct its zkprov_address and zkprov_client_port; if that port is closed, set zkprov_tunnel: true"
     try:
-        silent = [facts for facts in written.survey(clients=False).servers if facts.name in running and not facts.up]
+        asked = [facts for facts in written.survey(clients=False).servers if facts.name in running]
     except ZkprovError as error:
         return (Gap((), f"the inventory could not be tried: {error.problem}", "try it with zkprov status"),)
+    # an AdminServer makes a server `up` too
+    silent = [facts for facts in asked if not facts.up or (facts.client and written.tunnels.is_closed(facts.client))]
     return tuple(
         Gap((facts.name,), f"it runs, but this inventory does not reach it: {facts.srvr}", how) for facts in silent
     )

@@ -46,7 +46,7 @@ class Member(msgspec.Struct, frozen=True):
     `line`: its server line; None if no configuration could be read
     `facts`: what its ports answered
     `reach`: the address of its host from here; empty if the host is this machine
-    `tunnel`: whether its ports are reached over SSH only, because its name does not resolve here
+    `tunnel`: whether its ports are reached over SSH only, because they are closed, or its name does not resolve here
     `host`, `setup`: what its host showed, and the server there that is this member
     """
 

@@ -81,6 +81,7 @@ class FirstServerRun(BaseRun):
 
     def start_first(self, host: Host, survey: Survey) -> None:
         self.raise_if_interrupted()
+        self.ensemble.tunnels.new_hosts.add(host.name)
         host.service.enable()
         if host.service.is_active():
             host.service.run_hook_after_start()

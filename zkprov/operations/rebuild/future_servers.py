@@ -52,7 +52,7 @@ def check_future_servers(  # noqa: PLR0913 - each comes from another place
     inventory = ensemble.inventory  # the additions decide again what their hosts get
     try:
         for name in recovery.others:
-            check_resolves(ensemble, ensemble.inventory_host(name))
+            check_resolves(ensemble, ensemble.inventory_host(name), is_new=True)
             apply_kept_setup(ensemble, recovery, name, LABEL)
         forecast = Forecast(topology, ensemble.inventory, first, earlier)
         recovery = forecast.with_given_up(recovery, attested)

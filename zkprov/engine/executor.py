@@ -210,9 +210,18 @@ class Executor(ActiveRun):
             self.dependents.after_hook(step, has_run=self._run_hook("before", step))
         summary = self.handler.for_step(step).act(self, step)
         self.leader_watch.end()
-        self._run_hook("after", step)
+        self._run_hook_after(step)
         self.dependents.after(step)
         return StepReport(summary, longest_pause_s=emit_write_pauses(self))
+
+    def _run_hook_after(self, step: Step) -> None:
+        try:
+            self._run_hook("after", step)
+        except NotHealthyError as error:
+            if step.kind is not StepKind.RESTART or step.release or not (step.files or step.settings):
+                raise
+            # the server keeps its new files, so a new plan would leave it out, and its hook too
+            raise InterruptedRun(str(error), remedy=suggestions_then(error, RESUME, ABORT)) from None
 
     def _prepare_removal(self, removal: Step, step: Step) -> None:
         """The hook before a removal moves clients. So it runs before the server's first step, which may disconnect them."""

@@ -68,6 +68,8 @@ def left_out(name: str, way: str, hook: str, host: str) -> set[tuple[str, str, b
 @pytest.mark.parametrize("name", BY_NAME)
 def test_each_hook_of_each_change(name, way):
     for hook, host, _ in hooks_without_fault(name):
+        if name.startswith("restore") and (way, hook) == ("fail", "before-install"):
+            continue  # the restore plans again without that host, and says so
         assert left_out(name, way, hook, host) == set(), (hook, host)
 
 

@@ -165,3 +165,16 @@ def test_a_signal_during_a_reboot_does_not_wait_for_the_host():
     scene = scene_before("reboot", ())
     scene.play("restart --reboot", "at event rebooting: interrupt")
     assert "told to reboot" in scene.last.result.stands
+
+
+def test_after_a_signal_the_start_does_not_wait_for_a_silent_host():
+    scene = Scene("healthy 3", "spare zk4", "power off zk4", "wait 20s", "new setting", "hook before-start")
+    disturb(scene, "restart zk2 --config", "interrupt", "before-start", "zk2")
+    assert scene.acts[-1] == "start zk2"
+
+
+def test_after_a_signal_a_member_that_was_down_does_not_start_without_its_hook():
+    scene = Scene("healthy 3", "hook before-start", "crash zk2")
+    disturb(scene, "restart zk2", "interrupt", "before-start", "zk2")
+    assert scene.play("resume").exit_code == 0
+    assert scene.world.succeeded_hooks == [("before-start", "zk2", False)]

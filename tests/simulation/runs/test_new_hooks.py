@@ -68,6 +68,33 @@ def test_the_resume_that_status_prints_finds_the_folders_of_the_run(ending, monk
     assert scene.play("follow").exit_code == 0
 
 
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ("standalone", "zkprov adopt --playbooks p", "at after stop zk1: kill"),
+        ("healthy 3", "restart --playbooks p", "at after stop zk1: kill", "crash zk2"),
+    ],
+    ids=["conversion", "no quorum"],
+)
+def test_each_start_by_resume_has_the_playbooks_of_the_run(lines, monkeypatch):
+    folders = []
+    make_host = SimulatedMachines.host
+
+    def host(machines, listed, settings):
+        made = make_host(machines, listed, settings)
+        start = made.service.start
+        made.service.start = lambda: (folders.append(settings.playbooks), start())
+        return made
+
+    write({"p/before-start.yml": "a"})
+    scene = Scene(lines[0], checked=False)
+    scene.world.hooks = {"before-start"}
+    scene.play(*lines[1:], "wait 20s")
+    monkeypatch.setattr(SimulatedMachines, "host", host)
+    scene.play("resume")
+    assert set(folders) == {Path("p").absolute()}
+
+
 def test_another_machine_takes_no_folder_from_the_ledger():
     scene = stopped({HOOK: "a"})
     assert "--playbooks" in scene.play("elsewhere status").text

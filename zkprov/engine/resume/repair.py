@@ -14,6 +14,7 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.vote.taking import why_vote_must_stay
 from zkprov.engine.journal.store import Run
 from zkprov.engine.preconditions.open_run import names_another_run
+from zkprov.engine.resume.own_folders import recall_folders
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
 from zkprov.engine.resume.stopped_server import await_leader, can_start, start_stopped
 from zkprov.engine.run.active_run import PlanRun, RunContext
@@ -122,10 +123,15 @@ def repair_leftovers(runner: _Runner, run_id: str = "", *, aborts: bool = False,
     if names_another_run(run_id, record.id):
         return survey
 
+    named = ensemble.playbooks, ensemble.templates
+    if not aborts:
+        recall_folders(ensemble, runner.journal, record.id)
     try:
         return _repair(InterruptedPlanRun(runner, record), step, survey, aborts=aborts)
     except GateFailed as failure:
         raise NotHealthyError(failure.gate.summary, remedy=failure.gate.next) from None
+    finally:
+        ensemble.playbooks, ensemble.templates = named  # the ledger may have another run by now
 
 
 def _repair(run: PlanRun, step: Step, survey: Survey, *, aborts: bool) -> Survey:

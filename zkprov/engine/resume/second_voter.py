@@ -10,7 +10,6 @@ from zkprov.checks.start.rule import Start
 from zkprov.checks.topology.topology import topology_of
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.preconditions.staleness import check_same_sources
-from zkprov.engine.resume.own_folders import recall_folders
 from zkprov.engine.resume.stopped_server import member_serves
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.doors.start import SecondVoter, start_server
@@ -40,7 +39,6 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     vote = awaited_vote(topology, step.before, step.after, step.host)
     if isinstance(vote, str):
         raise _unread_error(ensemble, vote)
-    recall_folders(ensemble, run.journal, run.plan.id)
     check_same_sources(ensemble, run.plan, manual_step(MANUALLY), except_hooks=True)
     host = ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id:

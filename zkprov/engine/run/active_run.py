@@ -115,6 +115,8 @@ class BaseRun:
         self.stop = context.stop
         self.attempt = attempt
         """0 for the first attempt. Each `resume`, `abort` and repeated `apply` counts up."""
+        self.is_hurried = False
+        """Whether it starts a server after a signal, for which it has only seconds."""
         self._context = context
 
     @property
@@ -147,14 +149,15 @@ class BaseRun:
             raise signal_error(self.again)
 
     @contextlib.contextmanager
-    def despite_signal(self) -> Iterator[bool]:
-        """A block in which playbooks run and waits last, so that no server stays down. Yields whether there was a signal."""
-        if has_signal := self.stop.is_set():
+    def despite_signal(self) -> Iterator[None]:
+        """A block in which playbooks run and waits last, so that no server stays down."""
+        if self.stop.is_set():
+            self.is_hurried = True
             self.stop.clear()
         try:
-            yield has_signal
+            yield
         finally:
-            if has_signal:
+            if self.is_hurried:
                 self.stop.set()
 
     def pause(self, wait_s: float) -> None:

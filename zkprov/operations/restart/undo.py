@@ -68,27 +68,25 @@ def _leave_as_it_is(run: ActiveRun, step: Step) -> Undone:
 def restart_if_stopped(run: ActiveRun, step: Step, *, restores_files: bool = True) -> Undone | Remains:
     """`restart_as_before` for a run that ends now. It leaves a running server alone, and never raises."""
     with contextlib.suppress(ZkprovError, GateFailed):
-        if not run.awaits_host and not run.ensemble.host(step.host).service.is_active():
-            with run.despite_signal() as has_signal:
-                return restart_as_before(run, step, on_abort=False, restores_files=restores_files, at_once=has_signal)
+        if not (run.awaits_host or _only_starts(run, step) or run.ensemble.host(step.host).service.is_active()):
+            with run.despite_signal():
+                return restart_as_before(run, step, on_abort=False, restores_files=restores_files)
     return Remains()
 
 
-def restart_as_before(
-    run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True, at_once: bool = False
-) -> Undone | Remains:
+def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True) -> Undone | Remains:
     """Let a server that this run has stopped serve as before. The step remains if it does not.
 
     This needs only the host's fence: the ensemble may be waiting for this server, and the journal may be read-only.
+    After a signal, it leaves out the hooks before the start, and does not wait until the server serves.
 
     `on_abort`: whether the operator has aborted the run
     `restores_files`: whether files that were written may be replaced by the former ones
-    `at_once`: whether the start comes without the hooks before it, and without a wait until the server serves
     """
     with run.events.ignoring_lost_events():
         try:
             host = run.ensemble.host(step.host)
-            if at_once:
+            if run.is_hurried:
                 host.service.hold_hooks()
             if step.definition:
                 return _leave_new_container(run, host, step, on_abort=on_abort)
@@ -100,7 +98,12 @@ def restart_as_before(
             return Remains()
         if changes is None:
             return NOTHING_CHANGED
-        return _undo_changes(run, step, changes, on_abort=on_abort, restores_files=restores_files, at_once=at_once)
+        return _undo_changes(run, step, changes, on_abort=on_abort, restores_files=restores_files)
+
+
+def _survey(run: ActiveRun) -> Survey:
+    """The gates hardly wait for the hosts that were silent before."""
+    return run.gates.take_survey() if run.is_hurried else run.ensemble.survey(clients=False)
 
 
 def _leave_new_container(run: ActiveRun, host: Host, step: Step, *, on_abort: bool) -> Undone | Remains:
@@ -109,7 +112,7 @@ def _leave_new_container(run: ActiveRun, host: Host, step: Step, *, on_abort: bo
     if not recorded.begun:
         return NOTHING_CHANGED
 
-    survey = run.ensemble.survey(clients=False)
+    survey = _survey(run)
     if was_recreated(run, recorded, process_of(survey, step.host)):
         return Remains()
     if host.service.is_active():
@@ -163,11 +166,11 @@ def _read_changes(run: ActiveRun, host: Host, step: Step) -> _HostChanges | None
     )
 
 
-def _undo_changes(  # noqa: PLR0913 - the options of `restart_as_before`
-    run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool, restores_files: bool, at_once: bool
+def _undo_changes(
+    run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool, restores_files: bool
 ) -> Undone | Remains:
     host = changes.host
-    survey = run.ensemble.survey(clients=False)
+    survey = _survey(run)
     facts = survey.by_name(step.host)
     if facts is not None and facts.serving:
         # the release of the next start may differ from the one that runs
@@ -188,11 +191,11 @@ def _undo_changes(  # noqa: PLR0913 - the options of `restart_as_before`
             _report_not_undone(run, step, _keeps_running(step, changes, blocked.blocker.line))
             return Remains()
         # all hosts, because only the others know the address of a member whose own line has 0.0.0.0
-        survey = run.ensemble.survey(clients=False)
+        survey = _survey(run)
 
     since = run.clock.monotonic()
     runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
-    if runs and at_once:
+    if runs and run.is_hurried:
         return Undone(f"{step.host} " + " and ".join([*restored, "was started again"]))
     if not runs or not _serves_again(run, host, step, since):
         is_as_before = _was_down(run, step) and not on_abort
@@ -275,7 +278,7 @@ def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abo
         if step.files:
             if blocker := blocker_of_former_files(run, step.host):
                 raise StartBlocked(step.host, blocker)
-            survey = run.ensemble.survey(clients=False)  # the search of its data has taken time
+            survey = _survey(run)  # the search of its data has taken time
         _start_as_before(run, host, step, survey)
     except StartBlocked as blocked:
         run.report_not_undone(f"{step.host} stays down: {blocked.blocker.line}")
@@ -284,7 +287,7 @@ def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abo
     except NotHealthyError as error:
         if host.service.release_hooks():
             # the server may need the hooks that were left out
-            return _try_start(run, host, step, run.ensemble.survey(clients=False), on_abort=on_abort)
+            return _try_start(run, host, step, _survey(run), on_abort=on_abort)
         if not on_abort:
             raise
         _report_not_undone(run, step, error.problem)

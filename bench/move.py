@@ -137,7 +137,9 @@ def _run_with_hook(site: Site, command: Sequence[str], applications: Sequence[Ap
 
 def with_hook(site: Site) -> bool:
     site.ask_for_move()
-    return site.report("a move with a hook", _run_with_hook(site, SYNC, site.applications), ExitCode.DONE)
+    # the sessions behind a balancer remain, so the run stops once
+    _run_with_hook(site, SYNC, site.applications).expect(ExitCode.INTERRUPTED)
+    return site.report("a move with a hook, after its stop", _run_with_hook(site, ["resume"], ()), ExitCode.DONE)
 
 
 def without_hook(site: Site) -> bool:

@@ -164,10 +164,17 @@ def test_without_a_hook_the_move_stops_before_the_first_removal(site: Site) -> N
 
 
 def test_a_hook_moves_the_clients_within_one_sync(site: Site, tmp_path: Path) -> None:
+    """The hook does not restart the test's own writer, so the run stops once for that session."""
     hook, events = Hook(tmp_path / "hooks"), tmp_path / "events"
     zkprov = site.declaring(site.solr, site.kafka)
     with site.writes():
         running = zkprov.start(*SYNC, *hook.options, "--events", str(events))
-        done = shown(hook.serve(running, site)).expect(0)
+        stopped = shown(hook.serve(running, site)).expect(7, "remain after the hook before-remove. 1 session from")
+        assert not any(
+            system.name_of(member) in stopped.err.partition("Stopped")[2]
+            for system in (site.solr, site.kafka)
+            for member in MEMBERS
+        )
+        done = shown(hook.serve(zkprov.start("resume", "--yes", "--events", str(events)), site)).expect(0)
     assert not [event for event in events_in(events) if event["kind"] == "warning"], done
     site.assert_has_moved()

@@ -55,6 +55,9 @@ class FixedWatcher:
     def watch_until_clear(self) -> Health:
         return self._health
 
+    def with_passwords(self, health: Health) -> Health:
+        return health
+
     def with_brokers(self, health: Health) -> Health:
         return health
 

@@ -147,6 +147,17 @@ def test_vanished_hosts_are_replaced_and_the_ensemble_is_decommissioned(make_mac
     decommission(laptop, pipeline, [one, three, five])
 
 
+def end_newcomer_period(machine, server_id):
+    session = KazooClient(f"{machine.address}:2181", auth_data=[("digest", f"super:{PASSWORD}")])
+    session.start(timeout=60)
+    try:
+        path = f"/zkprov/members/{server_id}"
+        session.set(path, json.dumps(json.loads(session.get(path)[0]) | {"season_s": 1}).encode())
+    finally:
+        session.stop()
+        session.close()
+
+
 def decommission(laptop, pipeline, machines):
     laptop.zkprov("remove-node", "1", "3", "5", *QUICK).expect(3, "decommission-an-ensemble")
     status, addresses, *backups, leave, stop = commands_of_decommissioning()
@@ -168,6 +179,8 @@ def decommission(laptop, pipeline, machines):
     for command in backups:
         pipeline.paste(command).expect(0)
     assert list(pipeline.checkout.glob("last-backup/*/*/manifest.json"))
+    laptop.paste(leave, "--yes").expect(3, "R2")
+    end_newcomer_period(machines[0], server_id=5)
     laptop.paste(leave, "--yes").expect(0)
     laptop.paste(stop).expect(0)
     for machine in machines:

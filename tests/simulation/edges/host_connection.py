@@ -89,7 +89,8 @@ class HostConnection:
         """Returns whether the operator has this hook. Its points are `before hook NAME HOST` and `after hook NAME HOST`."""
         if name not in self._process.world.hooks:
             return False
-        self.act(f"hook {name}", self._end_hook, name, takes_s=PLAYBOOK_S)
+        takes_s = PROGRAM_S if self._process.stop.is_set() else PLAYBOOK_S
+        self.act(f"hook {name}", self._end_hook, name, takes_s=takes_s)
         return True
 
     def _end_hook(self, machine: Machine, name: str) -> None:

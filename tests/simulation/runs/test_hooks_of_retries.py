@@ -83,6 +83,9 @@ def test_each_hook_of_each_change(name, way):
         ("restart", "fail", "after-start", "zk2"),
         ("remove", "fail", "after-stop", "zk1"),
         ("upgrade", "fail", "after-release", "zk2"),
+        ("repair-restarted", "interrupt", "after-stop", "zk1"),
+        ("repair-most", "fail", "after-stop", "zk2"),
+        ("repair-most", "interrupt", "before-start", "zk2"),
     ],
 )
 def test_a_retry_makes_up_for_the_hook(name, way, hook, host):
@@ -102,6 +105,29 @@ def test_another_machine_stops_the_server_again_only_for_a_hook_that_needs_it(tr
     scene.play("restart", trigger, "wait 20s")
     assert scene.play("elsewhere resume RUN").exit_code == 0
     assert ("stop zk2" in scene.acts) == stops_again
+
+
+@pytest.mark.parametrize("hook", ["after-reboot", "before-start"])
+def test_a_start_without_its_hook_does_not_complete_a_reboot(hook):
+    scene = scene_before("reboot", ["after-reboot", "before-start"])
+    scene.play(
+        "restart zk1 --reboot", "at event rebooted: crash zk1", f"at before hook {hook} zk1: interrupt", "wait 20s"
+    )
+    assert scene["zk1"].server.serves
+    assert scene.play("resume").exit_code == 0
+    assert ("before-start", "zk1", False) in scene.world.succeeded_hooks
+    assert "reboot zk1" not in scene.acts
+
+
+@pytest.mark.parametrize("host", ["zk1", "zk3"])
+def test_an_adoption_makes_up_for_the_hook_after_an_installation(host):
+    scene = scene_before("adopt-unit", ["after-release"])
+    for name in ("zk1", "zk2", "zk3"):
+        scene[name].releases = ()
+    command = BY_NAME["adopt-unit"].command
+    assert disturb(scene, command, "fail", "after-release", host).exit_code != 0
+    assert retry(scene, command).exit_code == 0
+    assert {name for _, name, _ in scene.world.succeeded_hooks} == {"zk1", "zk2", "zk3"}
 
 
 def test_a_restart_by_another_operator_does_not_replace_the_hooks():
@@ -136,13 +162,16 @@ def test_a_member_that_is_down_gets_the_hooks_of_a_rolling_restart():
         ("reboot", "before-reboot", "zk2"),
         ("recreate", "after-stop", "zk2"),
         ("convert", "after-stop", "zk1"),
+        ("repair-restarted", "after-stop", "zk1"),
+        ("repair-most", "after-stop", "zk1"),
+        ("repair-most", "before-start", "zk2"),
     ],
 )
 def test_a_signal_in_a_hook_leaves_no_server_down(name, hook, host):
     scene = scene_before(name)
     assert disturb(scene, BY_NAME[name].command, "interrupt", hook, host).exit_code == 7
     scene.play("wait 20s")
-    assert scene[host].server.serves
+    assert all(scene[one].server.serves for one in BY_NAME[name].servers or (host,))
     assert (hook, host, False) not in scene.world.succeeded_hooks
 
 

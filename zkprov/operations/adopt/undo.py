@@ -26,6 +26,8 @@ def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> Undone | Rema
     """Restores the former settings, unless the new ones must stay."""
     if step.kind is StepKind.BACKUP:
         return Undone()
+    if step.kind is StepKind.LAY_OUT and cause is UndoCause.FAILURE and run.ensemble.hosts.has_hook("after-release"):
+        return Remains()  # a new plan would leave out the hosts that have the release by now, and so their hook
     if has_stopped_no_server(run.plan):
         return _put_back(run, run.plan.restarted, cause)
     return _undo_restart(run, step, cause) if step.kind is StepKind.RESTART else Remains()

@@ -208,8 +208,8 @@ def _keeps_running(host: Host, former_boot: str) -> bool:
     return seen.boot == former_boot and seen.state != "stopping"
 
 
-def await_server(run: ActiveRun, host: Host, step: Step, *, is_resumed: bool = False) -> None:
-    """Wait until the server of a rebooted host runs. It is started if it did not start with its host.
+def await_server(run: ActiveRun, host: Host, step: Step, *, is_resumed: bool = False) -> bool:
+    """Wait until the server of a rebooted host runs, or else start it. Returns whether a resumed run found it running.
 
     `is_resumed`: whether an earlier attempt has rebooted the host, and may have started the server
     """
@@ -220,12 +220,13 @@ def await_server(run: ActiveRun, host: Host, step: Step, *, is_resumed: bool = F
 
     _await_boot(run, host, step, why_wait)
     _await_network(run, host, step)
-    if is_resumed and host.service.is_active():
+    if was_running := is_resumed and host.service.is_active():
         host.service.run_hook_after_start()
     try:
         _start_if_down(run, host, step)
     except StartBlocked as blocked:
         raise StartBlocked(step.host, blocked.blocker._replace(gate=Gate.REBOOT)) from None
+    return was_running
 
 
 def _await_network(run: ActiveRun, host: Host, step: Step) -> None:

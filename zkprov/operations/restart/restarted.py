@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zkprov.checks.health import Health
-from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.step_helpers.former_release import next_start_differs
 from zkprov.hosts.parts.service import HOOKS_WHILE_STOPPED
 from zkprov.model.errors import NotHealthyError
@@ -26,10 +26,15 @@ def process_of(survey: Survey, name: str) -> str:
     return STOPPED if disk.active is False and not facts.up else ""
 
 
-def has_hooks_to_record(run: ActiveRun, step: Step) -> bool:
+def has_hooks_to_record(run: PlanRun, step: Step) -> bool:
     """Whether the operator has hooks that only another stop of the server could make up for."""
     has_hooks = any(map(run.ensemble.hosts.has_hook, ("before-stop", *HOOKS_WHILE_STOPPED)))
-    return has_hooks and run.ensemble.host(step.host).runs_hooks
+    return has_hooks and any(run.ensemble.host(name).runs_hooks for name in step.hosts or (step.host,))
+
+
+def may_lack_hook_before_start(run: ActiveRun, step: Step) -> bool:
+    """Whether zkprov may have started the server without that hook, as it does after a signal."""
+    return not step.hooks_done and has_hooks_to_record(run, step) and run.ensemble.hosts.has_hook("before-start")
 
 
 def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:

@@ -64,7 +64,13 @@ from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, sett
 from zkprov.operations.restart.handover import hand_over_and_stop
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.recreation import disk_at_restart
-from zkprov.operations.restart.restarted import STOPPED, has_hooks_to_record, process_of, was_restarted
+from zkprov.operations.restart.restarted import (
+    STOPPED,
+    has_hooks_to_record,
+    may_lack_hook_before_start,
+    process_of,
+    was_restarted,
+)
 from zkprov.operations.restart.static_change import blocker_during_change
 from zkprov.operations.restart.texts import acts_text, change_text, result_text, started_text
 from zkprov.operations.restart.turns import reordered_plan
@@ -188,7 +194,10 @@ class _Restart:
         run.plan = run.plan.with_begun(step.number)
         run.record_intent(step)
         outage = _Outage(began_at=run.clock.monotonic())
-        reboot_steps.await_server(run, self._host, step, is_resumed=True)
+        was_running = reboot_steps.await_server(run, self._host, step, is_resumed=True)
+        if was_running and may_lack_hook_before_start(run, step):
+            return _Restart(run, _without_changes(step), RENDERED)._stop_and_start()
+        self._note_hooks_done()
         return outage
 
     def _recreate(self) -> _Outage:
@@ -279,6 +288,7 @@ class _Restart:
             self._write_files()
             if step.reboots:
                 reboot_steps.reboot(run, host, step, others_are_quorum=others_are_quorum)
+                self._note_hooks_done()
                 return outage
             run.events.emit(Acting(what=f"{step.host}: start"))
             start = Start(step.host, run.plan.server(step.server), step.after)

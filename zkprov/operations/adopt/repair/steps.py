@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import cached_property, partial
 
+import msgspec
+
 from zkprov.checks.changes.effects import why_not_restarted, why_not_stopped
 from zkprov.checks.cluster.overwritten import other_danger, second_side, started_static
 from zkprov.checks.gate_names import Gate
@@ -23,7 +25,7 @@ from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.quorumless_run import QuorumlessRun
-from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
+from zkprov.engine.run.active_run import SURVEY_EVERY_S, Phase, StepReport
 from zkprov.engine.run.doors.common import AllRepaired
 from zkprov.engine.run.doors.start import AfterRepair, StartReason, check_may_start, start_server
 from zkprov.engine.run.doors.stop import OneRepaired, Restart, Rival, StopBlocked, check_may_stop, stop_server
@@ -53,7 +55,7 @@ from zkprov.operations.adopt.repair.findings import (
     smallest_quorum,
 )
 from zkprov.operations.adopt.repair.request import newest_history, super_digest
-from zkprov.operations.restart.restarted import process_of
+from zkprov.operations.restart.restarted import has_hooks_to_record, process_of
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.release_notes import parse_releases
@@ -70,6 +72,8 @@ class RepairSteps(QuorumlessRun):
         super().__init__(plan, runner)
         self._pause_s = 0.0
         """For how long the present step has stopped writes at most, in seconds."""
+        self._to_start: set[str] = set()
+        """The members that the present step has begun to stop, and has not started again."""
 
     @cached_property
     def _hosts(self) -> dict[str, Host]:
@@ -192,17 +196,38 @@ class RepairSteps(QuorumlessRun):
         def prepare() -> None:
             downtime.hold_hooks()
             self._announce([step.host], "stop")
+            self._to_start.add(step.host)
 
         stop_server(host, because=because, prepare=prepare)
         if not downtime.try_release_hooks():
-            self.events.emit(Acting(what=f"{step.host} starts without hooks, because the others do not serve"))
+            raise NotHealthyError(f"the others did not serve after the stop of {step.host}, so its hooks were left out")
+        self._start([step.host], self.ensemble.survey(clients=False))
+
+    def start_stopped(self, step: Step) -> str:
+        """Starts the members that a failed step has stopped. Returns what was done, in words."""
+        stopped = sorted(self._to_start, key=self._id_of)
+        down = [name for name in stopped if not self._hosts[name].service.is_active()]
+        if not down:
+            return ""
+
+        def start() -> None:
+            if set(down) == set(step.hosts):
+                self._start_all(step)
+                return
+            self._await_serving([name for name in step.hosts if name not in down])
+            self._start(down, self.ensemble.survey(clients=False))
+
+        if self.is_hurried:
+            for name in down:
+                self._hosts[name].service.hold_hooks()
         try:
-            self._start([step.host], self.ensemble.survey(clients=False))
+            start()
         except NotHealthyError:
             # the server may need the hooks that were left out
-            if not host.service.release_hooks():
+            if not any([self._hosts[name].service.release_hooks() for name in down]):  # noqa: C419 - on each host
                 raise
-            self._start([step.host], self.ensemble.survey(clients=False))
+            start()
+        return f"started {', '.join(down)} again"
 
     def _why_not_stop(self, survey: Survey, step: Step) -> GateResult | None:
         blocker = repair_stop_blocker(survey, self.plan.base, step.host, step.server, self.plan.options.overrides)
@@ -219,7 +244,9 @@ class RepairSteps(QuorumlessRun):
         serving = [name for name in step.hosts if name not in silent]
         configs = [facts.config.value for facts in survey.servers if facts.name in serving]
         all_dynamic = all(config is not None and config.version for config in configs)
-        if has_dynamic_leader(topology_of(survey)) and all_dynamic:
+        # zkprov itself starts the members after a hook that fails; an abort only has to see them run
+        lacks_hooks = self.phase is Phase.IN_STEP and not step.hooks_done and has_hooks_to_record(self, step)
+        if has_dynamic_leader(topology_of(survey)) and all_dynamic and not lacks_hooks:
             self._check_will_start(survey, silent)
             self._start(silent, self.ensemble.survey(clients=False))
             for name in serving:
@@ -235,13 +262,21 @@ class RepairSteps(QuorumlessRun):
         self.raise_if_interrupted()
 
         stopped_at = self.clock.monotonic()
+        self._to_start.update(step.hosts)
         self._stop_all(serving, because)
+        self._pause_s = self._start_all(step) - stopped_at
+        self.plan = self.plan.with_step(msgspec.structs.replace(step, hooks_done=True))
+        self.record_intent(step)
+        return f"a quorum serves again after {duration_text(round(self._pause_s, 1))}"
+
+    def _start_all(self, step: Step) -> float:
+        """Returns when the first quorum served, by the monotonic clock."""
         stopped = self._survey_stopped(step.hosts)
         first = self._first_quorum(step, stopped)
         self._start(first, stopped, is_first_quorum=True)
-        self._pause_s = self.clock.monotonic() - stopped_at
+        served_at = self.clock.monotonic()
         self._start([name for name in step.hosts if name not in first], self.ensemble.survey(clients=False))
-        return f"a quorum serves again after {duration_text(round(self._pause_s, 1))}"
+        return served_at
 
     def _first_quorum(self, step: Step, survey: Survey) -> list[str]:
         """The stopped voters that start first. Raises `NotHealthyError` if a disk cannot be read."""
@@ -337,8 +372,10 @@ class RepairSteps(QuorumlessRun):
             check_may_start(self.ensemble, self._hosts[name], because=reasons[name])
         disabled = [name for name in names if name in self.disabled_hosts]
         self._on_hosts(disabled, "enable", lambda host: host.service.enable())
+        self._to_start.difference_update(names)
         self._on_hosts(names, "start", lambda host: start_server(self.ensemble, host, because=reasons[host.name]))
-        self._await_serving(names)
+        if self._to_start or not self.is_hurried:
+            self._await_serving(names)
 
     def _await_serving(self, names: Sequence[str]) -> None:
         """Raises `GateFailed` if one of these servers exits, cannot succeed, or does not serve in time."""

@@ -21,6 +21,7 @@ from zkprov.checks.gates.embedded import refuse_embedded
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.security.weakening import Protection, ProtectionChange, new_server_warnings, weakening_warnings
+from zkprov.checks.topology.names import names_in
 from zkprov.checks.topology.topology import Topology
 from zkprov.engine.step_helpers.readiness import measure_for_steps
 from zkprov.ensemble.ensemble import Ensemble
@@ -33,6 +34,7 @@ from zkprov.ensemble.surveys.readiness import why_not_during_run
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Command, waivers_in
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
@@ -46,7 +48,7 @@ from zkprov.operations.heal.plan import returning_in
 from zkprov.operations.hook_checks import check_hooks
 from zkprov.operations.local_archives import check_archives
 from zkprov.operations.registry import HANDLERS, traits_of
-from zkprov.operations.remove_node.election import with_possible_election
+from zkprov.operations.remove_node.election import obstacles_to_elections, with_possible_election
 from zkprov.operations.restart.restarted import STOPPED, process_of
 from zkprov.operations.start_checks import judge_planned_starts
 from zkprov.plan.difference import Difference
@@ -70,6 +72,7 @@ from zkprov.plan.summary.complete import with_summary
 from zkprov.plan.summary.duration import Experience
 from zkprov.plan.summary.host_changes import makes_backup, with_host_changes
 from zkprov.plan.summary.implied_differences import Present
+from zkprov.plan.summary.spare_voter import missing_spare_voters
 from zkprov.plan.summary.watching import stops_servers, unchecked_gates, with_watching
 
 
@@ -112,6 +115,10 @@ def check_plan(
             if refusal is None:
                 raise
             refusal = with_unexamined(refusal, str(error))
+    if refusal and waivers_in(refusal.next):
+        of_planner = missing_spare_voters(plan, names_in(topology)) if earlier else ()
+        of_election = obstacles_to_elections(ensemble, topology, plan)
+        refusal = first_of(refusal, first_of(*of_planner, waived_by=Rule.SPARE_VOTER), *of_election)
     return refusal or plan
 
 

@@ -226,7 +226,9 @@ class RebuildRun(FirstServerRun):
         verdict = without_accepted(verdict, self.accepted)
         if verdict.obstacles:
             causes = "; ".join(obstacle.text for obstacle in verdict.obstacles)
-            accept = manual_step(f"if you know that it would start, add --accept {NEXT_START}")
+            accept = manual_step(
+                f"if you know that it would start, add --accept {NEXT_START}; that waives the trial starts of the other hosts too"
+            )
             raise NotHealthyError(
                 f"its new server might not start: {causes}", place=name, remedy=(*verdict.next, accept)
             )

@@ -11,6 +11,7 @@ If a stop would replace the leader's container, the leader hands over all the sa
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cached_property, partial
 from typing import NamedTuple
 
@@ -41,8 +42,8 @@ from zkprov.hosts.host import Host
 from zkprov.operations.remove_node.plan import election_note, stall_warning, why_must_keep_running
 from zkprov.operations.start_checks import check_start, read_planned_start
 from zkprov.plan.plan import Plan
-from zkprov.plan.rules.readiness import not_waived, risks_of_step
-from zkprov.plan.rules.start_checks import PlannedStart, judge_planned, not_shown
+from zkprov.plan.rules.readiness import not_waived, risks_of_step, with_waiving_words
+from zkprov.plan.rules.start_checks import PlannedStart, judge_planned, not_shown, waivable_obstacles
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -83,17 +84,28 @@ def _read_obstacles(ensemble: Ensemble, topology: Topology, plan: Plan, step: St
     return _Obstacles(start, verdict, risks_of_step(topology, readiness, plan, as_restart(step)) if readiness else [])
 
 
+def _elections(topology: Topology, plan: Plan) -> Iterator[tuple[Step, str]]:
+    """Each step that would stop the leader, and why its handover may stall."""
+    for step in plan.steps:
+        loses_vote = plan.stops_leader_in(step) or (step.kind is StepKind.DEMOTE and step.server == plan.leader)
+        if loses_vote and (why := why_may_stall(topology, step.before, step.server)):
+            yield step, why
+
+
+def obstacles_to_elections(ensemble: Ensemble, topology: Topology, plan: Plan) -> Iterator[Blocker]:
+    """They refuse no plan, but an option for another refusal would waive them too."""
+    for step, _ in _elections(topology, plan):
+        obstacles = _read_obstacles(ensemble, topology, plan, step)
+        yield from waivable_obstacles({obstacles.start: obstacles.verdict})
+        yield from map(with_waiving_words, obstacles.risks)
+
+
 def with_possible_election(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan:
     """The plan with what the leader's stop must accept, or with a warning if the run would hand over instead."""
-    for step in plan.steps:
-        is_removed = plan.stops_leader_in(step)
-        is_demoted = step.kind is StepKind.DEMOTE and step.server == plan.leader
-        why = why_may_stall(topology, step.before, step.server) if is_removed or is_demoted else ""
-        if not why:
-            continue
+    for step, why in _elections(topology, plan):
         obstacles = _read_obstacles(ensemble, topology, plan, step)
         plan = obstacles.shown_in(plan)
-        if is_removed and (obstacle := obstacles.first_not_accepted(plan)):
+        if plan.stops_leader_in(step) and (obstacle := obstacles.first_not_accepted(plan)):
             notes = (note for note in plan.notes if note != election_note(step.host, why, is_removed=True))
             return msgspec.structs.replace(plan, notes=tuple(notes)).with_warnings(stall_warning(why, obstacle))
     return plan

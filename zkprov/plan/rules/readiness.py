@@ -135,8 +135,12 @@ def _refuse_risk(risk: Blocker, command: Command) -> Blocker:
     endangers_quorum = risk.rule is Rule.SPARE_VOTER
     option = "--override R4 --reason …" if endangers_quorum else f"--accept {NEXT_START}"
     waiver = Waiver(f"if you know that it would work, add {option}", risk.rule if endangers_quorum else NEXT_START)
-    waived_by = tuple(word for word in (Rule.SPARE_VOTER, NEXT_START) if is_waived(risk, [word], [word]))
     is_suggested = any(suggestion.command == command for suggestion in risk.next)
     again = () if is_suggested else (Suggestion(command, AGAIN),)
     exit_code = ExitCode.UNSAFE if endangers_quorum else ExitCode.NOT_HEALTHY
-    return risk._replace(next=(*risk.next, *again, waiver), code=exit_code, waived_by=waived_by)
+    return with_waiving_words(risk)._replace(next=(*risk.next, *again, waiver), code=exit_code)
+
+
+def with_waiving_words(risk: Blocker) -> Blocker:
+    words = (word for word in (Rule.SPARE_VOTER, NEXT_START) if is_waived(risk, [word], [word]))
+    return risk._replace(waived_by=tuple(words))

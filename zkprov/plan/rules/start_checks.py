@@ -221,7 +221,7 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
     failed = {start: verdict for start, verdict in remaining.items() if verdict.obstacles}
     if failed:
         refusal = _refuse_starts(plan, failed)
-        return refusal._replace(behind=tuple(_waivable_obstacles(refusal, failed)))
+        return refusal._replace(behind=tuple(waivable_obstacles(failed)))
     warnings = dict.fromkeys(f"{start.host} {line}" for start, verdict in verdicts.items() for line in verdict.warnings)
     if plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT):
         volatile = {start.host: verdict.volatile for start, verdict in verdicts.items()}
@@ -231,10 +231,10 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
     return plan.with_notes(*_obstacle_lines(verdicts), *warnings, *_unknown_notes(verdicts))
 
 
-def _waivable_obstacles(refusal: Blocker, failed: Mapping[PlannedStart, StartVerdict]) -> Iterator[Blocker]:
+def waivable_obstacles(failed: Mapping[PlannedStart, StartVerdict]) -> Iterator[Blocker]:
     for word, parts in ((NEXT_START, READ_FROM_HOST), (OTHER_RELEASE, (StartPart.RELEASE,))):
         if lines := _obstacle_lines({start: verdict.only(*parts) for start, verdict in failed.items()}):
-            yield refusal._replace(what="the check of the next start", evidence=lines, waived_by=(word,))
+            yield Blocker(Rule.ASK_EVERY_SERVER, "the check of the next start", lines, waived_by=(word,))
 
 
 def _obstacle_lines(verdicts: Mapping[PlannedStart, StartVerdict]) -> tuple[str, ...]:

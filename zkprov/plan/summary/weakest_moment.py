@@ -51,7 +51,7 @@ def weakest_moment(plan: Plan, serving: Set[int] = frozenset()) -> WeakestMoment
     tolerates_before = _tolerated(plan.base, _in_sync_at_first(plan, serving)) if plan.base.voters else None
 
     during = {}
-    for step, in_sync, in_sync_after in _steps_with_servers(plan, serving):
+    for step, in_sync, in_sync_after in steps_with_servers(plan, serving):
         # the planner may know of more voters that are not in sync
         unaccounted = max(0, _tolerated(step.after, in_sync_after) - step.spare_after)
         tolerates = max(NO_QUORUM, _tolerated_during(step, in_sync) - unaccounted)
@@ -74,7 +74,7 @@ def critical_zones(plan: Plan, zones: Zones, serving: Set[int] = frozenset()) ->
     if not zones or not plan.base.voters or zone_loss(plan.base.quorums, zones).is_survived is False:
         return {}
     by_step = {}
-    for step, in_sync, in_sync_after in _steps_with_servers(plan, serving):
+    for step, in_sync, in_sync_after in steps_with_servers(plan, serving):
         meanwhile = in_sync - {step.server} if step.kind is StepKind.RESTART else in_sync
         moments = ((step.before, meanwhile), (step.after, in_sync_after))
         if critical := {zone for members, up in moments for zone in zone_loss(members.quorums, zones, up).critical}:
@@ -82,7 +82,7 @@ def critical_zones(plan: Plan, zones: Zones, serving: Set[int] = frozenset()) ->
     return by_step
 
 
-def _steps_with_servers(plan: Plan, serving: Set[int]) -> Iterator[tuple[Step, Set[int], Set[int]]]:
+def steps_with_servers(plan: Plan, serving: Set[int] = frozenset()) -> Iterator[tuple[Step, Set[int], Set[int]]]:
     """Each step, with the servers that are in sync when it acts, and after it."""
     in_sync = _in_sync_at_first(plan, serving)
     for step in plan.steps:

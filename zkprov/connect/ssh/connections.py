@@ -29,6 +29,7 @@ from zkprov.connect.ssh.run_program import (
     document_of,
     lacks_python3,
     script_of,
+    search_refused,
     sudo_refused,
     unanswered,
 )
@@ -235,6 +236,8 @@ class Connections:
         if lacks_python3(host, answer, marker):
             self._without_python3.add(host.access)
             answer = self._run_script(host, script, marker, deadline, sign)
+        if host.access in self._without_python3 and sudo_refused(host, answer, marker):
+            raise search_refused(host, answer)
         return answer, marker
 
     def _run_script(

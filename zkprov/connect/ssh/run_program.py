@@ -260,6 +260,16 @@ def lacks_python3(host: InventoryHost, answer: Output, marker: str) -> bool:
     return answer.status == 127 and not ran and host.access is not None and host.access.python == PYTHON
 
 
+def search_refused(host: InventoryHost, answer: Output) -> UnreachableError:
+    """For a host without `python3`. The sudoers line for reading allows only the Python that it names."""
+    problem = f"the host has no python3, and sudo refuses the search for another Python: {last_line(answer.error)}"
+    remedy = (
+        "install python3 there; or name another Python with ansible_python_interpreter, "
+        "and write it in place of python3 in the sudoers line"
+    )
+    return unreachable(host.name, FactOutcome.JUNK, problem, remedy, obstacle=SshObstacle.PYTHON)
+
+
 def document_of(host: InventoryHost, answer: Output, marker: str) -> Any:
     """The JSON document in the answer. Raises `UnreachableError`."""
     if len(answer.out) > MAX_ANSWER:

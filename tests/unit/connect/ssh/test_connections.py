@@ -23,7 +23,7 @@ from tests.support.pace import in_time, paced, patient
 from tests.support.ssh_peer import ECHO, Keys, Make, connections, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connection import open_connection
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.errors import UnreachableError
+from zkprov.model.errors import SshObstacle, UnreachableError
 from zkprov.model.survey.facts import FactOutcome
 
 pytestmark = [pytest.mark.matrix(keep=24, of="ssh"), pytest.mark.programs]
@@ -349,6 +349,24 @@ def test_a_failing_sudo_is_reported_with_a_remedy(
     assert found.outcome == outcome
     assert remedy in found.remedy
     assert "NOPASSWD: ALL" not in found.remedy, "no more rights than zkprov needs"
+
+
+def test_the_sudoers_line_for_reading_does_not_hide_a_missing_python3(
+    connections: Connections, keys: Keys, sshds: Make, tmp_path: Path
+) -> None:
+    def reading_only(python: str) -> str:
+        return f'shift 2; test "$*" = "sh -c exec {python} -I -S -" && exec "$@"; echo "sudo: a password is required" >&2; exit 1'
+
+    path = fake_sudo(tmp_path, reading_only("python3"))
+    Path(path, "python3").unlink(missing_ok=True)
+    sshd = sshds(lambda channel, command: run_here(channel, command, path=path))
+    for _ in range(2):
+        found = refusal(connections, keys.host(sshd, sudo=True))
+        assert found.obstacle is SshObstacle.PYTHON
+        assert "ansible_python_interpreter" in found.remedy and "NOPASSWD" not in found.remedy
+
+    Path(path, "sudo").write_text(f"#!/bin/sh\n{reading_only(sys.executable)}\n")
+    assert connections.run(keys.host(sshd, sudo=True, python=sys.executable), ECHO, {"a": 1}) == {"a": 1}
 
 
 def test_a_program_runs_through_sudo(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:

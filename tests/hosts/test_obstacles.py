@@ -113,6 +113,15 @@ FAILURES = (
 )
 
 
+def test_a_firewall_that_rejects_gets_commands(site: Site) -> None:
+    with_ufw = site.machines["zk2"]
+    with_ufw.shell("ufw default reject incoming && ufw allow ssh && ufw --force enable")
+    refused = site.plan("zk2").expect(4, f"{with_ufw.address}:2181, 2888, 3888", "sudo ufw allow 2181/tcp")
+    assert "--accept" not in refused.said
+    site.paste(refused)
+    site.plan("zk2").expect(0)
+
+
 def test_one_try_shows_all_and_each_remedy_cures(site: Site, zookeeper_archive: tuple[Path, str]) -> None:
     member, with_ufw, with_firewalld = site.machines
     known = site.machines.known_hosts

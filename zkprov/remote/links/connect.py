@@ -17,8 +17,14 @@ if TYPE_CHECKING:
     from ..requests.reads import Attempt, Connect
 
 
-def connect(
-    host: str, port: int, timeout_s: float, talk: "Callable[[socket.socket], str] | None" = None, hosts_file: str = ""
+def connect(  # noqa: PLR0913 - the last three are optional
+    host: str,
+    port: int,
+    timeout_s: float,
+    talk: "Callable[[socket.socket], str] | None" = None,
+    hosts_file: str = "",
+    *,
+    dial: "Callable[[socket.socket, Any], None]" = socket.socket.connect,
 ) -> str:
     """A value of `zkprov.model.host.links.Outcome`, or the text of an error. `talk`: gives that of an open connection."""
     try:
@@ -30,7 +36,7 @@ def connect(
             connection.settimeout(timeout_s)
             if talk is None:
                 stay_unnoticed(connection)
-            connection.connect(address)
+            dial(connection, address)
             return talk(connection) if talk else "open"
     except ConnectionRefusedError:
         return "refused"

@@ -13,6 +13,9 @@ if TYPE_CHECKING:
 
     from ..requests.reads import Reachability
 
+RECVERR = {socket.AF_INET: (socket.IPPROTO_IP, 11), socket.AF_INET6: (socket.IPPROTO_IPV6, 25)}
+"""Linux's IP_RECVERR and IPV6_RECVERR, for which Python has no names."""
+
 
 def resolve_name(name: str) -> "dict[str, Any]":
     try:
@@ -23,11 +26,25 @@ def resolve_name(name: str) -> "dict[str, Any]":
     return {"addresses": sorted(addresses)[:16]}
 
 
+def connect_unless_rejected(connection: socket.socket, address: "Any") -> None:
+    """Both refuse a connection: a closed port with a reset, and a firewall with ICMP. The error queue has only the ICMP."""
+    connection.setsockopt(*RECVERR[connection.family], 1)
+    try:
+        connection.connect(address)
+    except ConnectionRefusedError as refusal:
+        connection.setblocking(False)
+        try:
+            connection.recv(1, socket.MSG_ERRQUEUE)
+        except OSError:
+            raise refusal from None
+        raise OSError("a firewall rejects it") from None
+
+
 def try_connections(pairs: "list[tuple[str, int]]", timeout_s: float) -> "dict[str, str]":
     """`host port` → result. All connections are tried at the same time."""
 
     def attempt(pair: "tuple[str, int]") -> "tuple[str, str]":
-        return "%s %d" % pair, connect(*pair, timeout_s)
+        return "%s %d" % pair, connect(*pair, timeout_s, dial=connect_unless_rejected)
 
     with ThreadPoolExecutor(len(pairs) or 1) as pool:
         return dict(pool.map(attempt, map(tuple, pairs)))

@@ -34,6 +34,10 @@ def test_a_difference_is_named(edit: str, line: str, difference: str) -> None:
     assert difference in warning and "zkprov discover -i" in warning and "hunter22" not in warning
 
 
+def test_the_lines_of_the_adoption_get_no_warning() -> None:
+    assert not warnings_after("edit all settings.reconfigEnabled=true settings.db.autocreate=false")
+
+
 def test_an_inventory_that_fits_gets_no_warning() -> None:
     assert not warnings_after("")
     assert not warnings_after("edit all settings.maxClientCnxns=120", new_line="maxClientCnxns = 120\n")

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from zkprov.checks.topology.server_reports import reported_release
 from zkprov.checks.topology.topology import Topology
-from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.config.zoo_cfg import RULES, SUPER_DIGEST
 from zkprov.model.disclosure import public_value, without_passwords
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.adopted_settings import WHITELIST
@@ -47,5 +47,5 @@ def _other_settings(host: InventoryHost, disk: Disk, common: dict[str, str]) -> 
     for key, listed in wrong_settings(host, running, USUAL).items():
         yield f"{key} {listed} (members: {public_value(key, running[key])})"
     # the adoption itself adds these settings
-    for key in sorted(host.settings.keys() - disk.effective.keys() - {FIPS, SUPER_DIGEST, WHITELIST}):
+    for key in sorted(host.settings.keys() - disk.effective.keys() - {*RULES, FIPS, SUPER_DIGEST, WHITELIST}):
         yield f"{key} {public_value(key, host.settings[key])} (members: not set)"

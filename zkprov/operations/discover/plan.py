@@ -199,7 +199,7 @@ def _flags_for_new_servers(members: Sequence[Member], gaps: list[Gap]) -> tuple[
         how = "they may need a file, a port or a secret: if new hosts have these, add the flags to zkprov_jvm_flags"
         gaps.append(Gap((), f"the members' Java flags {', '.join(flags.left_out)}", how))
     if any(not setup.heap or setup.heap != setups[0].heap for setup in setups):
-        how = "without zkprov_heap, a new server gets a third of its memory, at most 4 GB"
+        how = "without zkprov_heap, a new server takes the heap that most members run with, if it fits its memory"
         gaps.append(Gap((), "the heap, because the members have no common -Xmx", how))
     return flags.written
 

@@ -1,11 +1,16 @@
-"""Checks the options of a change.
+"""Checks the options of a change, and gives it a newcomer period if the operator has chosen none.
 
 A rule is overridden by name and with a reason; three rules never are.
 """
 
 from __future__ import annotations
 
-from zkprov.checks.cluster.newcomers import SEASON_S, longest_join_s
+from math import ceil
+
+from msgspec.structs import asdict
+
+from zkprov.checks.cluster.newcomers import SEASON_S, least_season_of, longest_join_s
+from zkprov.checks.topology.topology import Topology
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
@@ -23,6 +28,28 @@ OVERRIDABLE = (Rule.SPARE_VOTER, Rule.BROKERS, Rule.DATA_FITS, Rule.LEADER_READY
 
 For the others of R1 to R15, an override would have no meaning here.
 """
+
+
+class OptionsWithoutPeriod(Options, frozen=True):
+    """The operator has not given `--season`. A planner takes the period from the members, so no plan has such options."""
+
+
+def needed_period_s(topology: Topology, inventory: Inventory) -> float:
+    """The inventory counts too, because new servers get its settings, and a sync gives them to the members."""
+    return float(ceil(max(SEASON_S, least_season_of(topology), least_season_s(inventory))))
+
+
+def with_needed_period(options: Options, topology: Topology, inventory: Inventory) -> Options:
+    if not isinstance(options, OptionsWithoutPeriod):
+        return options
+    return Options(**asdict(options) | {"season_s": needed_period_s(topology, inventory)})
+
+
+def period_notes(typed: Options, planned: Options) -> tuple[str, ...]:
+    """A note if `with_needed_period` has made the period longer."""
+    if planned.season_s == typed.season_s:
+        return ()
+    return (f"the members need a newcomer period of {duration_text(planned.season_s)} (2 × initLimit × tickTime)",)
 
 
 def check_options(options: Options, inventory: Inventory) -> Options:

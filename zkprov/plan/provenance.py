@@ -18,6 +18,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Command
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.kinds import PlanKind
+from zkprov.plan.options import with_needed_period
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.step import Step
@@ -47,7 +48,6 @@ class Request(msgspec.Struct, frozen=True):
     provenance: Provenance
     options: Options
     has_wait_option: ClassVar[bool] = False
-    has_season_option: ClassVar[bool] = True
 
     @property
     def command(self) -> Command:
@@ -60,7 +60,7 @@ class Request(msgspec.Struct, frozen=True):
         `must_still_wait`: whether even the shorter period is not over yet
         `follows_removal`: whether the plan removes a server first
         """
-        return self.has_season_option
+        return self.has_wait_option or not must_still_wait
 
 
 def plan_of(  # noqa: PLR0913 - every planner has the first four at hand, and adds the last two by keyword
@@ -83,7 +83,7 @@ def plan_of(  # noqa: PLR0913 - every planner has the first four at hand, and ad
         history=next(histories_of(topology.members), ""),
         joiners=(),
         steps=tuple(steps),
-        options=request.options,
+        options=with_needed_period(request.options, topology, inventory),
         inventory_digest=inventory.stored_digest,
         variable_digests=inventory.variable_digests,
         templates_digest=provenance.templates_digest,

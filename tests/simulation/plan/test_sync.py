@@ -155,4 +155,4 @@ def test_a_new_container_must_keep_its_configuration(monkeypatch: pytest.MonkeyP
 def test_a_vote_needs_a_newcomer_period_that_fits_the_members(command: str) -> None:
     slow = ("edit all settings.initLimit=500", "zkprov restart --config")
     scene = Scene("healthy 3 observers 1", *slow, "edit zk4 role=participant")
-    assert scene.play(command).refusal.rule == Rule.NEWCOMERS
+    assert scene.play(f"{command} --season 15m").refusal.rule == Rule.NEWCOMERS

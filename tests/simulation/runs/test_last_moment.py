@@ -92,7 +92,7 @@ def test_a_newcomer_period_that_has_become_too_short_stops_the_promotion():
     outcome = scene.play("add zk4", at={"before write /zkprov/clock": restart_with_longer_limit})
     assert scene.summary == "failed at step 3: R2 newcomers; undone; members {1,2,3}"
     assert "900 s is shorter than" in outcome.failed_step.evidence["why"]
-    assert suggestion_lines(outcome.result.next)[0] == "plan the change again, with --season 2400s or more"
+    assert suggestion_lines(outcome.result.next)[0] == "plan the change again without --season, or with 2400s or more"
 
 
 def check_promotion(made: FakeSurvey, season_s: float, *, lab: bool = False) -> None:

@@ -98,7 +98,7 @@ def promotion_blocker(health: Health, promotion: Promotion, policy: PromotionPol
 
 def period_blocker(health: Health, policy: PromotionPolicy, role: Role) -> Blocker | None:
     """The first rule that forbids the newcomer period for a server with this role."""
-    too_short = _period_too_short(health, policy) if role is Role.PARTICIPANT else None
+    too_short = period_too_short(health, policy) if role is Role.PARTICIPANT else None
     return too_short or short_period_without_digests(health, policy)
 
 
@@ -153,12 +153,13 @@ def _newcomers_form_quorum(promotion: Promotion, season_s: float) -> Blocker | N
     return Blocker(Rule.NEWCOMERS, NEW_MAJORITY, tuple(evidence), (wait,), Gate.NEWCOMERS)
 
 
-def _period_too_short(health: Health, policy: PromotionPolicy) -> Blocker | None:
+def period_too_short(health: Health, policy: PromotionPolicy) -> Blocker | None:
     """Finds a newcomer period that is shorter than a member may need to join its leader."""
     why = why_season_too_short(health.topology, policy.season_s)
     if policy.is_lab or not why:
         return None
-    longer = manual_step(f"plan the change again, with --season {ceil(least_season_of(health.topology))}s or more")
+    least_s = ceil(least_season_of(health.topology))
+    longer = manual_step(f"plan the change again without --season, or with {least_s}s or more")
     return Blocker(Rule.NEWCOMERS, "the newcomer period is too short", (why,), (longer,), Gate.NEWCOMERS)
 
 

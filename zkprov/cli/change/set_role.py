@@ -39,8 +39,8 @@ _definition = ChangeDefinition(
     plan_help="Plan to make a member a voter or an observer.",
     run_help=(
         "SERVER is a host name or an id; a participant is a voter. zkprov shows the plan, asks for confirmation and runs it.\n\n"
-        "The server keeps running and keeps its data. A leader hands over leadership first. A new voter is a newcomer for 15 "
-        "minutes."
+        "The server keeps running and keeps its data. A leader hands over leadership first. A new voter is a newcomer for the "
+        "time of --season."
     ),
 )
 plan_set_role = _definition.build_plan_command()

@@ -48,7 +48,7 @@ OVERRIDE_HELP = (
 
 
 class StepOptions(NamedTuple):
-    """The options that most plans have. Times are in seconds. `season_s`: None for the usual newcomer period."""
+    """The options that most plans have. Times are in seconds. `season_s`: None if the members decide."""
 
     settle_s: float
     samples: int
@@ -65,10 +65,11 @@ class StepOptions(NamedTuple):
         import msgspec
 
         from zkprov.checks.cluster.newcomers import SEASON_S
-        from zkprov.plan.options import check_options
+        from zkprov.plan.options import OptionsWithoutPeriod, check_options
         from zkprov.plan.plan import Options
 
-        shared = Options(
+        kind = OptionsWithoutPeriod if self.season_s is None else Options
+        shared = kind(
             season_s=SEASON_S if self.season_s is None else self.season_s,
             settle_s=self.settle_s,
             samples=self.samples,
@@ -133,7 +134,7 @@ def accept_option(*risks: str) -> Decorator:
 def season_option(newcomers: str = "a new voter") -> Decorator:
     text = (
         f"Newcomer period: how long {newcomers} counts as new. Newcomers must never be a quorum on their own (R2). "
-        "A shorter period needs --reason. [default: 15m]"
+        "A shorter period needs --reason. [default: 15m, or what the members need]"
     )
     return click.option("--season", "season_s", type=Duration(), default=None, help=text)
 

@@ -94,9 +94,7 @@ def explain_period(blocker: Blocker, draft: Draft) -> Blocker:
 
     least_s = ceil(least_season_of(draft.health.topology))
     again = default_period
-    if not draft.request.has_season_option:
-        again = manual_step(f"give the host zkprov_role: participant, and sync with --season {least_s}s")
-    elif least_s > SEASON_S:
+    if least_s > SEASON_S:
         again = Suggestion(draft.command.with_options(season=f"{least_s}s"), "the shortest that is allowed here")
     return blocker._replace(next=(again,))
 

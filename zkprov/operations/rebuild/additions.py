@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 import msgspec
 
 from zkprov.checks.blocker import Blocker
-from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.checks.cluster.newcomers import SEASON_S, why_season_too_short
 from zkprov.checks.copies.copy import was_read
 from zkprov.checks.gates.digests import why_no_digests
 from zkprov.checks.health import check_health
@@ -23,6 +23,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import InterruptedRun, Unsafe
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.recovery import ADDING, ADDITIONS, UNFINISHED, Recovery
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, Verb, manual_step
 from zkprov.model.survey.facts import Survey
@@ -38,6 +39,7 @@ from zkprov.operations.rebuild.progress import health_without_unrelated, serves
 from zkprov.operations.rebuild.record import end_earlier_records
 from zkprov.operations.rebuild.unfinished import UnfinishedRecovery
 from zkprov.plan.kinds import PlanKind
+from zkprov.plan.options import needed_period_s, with_needed_period
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 
@@ -155,7 +157,7 @@ def add_members(
     joins = joins._replace(later=tuple(name for name in voters if name not in joins.voters))
 
     if joins.voters and not ensemble.inventory.lab:
-        options = _with_allowed_period(options, survey, say)
+        options = _with_allowed_period(options, survey, ensemble.inventory, say)
 
     result = runner.resume() if _unfinished_runs(runner.journal, begun) else None
     if result is None or not result.exit_code:
@@ -190,14 +192,19 @@ def _check_has_members(runner: Runner, planned: Joins, added: Joins, survey: Sur
         raise InterruptedRun(problem, place=runner.ensemble.inventory.ensemble, remedy=remedy)
 
 
-def _with_allowed_period(options: Options, survey: Survey, say: Callable[[str], None]) -> Options:
-    """A short newcomer period needs digests, and only the running first server shows whether there are any."""
-    reasons = (why_no_digests(facts) for facts in topology_of(survey).members if facts.serving)
-    why = next(filter(None, reasons), "")
-    if options.season_s >= SEASON_S or not why:
+def _with_allowed_period(options: Options, survey: Survey, inventory: Inventory, say: Callable[[str], None]) -> Options:
+    """Only the running first server shows its digests and its settings. A refusal would now leave it alone."""
+    topology = topology_of(survey)
+    options = with_needed_period(options, topology, inventory)
+    reasons = (why_no_digests(facts) for facts in topology.members if facts.serving)
+    why = why_season_too_short(topology, options.season_s)
+    if options.season_s < SEASON_S and (no_digests := next(filter(None, reasons), "")):
+        why = f"a shorter one needs digests, but {no_digests}"
+    if not why:
         return options
-    say(f"the newcomer period is {duration_text(SEASON_S)}: a shorter one needs digests, but {why}")
-    return msgspec.structs.replace(options, season_s=SEASON_S)
+    needed_s = needed_period_s(topology, inventory)
+    say(f"the newcomer period is {duration_text(needed_s)}: {why}")
+    return msgspec.structs.replace(options, season_s=needed_s)
 
 
 def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:

@@ -35,7 +35,7 @@ from zkprov.operations.rebuild.advice import refuse_rebuild, refuse_removed_disk
 from zkprov.operations.rebuild.confirmations import Attested
 from zkprov.operations.rebuild.joins import joins_of
 from zkprov.operations.rebuild.retired import retired_after
-from zkprov.plan.plan import Options
+from zkprov.plan.options import OptionsWithoutPeriod
 from zkprov.plan.provenance import Provenance
 
 HIGHEST_VERSION = 2**62
@@ -97,7 +97,7 @@ class Forecast:
         """For all former members, also those that a later `add-node` adds."""
         inventory = self._inventory
         hosts = {host.name: host for host in inventory.hosts}
-        request = AddRequest(provenance=Provenance("", 0, "", ""), options=Options(wait=True), hosts=())
+        request = AddRequest(provenance=Provenance("", 0, "", ""), options=OptionsWithoutPeriod(wait=True), hosts=())
         # the gates judge running servers, so only the run can ask them
         gates = tuple(GateResult(gate, Verdict.PASS, "") for gate in Gate)
         draft = Draft(Health(Condition.SAFE, self._topology_after(recovery), (), (), 0, gates), inventory, request)

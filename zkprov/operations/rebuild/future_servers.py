@@ -64,7 +64,7 @@ def check_future_servers(  # noqa: PLR0913 - each comes from another place
         losses = _losses(ensemble, survey, draft, {recovery.host: _protection_by(files, recovery.founder)})
     finally:
         ensemble.inventory = inventory
-    return replace(recovery, weakens=tuple(losses), notes=(*recovery.notes, *losses))
+    return replace(recovery, weakens=tuple(losses), notes=(*recovery.notes, *draft.period_notes, *losses))
 
 
 def _losses(ensemble: Ensemble, survey: Survey, additions: Draft, of_first: Mapping[str, Protection]) -> list[str]:

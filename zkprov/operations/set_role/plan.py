@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
-
 from zkprov.checks.blocker import Blocker
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named
@@ -33,7 +31,6 @@ class SetRoleRequest(Request, frozen=True):
 
     name: str
     role: Role
-    has_season_option: ClassVar[bool] = False
 
     @property
     def command(self) -> Command:

@@ -88,7 +88,15 @@ class SshObstacle(Enum):
     OTHER = auto()
 
 
-class UnreachableError(NotHealthyError):
+class _QuotedError(NotHealthyError):
+    """Messages whose `next` is about something else quote it, so its remedy has one line."""
+
+    @property
+    def remedy(self) -> str:
+        return "; ".join(f"`{step.text}` {step.purpose}" if step.command else step.purpose for step in self.next)
+
+
+class UnreachableError(_QuotedError):
     """A host could not be reached over its connection.
 
     `outcome`: the value of `FactOutcome` for facts about this host.
@@ -107,11 +115,6 @@ class UnreachableError(NotHealthyError):
         self.outcome = outcome
         self.obstacle = obstacle
 
-    @property
-    def remedy(self) -> str:
-        """In one line, because messages whose `next` is about something else quote it."""
-        return "; ".join(f"`{step.text}` {step.purpose}" if step.command else step.purpose for step in self.next)
-
 
 class NoAnswerError(NotHealthyError):
     """The ensemble did not answer a request in time. A write may still be carried out."""
@@ -121,7 +124,7 @@ class NotAllowed(NotHealthyError):
     """The ensemble does not allow this write for zkprov's identity."""
 
 
-class NotSwitchable(NotHealthyError):
+class NotSwitchable(_QuotedError):
     """zkprov cannot choose the release of a host's server, because a custom unit or command starts it."""
 
 

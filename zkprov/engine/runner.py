@@ -369,6 +369,7 @@ class Runner:
         if quorumless is None or names_another_run(run_id, quorumless.id):
             return self._abort_ledger_run(run_id, quorumless, ledger_only=ledger_only)
         if not ledger_only:
+            recall_folders(self.ensemble, self.journal, quorumless.id)
             return self._create_quorumless_run(quorumless).abort(quorumless)
         if run_id:
             raise not_aborted_error(quorumless, run_id)
@@ -416,6 +417,7 @@ class Runner:
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id, Verb.ABORT)
         _check_no_old_disks(accepted.plan, access.survey)
         check_same_place(self.ensemble, accepted, self.traits_of(part_at(accepted.plan, accepted.head)))
+        recall_folders(self.ensemble, self.journal, accepted.run)
 
         attempt = accepted.attempt + 1
         plan = self._take_over(accepted, access.ledger, attempt)

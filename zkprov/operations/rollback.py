@@ -43,7 +43,7 @@ def abort_and_roll_back(runner: Runner, *, stay: bool, only: str = "", ledger_on
     if not stay:
         result = _roll_back(runner, aborted, result)
     if aborted.plan.parts:
-        result = with_remainder_of_sync(result, aborted.plan, aborted.head)
+        result = with_remainder_of_sync(result, aborted.plan, aborted.head, runner.ensemble)
     return result
 
 

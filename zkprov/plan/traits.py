@@ -13,7 +13,7 @@ import msgspec
 
 from zkprov.checks.gate_names import Gate
 from zkprov.model.suggestion import Command, Verb
-from zkprov.model.text.printable import printable
+from zkprov.plan.commands import as_in_run, with_risks
 from zkprov.plan.plan import Plan
 
 
@@ -50,10 +50,12 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
 
     def command(self, plan: Plan) -> Command:
         """The command that makes the plan again, for `next` lines."""
-        reason = printable(plan.options.reason)
-        command = self.plain_command(plan)
-        accepted = [word for word in sorted(plan.options.accepted) if ("accept", word) not in command.options]
-        return command.with_options(accept=accepted, override=sorted(plan.options.overrides), reason=reason or None)
+        return with_risks(self.plain_command(plan), plan)
+
+    def whole_command(self, plan: Plan) -> Command:
+        """The same, with every option that changes what its run does."""
+        command = self.command(plan)
+        return as_in_run(command, command, plan)
 
     def unneeded_gates(self, plan: Plan) -> frozenset[Gate]:
         """The gates that may fail during the run of the plan."""

@@ -12,7 +12,7 @@ def test_the_abort_says_what_remains_and_the_next_adoption_completes_it() -> Non
     assert scene.last.exit_code == 7
 
     aborted = scene.play("abort")
-    assert aborted.exit_code == 0 and aborted.commands == ("adopt",)
+    assert aborted.exit_code == 0 and aborted.commands == ("adopt --soak 1s",)
     said = " ".join(aborted.text.split())
     assert "restarted: zk1; not yet: zk2, zk3" in said and "remain on every host" in said
     machines = scene.world.machines.values()

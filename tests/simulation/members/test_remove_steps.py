@@ -258,7 +258,7 @@ def test_after_the_stop_nothing_is_left_to_do_for_the_server() -> None:
 )
 def test_an_undone_run_suggests_its_own_change(change: str, again: str) -> None:
     scene = Scene("healthy 5", "spare zk6", f"{change} --no-backup --step-timeout 5s", "before step 1: crash zk3")
-    assert suggestion_lines(scene.last.result.next)[-1] == again
+    assert suggestion_lines(scene.last.result.next)[-1] == f"{again} --no-backup --settle 1s --step-timeout 5s"
 
 
 class TestAbort:
@@ -322,17 +322,17 @@ def test_a_disk_that_was_late_once_is_read_again(late) -> None:
         (
             ("lose request", REMOVE, "at before reconfig #2: lose request", "at before reconfig #3: lose request"),
             "zk1 is still a voter after 3 tries",
-            ("status", "remove-node zk1"),
+            ("status", "remove-node zk1 --no-backup --step-timeout 5s"),
         ),
         (
             (REMOVE, "before step 1: wipe zk2; wait 10s; wipe zk3; wait 10s"),
             "without zk1, the newest voters could elect a leader on their own: newcomers: {2,3}",
-            ("status", "remove-node zk1"),
+            ("status", "remove-node zk1 --no-backup --step-timeout 5s"),
         ),
         (
             ("crash zk1", "wait 5s", REMOVE, "before step 1: start zk1; wait 10s; freeze zk1"),
             "zk1 was down when the plan was made, but now ",
-            ("abort", "remove-node zk1"),
+            ("abort", "remove-node zk1 --no-backup --step-timeout 5s"),
         ),
         (
             (REMOVE, "before step 2: cut off zk1"),
@@ -425,7 +425,7 @@ def test_a_server_outside_the_inventory_is_removed_again_by_its_id() -> None:
         "at before reconfig #2: lose request",
         "at before reconfig #3: lose request",
     )
-    assert outcome.commands[-1] == "remove-node 1"
+    assert outcome.commands[-1] == "remove-node 1 --no-backup --step-timeout 5s"
 
 
 def test_the_undo_of_a_removal_stops_if_another_process_has_taken_the_run_over() -> None:

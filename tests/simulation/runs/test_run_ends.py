@@ -104,7 +104,7 @@ def test_a_failed_gate_is_named_with_its_time_limit_and_remedy(scene: Scene) -> 
     assert (failed["step"], failed["gate"]) == ("promote 4", "members answer")
     assert failed["why"] in result.headline
     assert "--step-timeout is 5 s" in result.evidence[-1]
-    assert suggestion_lines(result.next) == ("bring zk4 back", "zkprov add-node zk4")
+    assert suggestion_lines(result.next) == ("bring zk4 back", "zkprov add-node zk4 --settle 1s --step-timeout 5s")
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_an_error_of_a_host_is_undone(scene: Scene, error: Exception, exit_code:
     scene.play(ADD, at={"before install zk4": raises(error)})
     result = result_of(scene, State.UNDONE, exit_code)
     assert result.headline == "Stopped at step 1 of 4: zk4: no space."
-    assert suggestion_lines(result.next) == (advice, "zkprov add-node zk4")
+    assert suggestion_lines(result.next) == (advice, "zkprov add-node zk4 --settle 1s --step-timeout 5s")
     assert events(scene, "step.failed")[0]["gate"] == ""
 
 

@@ -95,7 +95,7 @@ def test_a_new_release_that_exits_after_it_has_served_is_rolled_back_at_once(tri
     assert "zk1: the server exited after its start" in outcome.result.headline
     assert not any("time limit" in line for line in outcome.result.evidence)
     assert scene.releases == ["3.8.6"] * 3
-    assert "upgrade --to 3.9.5" in scene.last.commands
+    assert "upgrade --to 3.9.5 --soak 30s" in scene.last.commands
 
 
 def test_a_rollback_that_fails_says_why() -> None:

@@ -13,7 +13,7 @@ from zkprov.cli import COMMANDS
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.errors import ZkprovError
-from zkprov.model.suggestion import Suggestions
+from zkprov.model.suggestion import Command, Suggestions
 from zkprov.plan.plan import Plan
 from zkprov.plan.refusal import Refusal
 from zkprov.reports.documents import ChangeDocument
@@ -26,6 +26,10 @@ def from_command_on(words: Sequence[str]) -> tuple[str, ...]:
     """The words without the options that precede the command, such as `-i hosts.yml`."""
     first = next((number for number, word in enumerate(words) if word in COMMANDS), len(words))
     return tuple(words[first:])
+
+
+def _without_usual_settle(command: Command) -> Command:
+    return command._replace(options=tuple(option for option in command.options if option != ("settle", "1s")))
 
 
 @dataclass
@@ -92,7 +96,14 @@ class CommandOutcome:
 
     @property
     def suggestions(self) -> Suggestions:
-        """What the command has under `next`, manual steps included."""
+        """What the command has under `next`, manual steps included.
+
+        They lack the `--settle` that `with_usual_options` has typed, and that it adds again.
+        """
+        return tuple(step.changed(_without_usual_settle) for step in self._next)
+
+    @property
+    def _next(self) -> Suggestions:
         if self.error is not None:
             return self.error.next if isinstance(self.error, ZkprovError) else ()
         if self.refusal is not None:
@@ -102,11 +113,8 @@ class CommandOutcome:
 
     @property
     def commands(self) -> tuple[str, ...]:
-        """The zkprov commands among the suggestions, in their order, without `zkprov` and without their purpose.
-
-        They also lack the `--settle` that `with_usual_options` has typed, and that it adds again.
-        """
-        commands = (suggestion.text.replace(" --settle 1s", "") for suggestion in self.suggestions)
+        """The zkprov commands among the suggestions, in their order, without `zkprov` and without their purpose."""
+        commands = (suggestion.text for suggestion in self.suggestions)
         return tuple(command.removeprefix("zkprov ") for command in commands if command.startswith("zkprov "))
 
     def _last(self, kind: type[T]) -> T | None:

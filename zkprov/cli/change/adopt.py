@@ -43,10 +43,12 @@ class AdoptArguments(NamedTuple):
 def _make_plan(args: AdoptArguments, change: ChangeInput) -> PlanningOutcome:
     from zkprov.operations.adopt.request import request_adopt, request_revert
 
-    options = change.options(soak_s=args.soak_s, backup=not args.no_backup, handover=not args.no_handover)
+    options = change.options(
+        soak_s=args.soak_s, backup=not args.no_backup, handover=not args.no_handover, keep_unit=args.keep_unit
+    )
     if args.revert:
         return request_revert(change.ensemble, options, change.made_by)
-    return request_adopt(change.ensemble, options, change.made_by, keep_unit=args.keep_unit)
+    return request_adopt(change.ensemble, options, change.made_by)
 
 
 _definition = ChangeDefinition(

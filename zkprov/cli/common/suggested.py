@@ -34,6 +34,7 @@ _PACE = {
     "settle_s", "samples", "sample_interval_s", "step_timeout_s", "soak_s", "drain_s", "no_handover", "no_backup",
 }  # fmt: skip
 """The options that say how a change is made, and that fit every form of their command."""
+_STEPS = _PACE | {"season_s", "wait", "reason", "accepted"}
 _TARGETS = (
     "i", "E", "statefulset", "connect", "ca_file", "cert_file", "key_file", "sasl_user", "sasl_password_file", "kerberos_service",
 )  # fmt: skip
@@ -198,13 +199,23 @@ def repeats_typed_change(step: Suggestion) -> bool:
 
 def _with_typed_pace(command: Command) -> Command:
     """The command with the typed options of `_PACE`, if it repeats the typed change with `--accept`."""
+    return _with_typed(_PACE, command) if command.has("accept") else command
+
+
+def with_typed_steps(suggestions: Iterable[Suggestion]) -> Suggestions:
+    """For a run without a plan, which its own command continues: that command gets the typed options for its steps."""
+    return tuple(step.changed(partial(_with_typed, _STEPS)) for step in suggestions)
+
+
+def _with_typed(names: set[str], command: Command) -> Command:
     ctx = click.get_current_context(silent=True)
-    if ctx is None or not command.has("accept") or not _repeats_change(ctx, command):
+    if ctx is None or not _repeats_change(ctx, command):
         return command
     typed: dict[str, Option] = {}
     for param in ctx.command.params:
-        if param.name in _PACE and ctx.get_parameter_source(param.name) is click.core.ParameterSource.COMMANDLINE:
+        if param.name in names and ctx.get_parameter_source(param.name) is click.core.ParameterSource.COMMANDLINE:
             value = ctx.params[param.name]
+            value = list(value) if isinstance(value, tuple) else value
             typed[_keyword(param)] = f"{value:g}s" if isinstance(value, float) else value
     return _with_missing(typed, command)
 

@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn, TypeVar
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.confirm import ask_to_apply, require_acceptance_of_unknown
 from zkprov.cli.common.output import exit_with
+from zkprov.cli.common.suggested import with_typed_steps
 from zkprov.cli.options.details import wants_details
 from zkprov.cli.options.general import Decorator, dry_run_option, operator_option, with_options, yes_option
 from zkprov.cli.options.run import RunOptions, ci_options, events_option
 from zkprov.cli.options.steps import StepOptions, accept_option, pace_options
 from zkprov.cli.options.target import TargetOptions, source_options
 from zkprov.cli.runs.run_command import run_with_journal
+from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 
@@ -63,6 +65,8 @@ def confirm_and_found(  # noqa: PLR0913 - the command, and what differs between 
     `founding`: what will be done. `carry_out` reports each action as one line, on stderr and for CI.
     `kept_release`: the one that a rebuild starts instead of `zkprov_release`
     """
+    from msgspec.structs import replace
+
     from zkprov.checks.topology.releases import with_counted_vulnerabilities
     from zkprov.ensemble.preflight import check_pythons
     from zkprov.operations.hook_checks import check_plays
@@ -95,5 +99,12 @@ def confirm_and_found(  # noqa: PLR0913 - the command, and what differs between 
         if ci_recorder is not None:
             ci_recorder.say(line)
 
-    exit_code = run_with_journal(ensemble, lambda runner: carry_out(runner, founding, options, report_action), args.run)
-    exit_with(exit_code or ExitCode.DONE)
+    def found(runner: Runner) -> Result | None:
+        try:
+            result = carry_out(runner, founding, options, report_action)
+        except ZkprovError as error:
+            error.next = with_typed_steps(error.next)
+            raise
+        return result and replace(result, next=with_typed_steps(result.next))
+
+    exit_with(run_with_journal(ensemble, found, args.run) or ExitCode.DONE)

@@ -1,4 +1,4 @@
-"""Finds the operator's playbooks and templates of an unfinished run, so that `resume` needs no option for them.
+"""Finds the operator's playbooks and templates of an unfinished run, so that `resume` and `abort` need no option for them.
 
 Only this machine's journal is asked. A folder from the ledger would let any client choose what runs here.
 """

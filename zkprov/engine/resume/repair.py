@@ -124,8 +124,7 @@ def repair_leftovers(runner: _Runner, run_id: str = "", *, aborts: bool = False,
         return survey
 
     named = ensemble.playbooks, ensemble.templates
-    if not aborts:
-        recall_folders(ensemble, runner.journal, record.id)
+    recall_folders(ensemble, runner.journal, record.id)
     try:
         return _repair(InterruptedPlanRun(runner, record), step, survey, aborts=aborts)
     except GateFailed as failure:

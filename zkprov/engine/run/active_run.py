@@ -34,6 +34,7 @@ from zkprov.engine.run.client_watch import ClientWatch
 from zkprov.engine.run.early_install import EarlyInstall
 from zkprov.engine.run.gates import GateWaiter
 from zkprov.engine.run.leader_watch import LeaderWatch
+from zkprov.engine.run.retry import with_options_of_run
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.step_admission import OutOfTime, check_login, check_time
 from zkprov.engine.run.texts import paused_text
@@ -44,7 +45,7 @@ from zkprov.ensemble.servers.protocol import RunCanary
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, ZkprovError
-from zkprov.model.suggestion import RESUME, Suggestion, Verb
+from zkprov.model.suggestion import RESUME, Command, Suggestion, Verb
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.gate_requirements import needs_after, needs_in
 from zkprov.plan.parts import part_at, with_part
@@ -238,6 +239,11 @@ class PlanRun(BaseRun):
     def traits(self) -> Traits:
         return self._context.traits_of(self.plan)
 
+    @property
+    def command(self) -> Command:
+        """The command that makes the whole plan again. For a part of a sync, that is the sync."""
+        return self._context.traits_of(self.whole_plan).command(self.whole_plan)
+
     def is_resumed_at(self, step: Step) -> bool:
         """Whether an earlier attempt of the run was interrupted at this step."""
         return self.is_retry and step.number == self.first
@@ -293,7 +299,9 @@ class PlanRun(BaseRun):
         self.events.emit(Undoing(what=what))
 
     def with_findings(self, result: Result) -> Result:
-        """The result with the longest write pause, and with what was not undone, each line once."""
+        """The result with the longest write pause, with what was not undone, and with the run's options in its commands."""
+        commands = with_options_of_run(result.next, self.whole_plan, self.command, self.ensemble)
+        result = msgspec.structs.replace(result, next=commands)
         with contextlib.suppress(ZkprovError):  # a run has a result even if its journal has failed
             pause_s = longest_write_pause_s(self.journal.events(self.events.run))
             result = msgspec.structs.replace(result, longest_pause_s=pause_s)

@@ -35,10 +35,8 @@ from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance
 
 
-def request_adopt(
-    ensemble: Ensemble, options: Options, made_by: str | None = None, *, keep_unit: bool = False
-) -> Decision[Plan | Blocker | None]:
-    """None if nothing is missing. A repair comes first, as a plan of its own. `keep_unit`: see `AdoptRequest`.
+def request_adopt(ensemble: Ensemble, options: Options, made_by: str | None = None) -> Decision[Plan | Blocker | None]:
+    """None if nothing is missing. A repair comes first, as a plan of its own.
 
     Raises NotHealthyError if no server serves or reports the configuration.
     """
@@ -51,9 +49,9 @@ def request_adopt(
     survey = observation.survey
     provenance = new_provenance(ensemble, made_by)
     plan = (
-        request_conversion(ensemble, survey, provenance, options, keep_unit=keep_unit)
+        request_conversion(ensemble, survey, provenance, options, keep_unit=options.keep_unit)
         or request_repair(ensemble, survey, provenance, options)
-        or _plan_adoption(ensemble, observation, provenance, options, keep_unit=keep_unit)
+        or _plan_adoption(ensemble, observation, provenance, options, keep_unit=options.keep_unit)
     )
     if isinstance(plan, Plan) and plan.kind != PlanKind.REPAIR:
         plan = plan.with_warnings(*stale_inventory_warnings(observation.topology, ensemble.inventory))

@@ -22,6 +22,7 @@ from zkprov.operations.restart.texts import change_text
 from zkprov.operations.restart.traits import restart_command
 from zkprov.operations.restart.turns import reorder_leader_last
 from zkprov.operations.restart.undo import restart_if_stopped, return_vote, undo_restart
+from zkprov.plan.commands import with_risks
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step
 from zkprov.plan.rules.refusals import AGAIN
@@ -111,17 +112,18 @@ class RestartHandler(RollingHandler):
         down = {facts.name for facts in members if not facts.serving}
         # a change of members cannot leave out a server
         if not down - {step.host} or run.plan.other_members is not None:
-            return self._with_corrected_inventory(run.plan) if step.files else ()
+            return self._with_corrected_inventory(run) if step.files else ()
 
         present = owning_step(run.plan, step).number
         waiting = [turn.host for turn in restart_steps(run.plan) if turn.number >= present and turn.host not in down]
+        if run.whole_plan.parts:
+            return ABORT, Suggestion(run.command, "does the rest, when all members serve")
         if not waiting:
             return (ABORT,)
-        return ABORT, Suggestion(
-            restart_command(waiting, run.plan.options), "restarts the rest, when all members serve"
-        )
+        rest = with_risks(restart_command(waiting, run.plan.options), run.plan)
+        return ABORT, Suggestion(rest, "restarts the rest, when all members serve")
 
-    def _with_corrected_inventory(self, plan: Plan) -> Suggestions:
+    def _with_corrected_inventory(self, run: ActiveRun) -> Suggestions:
         """`resume` writes the same files again, and refuses another inventory."""
         abort = Verb.ABORT.suggest(purpose="instead, if the cause is in the inventory or a template")
-        return abort, Suggestion(self.traits.command(plan), "after that, when they are corrected")
+        return abort, Suggestion(run.command, "after that, when they are corrected")

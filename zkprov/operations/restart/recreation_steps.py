@@ -27,6 +27,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.images import may_run_together
 from zkprov.operations.restart.recreation import definition_digest, is_outdated
 from zkprov.operations.restart.static_change import unexpected_members
+from zkprov.operations.restart.traits import RESTART
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import releases_before
 from zkprov.plan.step import Step
@@ -35,7 +36,6 @@ from zkprov.plan.step_kinds import StepKind
 ASK_EVERY_S = 0.5
 """Time between two questions to the host, while a stop must wait or a container is being replaced."""
 
-PLAN_AGAIN = (ABORT, Verb.RESTART.suggest(purpose="plans again, with the present definition"))
 WAIT_FOR_LEAVE = manual_step("wait until the stop is allowed, or change what forbids it; zkprov does not bypass it")
 
 
@@ -58,7 +58,10 @@ def check_definitions(plan: Plan, health: Health) -> None:
         else:
             has_changed = not step.begun and is_outdated(topology, step.host)
         if has_changed:
-            raise StaleError(f"{recreation.source} has changed since the plan was made", remedy=PLAN_AGAIN)
+            # only a plain restart also finds the other containers that are outdated now
+            again = RESTART.command(plan) if plan.options.reboot else Verb.RESTART.command()
+            remedy = (ABORT, Suggestion(again, "plans again, with the present definition"))
+            raise StaleError(f"{recreation.source} has changed since the plan was made", remedy=remedy)
 
 
 def check_no_other_manager(host: Host) -> None:

@@ -9,11 +9,14 @@ import msgspec
 from zkprov.engine.handler import Handler, StepHandler, Summary, nothing_to_undo, reject_quorumless_step
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.retry import with_options_of_run
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestion, Suggestions, Verb, each_once
 from zkprov.operations.remove_node.steps import servers_to_switch_off
 from zkprov.operations.sync.rotation import revoke
+from zkprov.operations.sync.traits import SYNC
 from zkprov.plan.bounds import Bounds
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.parts import part_at
@@ -80,7 +83,7 @@ class SyncHandler(Handler):
         return (Suggestion(self.traits.command(plan)),)
 
 
-def with_remainder_of_sync(result: Result, plan: Plan, head: int) -> Result:
+def with_remainder_of_sync(result: Result, plan: Plan, head: int, ensemble: Ensemble) -> Result:
     """The result of `abort`, after any rollback. `head`: the number of the step at which the sync was aborted."""
     evidence = list(result.evidence)
     earlier_parts = plan.steps_before(part_at(plan, head).first_number)
@@ -94,4 +97,5 @@ def with_remainder_of_sync(result: Result, plan: Plan, head: int) -> Result:
         evidence.append(
             "the super user's former password is not revoked; give both passwords until a sync has done that"
         )
-    return msgspec.structs.replace(result, evidence=tuple(evidence), next=each_once(*result.next, SHOW_REST))
+    rest = with_options_of_run([SHOW_REST], plan, SYNC.command(plan), ensemble)
+    return msgspec.structs.replace(result, evidence=tuple(evidence), next=each_once(*result.next, *rest))

@@ -154,6 +154,8 @@ class UpgradeHandler(RollingHandler):
         releases = sorted(set(map(Release.parse, running.values())))
         state = _releases_text(run.plan, running, map(str, releases))
         commands = _commands_after_abort(releases)
+        if run.whole_plan.parts:
+            commands = tuple(Suggestion(run.command) if step.verb == run.plan.kind else step for step in commands)
         outcome = outcome._replace(stands=f"{outcome.stands}; {state}", next=(*outcome.next, *commands))
         if not commands:
             return outcome

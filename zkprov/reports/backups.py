@@ -87,7 +87,7 @@ def row(backup: Backup) -> BackupRow:
     return BackupRow(
         name=backup.name,
         host=backup.host,
-        state=backup.state,
+        state="damaged" if backup.lacks_files else backup.state,
         server=backup.server if backup.has_manifest else None,
         time=rfc3339(backup.made_at) if backup.has_manifest else None,
         release=backup.release or None,

@@ -16,6 +16,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.operations.backup import manage
 
 __all__ = ["either", "host", "server"]
 
@@ -65,3 +66,26 @@ def test_the_program_reads_no_file_outside_the_backup(host: InventoryHost, serve
     for path in ("../../../zk1/config/jaas.conf", "/etc/passwd", "config/../manifest.json", "unsealed.json"):
         with pytest.raises(NotHealthyError, match="invalid path in the backup"):
             LocalHost(host).transport.perform(ReadPiece(path, 0, 10, name=NAME))
+
+
+def test_an_earlier_copy_counts_as_fetched_only_if_it_is_undamaged(
+    host: InventoryHost, server: Server, tmp_path: Path
+) -> None:
+    local = LocalHost(host)
+    made(local)
+    ensemble = SimpleNamespace(host=lambda _: local)
+    said = []
+
+    def fetch() -> Path:
+        ((_, copy),) = manage.fetch(ensemble, backups.list_backups(local), tmp_path / "here", said.append)
+        return copy
+
+    copy = fetch()
+    assert fetch() == copy and "exists already" in said[-1]
+    (copy / "data/myid").write_text("9")
+    with pytest.raises(NotHealthyError, match="data/myid has changed") as refused:
+        fetch()
+    assert refused.value.place == str(copy)
+
+    copy.rename(tmp_path / "aside")
+    assert (fetch() / "data/myid").read_bytes() == (place(host) / "data/myid").read_bytes()

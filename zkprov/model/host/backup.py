@@ -51,6 +51,7 @@ class Backup(msgspec.Struct, frozen=True):
     `state`: `whole`, `partial` (interrupted or still being written) or `damaged` (its manifest
         cannot be read, or it has `damage`)
     `damage`: what was wrong with the data that a repair has saved
+    `lacks_files`: whether a file of its manifest is missing, or has another size. Its other files may still have the newest data.
     `size`: bytes
     `zxid`: last complete transaction saved; 0 without data
     `snapshot`: zxid of the snapshot; 0 without data
@@ -77,6 +78,7 @@ class Backup(msgspec.Struct, frozen=True):
     format: int = 1
     number: int = 0
     damage: str = ""
+    lacks_files: bool = False
 
     @property
     def has_manifest(self) -> bool:

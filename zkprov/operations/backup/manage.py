@@ -14,6 +14,7 @@ from zkprov.checks.health import Condition, Health
 from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
+from zkprov.hosts.backup_copies import BackupCopy
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
@@ -198,7 +199,7 @@ def _verify_by_checksums(host: Host, part: Backup, meters: Meters) -> VerifiedBa
 def fetch(
     ensemble: Ensemble, parts: Sequence[Backup], into: Path, say: Callable[[str], None], meters: Meters = UNREAD
 ) -> list[tuple[Backup, Path]]:
-    """Copy each part to `into/NAME/HOST`, readable only by this user. Existing copies are kept.
+    """Copy each part to `into/NAME/HOST`, readable only by this user. An existing copy is checked, and kept.
 
     Raises BadInput, NotHealthyError.
     """
@@ -211,6 +212,9 @@ def fetch(
         place = into / part.name / part.host
         places.append((part, place))
         if (place / backups.MANIFEST).exists():
+            if damaged := BackupCopy(part.name, str(place.absolute())).damaged_files():
+                remedy = "move that folder aside, and fetch the backup again"
+                raise NotHealthyError(f"this earlier copy is damaged: {damaged[0]}", place=str(place), remedy=remedy)
             say(f"{place} exists already")
             continue
 

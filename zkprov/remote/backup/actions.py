@@ -406,8 +406,17 @@ def backups_in_folder(request: "BackupSource") -> List[Dict[str, Any]]:
             backups.append({"name": name, "size": size_of(folder), "state": "damaged" if is_unreadable else "partial"})
         elif content and not is_of_another_server(request, content):
             state = "damaged" if "damage" in content else "whole"
-            backups.append({**without_files(content), "name": name, "state": state})
+            lacks_files = not all(has_its_size(folder, entry) for entry in content["files"])
+            backups.append({**without_files(content), "name": name, "state": state, "lacks_files": lacks_files})
     return backups
+
+
+def has_its_size(folder: str, entry: Dict[str, Any]) -> bool:
+    """Whether a file of a manifest is there, with the size that it had."""
+    try:
+        return status_of(os.path.join(folder, entry["path"]), follow=False).st_size == entry.get("size")
+    except (OSError, Refused):
+        return False
 
 
 def size_of(folder: str) -> int:

@@ -17,6 +17,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.backup import actions as program
+from zkprov.reports.backups import row
 
 pytestmark = pytest.mark.programs
 
@@ -261,6 +262,20 @@ def test_damaged_files_of_a_backup_are_named(either: Host, host: InventoryHost, 
     damage(place(host))
     (told,) = backups.damaged_files(either, NAME)
     assert told.startswith(said)
+
+
+@pytest.mark.parametrize(
+    ("damage", "state"),
+    [(lambda _: None, "whole"), (Path.unlink, "damaged"), (lambda path: os.truncate(path, 10), "damaged")],
+    ids=["untouched", "deleted", "truncated"],
+)
+def test_a_backup_is_listed_as_whole_only_with_all_its_files(
+    either: Host, host: InventoryHost, damage: Any, state: str
+) -> None:
+    made(LocalHost(host))
+    damage(next(place(host).rglob("log.*")))
+    (listed,) = backups.list_backups(either)
+    assert row(listed).state == state
 
 
 def test_a_manifest_of_a_newer_zkprov(host: InventoryHost, server: Server) -> None:

@@ -51,7 +51,13 @@ class RunbookNotification(msgspec.Struct, frozen=True):
 
 def default_headline(record: RunbookRecord) -> str:
     headline = f"runbook {record.runbook} on {record.ensemble}: {record.state}"
+    if record.state is State.DONE and (failed := _failed_steps(record)):
+        return f"{headline}, but these steps failed: {', '.join(failed)}"
     return f"{headline}: {record.why}" if record.why else headline
+
+
+def _failed_steps(record: RunbookRecord) -> list[str]:
+    return [step.name for step in record.steps if step.outcome == "failed"]
 
 
 def message_of(body: bytes) -> Message:
@@ -111,7 +117,8 @@ def _urgency(notification: RunbookNotification) -> _Urgency:
         case Occasion.BLOCKED:
             return _Urgency(Level.FAILURE, opens="blocked")
         case Occasion.ENDED if notification.runbook.state is State.DONE:
-            return _Urgency(Level.SUCCESS, closes=("failed", "blocked", "approval"))
+            level = Level.WARNING if _failed_steps(notification.runbook) else Level.SUCCESS
+            return _Urgency(level, closes=("failed", "blocked", "approval"))
         case Occasion.ENDED:
             return _Urgency(Level.FAILURE, opens="failed", closes=("blocked", "approval"))
     return _Urgency(Level.INFO, opens="notify")

@@ -26,9 +26,11 @@ from zkprov.cli.runbook.verbs import verbs
 from zkprov.engine.journal.store import Journal
 from zkprov.model.approval import Approval
 from zkprov.model.errors import BusyError
+from zkprov.notify.message import Level
 from zkprov.reports.plan.text import plan_lines
 from zkprov.runbooks.document import Runbook, runbook
 from zkprov.runbooks.lock import locked
+from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.record import Outcome, Records, RunbookRecord, State, StepRecord
 from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.yaml_reader import parse
@@ -256,6 +258,13 @@ class TestEnds:
         ended = scene.run(text)
         told = json.loads(heard.read_text())
         assert told["why"] == "ended" and told["runbook"]["state"] == str(ended.state) == "done"
+
+    def test_the_notification_of_a_finished_run_names_its_failed_steps(self, scene: Scene) -> None:
+        heard = scene.folder / "heard"
+        top = f"notify: {{command: [sh, -c, 'cat >> {heard}']}}\n"
+        scene.run(steps(FAIL.replace("{name", "{on_failure: continue, name"), PASS, top=top))
+        summary = message_of(heard.read_bytes()).summary
+        assert summary.level is Level.WARNING and "done, but these steps failed: fails" in summary.title
 
     def test_a_failing_receiver_does_not_fail_the_run(self, scene: Scene) -> None:
         assert scene.run(steps(PASS, top="notify: {command: ['false']}\n")).state is State.DONE

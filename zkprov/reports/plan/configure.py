@@ -68,7 +68,7 @@ def show(document: DriftDocument, *, diff: bool = False) -> None:
 def _headline(drift: Drift) -> str:
     if drift.differs:
         return "hosts differ from the inventory and the templates"
-    return "no drift seen" if drift.unread or drift.refused else "no drift"
+    return "no drift seen" if drift.unread or drift.refused or drift.beside else "no drift"
 
 
 def _restart(host: HostDrift) -> str:

@@ -428,7 +428,7 @@ class Runner:
             raise unfinished_run_error(ledger_run)
         ledger.claim(msgspec.structs.replace(ledger_run, state=State.ABORTED))
         headline = f"Ended run {ledger_run.run} in the record of the ensemble only. No host was touched: {reason}."
-        outcome = RunOutcome(ExitCode.DONE, headline, stands="the ensemble is unchanged", next=(STATUS,))
+        outcome = RunOutcome(ExitCode.DONE, headline, stands="nothing that the run did was undone", next=(STATUS,))
         return outcome.result_of(ledger_run.run, State.ABORTED)
 
     # Quorumless runs

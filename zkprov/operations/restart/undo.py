@@ -169,7 +169,6 @@ def _read_changes(run: ActiveRun, host: Host, step: Step) -> _HostChanges | None
 def _undo_changes(
     run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool, restores_files: bool
 ) -> Undone | Remains:
-    host = changes.host
     survey = _survey(run)
     facts = survey.by_name(step.host)
     if facts is not None and facts.serving:
@@ -193,6 +192,14 @@ def _undo_changes(
         # all hosts, because only the others know the address of a member whose own line has 0.0.0.0
         survey = _survey(run)
 
+    return _start_restored(run, step, changes, survey, restored, on_abort=on_abort)
+
+
+def _start_restored(  # noqa: PLR0913 - the second half of `_undo_changes`
+    run: ActiveRun, step: Step, changes: _HostChanges, survey: Survey, restored: list[str], *, on_abort: bool
+) -> Undone | Remains:
+    """Starts the server, and asks it for its release. `restored`: what it has again, in words."""
+    host = changes.host
     since = run.clock.monotonic()
     runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
     if runs and run.is_hurried:
@@ -201,6 +208,12 @@ def _undo_changes(
         is_as_before = _was_down(run, step) and not on_abort
         done = f"{step.host} " + " and ".join([*restored, "does not serve, as before"])
         return Undone(done) if is_as_before else Remains()
+    if changes.switched and not step.layout:
+        release = reported_release(run.ensemble.probes.ask(step.host))
+        if str(release) != changes.former_release:
+            run.server_state = f"{step.host} runs {release or 'an unknown release'}"
+            run.report_not_undone(f"{step.host} was switched back, but does not report {changes.former_release}")
+            return Remains()
     done = f"{step.host} " + " and ".join([*restored, "serves again"])
     run.server_state = done
     return _with_its_vote(run, step, done + (_about_definition(host) if changes.switched else ""))
@@ -253,7 +266,7 @@ def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey:
             downtime.hold_hooks()
 
     stop_server(host, because=Rollback(run.ensemble, run.plan), prepare=hold_hooks)
-    run.server_state = f"{step.host} was stopped for the rollback"
+    run.server_state = f"{step.host} may be stopped, because its rollback has begun"
     if changes.server_runs and not downtime.try_release_hooks():
         run.events.emit(Undoing(what=f"{step.host} starts without hooks, because the others do not serve"))
     restored = []

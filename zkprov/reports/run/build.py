@@ -200,9 +200,12 @@ def _verdict(run: Run, attempts: Sequence[Attempt], steps: Sequence[StepRow], pa
             pause = f"; longest write pause {milliseconds(pause_s)}" if pause_s else ""
             scope = "; in this journal:" if _lacks_attempt(attempts, steps) else ","
             count = "its only step" if done == 1 else f"all {done} steps"
-            return f"Done: {run.kind} on {run.ensemble}, {count}{scope} {took}{in_attempts}{pause}."
+            verdict = f"Done: {run.kind} on {run.ensemble}, {count}{scope} {took}{in_attempts}{pause}."
+            return last.headline if last and last.exit_code else verdict
         case State.UNDONE:
-            return f"Not done{_clause(': ', last.headline if last else '')}. What was begun has been undone."
+            # only the failed step is undone: the servers of earlier steps stay as they are
+            now = _clause(" Now: ", last.stands) + "." if last and last.stands else ""
+            return f"Not done{_clause(': ', last.headline if last else '')}. The failed step was undone.{now}"
         case State.ABORTED:
             left = (last.undone or last.stands) if last else ""
             return f"Aborted {where}; {done} of {len(steps)} steps were done{in_attempts}{_clause('; ', left)}."

@@ -84,7 +84,7 @@ def test_a_saved_sync_is_killed_and_resumed_on_another_machine(make_lab: MakeLab
         running.signal(signal.SIGKILL)
         running.wait()
         elsewhere = Zkprov(lab, tmp_path / "another-machine", zkprov.inventory)
-        elsewhere("resume", "--yes", "--lock-timeout", "2m", timeout_s=400).expect(0, "in sync")
+        elsewhere("resume", "--yes", "--lock-timeout", "2m", timeout_s=400).expect(0, "Done", f"all run {LATEST}")
 
     sampled.one_leader()
     assert load.acknowledged and not any(load.missing(host) for host in staying)

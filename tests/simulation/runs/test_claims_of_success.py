@@ -98,3 +98,14 @@ def test_no_right_is_granted_if_the_acl_lacks_it_afterwards(monkeypatch: pytest.
     refused = scene.play("zkprov grant --to sasl:ops")
     assert refused.exit_code == ExitCode.NOT_HEALTHY and "may now" not in refused.text
     assert "still has no right" in refused.text
+
+
+def test_a_sync_does_not_say_in_sync_about_a_file_that_was_edited_during_its_run():
+    scene = Scene("healthy 3", "spare zk4", checked=False)
+
+    def edit_zoo_cfg() -> None:
+        scene["zk1"].files[scene["zk1"].host.zoo_cfg] += "maxClientCnxns=7\n"
+
+    done = scene.play("sync", at={"after start zk4": edit_zoo_cfg})
+    assert done.exit_code == 0 and "in sync" not in done.result.headline
+    assert scene.play("zkprov plan sync --detailed-exitcode").exit_code == 10

@@ -73,11 +73,12 @@ class SyncHandler(Handler):
         return self._parts.get(part.kind, self)
 
     def summary(self, run: ActiveRun) -> Summary:
+        """Only what the last step has seen. Whether the hosts are in sync by now, only a new plan can say."""
         release = target_release(run.whole_plan)
-        text = f"all run {release}; in sync" if release else "in sync"
+        results = [f"all run {release}"] if release else []
         if run.whole_plan.steps[-1].kind is StepKind.REVOKE:
-            text += "; the super user's former password is revoked"
-        return Summary(text, next=servers_to_switch_off(run))
+            results.append("the super user's former password is revoked")
+        return Summary("; ".join(results), next=servers_to_switch_off(run))
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return (Suggestion(self.traits.command(plan)),)

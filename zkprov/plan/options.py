@@ -82,7 +82,17 @@ def _check_short_newcomer_period(options: Options, inventory: Inventory) -> None
             place="--season",
             remedy='add --reason "…"; the plan shows it',
         )
-    least_s = least_season_s(inventory)
+    _check_least_period(options, least_season_s(inventory), inventory)
+
+
+def check_chosen_period(options: Options, topology: Topology, inventory: Inventory) -> None:
+    """For a command that plans its additions only after its first server has started. Raises BadInput."""
+    needed_s = needed_period_s(topology, inventory)
+    if needed_s > SEASON_S:
+        _check_least_period(with_needed_period(options, topology, inventory), needed_s, inventory)
+
+
+def _check_least_period(options: Options, least_s: float, inventory: Inventory) -> None:
     if not inventory.lab and options.season_s < least_s:
         raise BadInput(
             f"{duration_text(options.season_s)} is less than 2 × initLimit × tickTime = {duration_text(least_s)}",

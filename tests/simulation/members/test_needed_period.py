@@ -86,6 +86,7 @@ def test_a_later_command_waits_for_the_planned_period(lines):
 @pytest.mark.parametrize("command", ["recover", "backup restore BACKUP"])
 def test_a_rebuild_waits_for_the_needed_period(command):
     scene = Scene("healthy 3", "idle", *ONLY_ON_MEMBERS, "zkprov backup create", "wipe zk2, zk3", "wait 1m")
+    assert scene.play(f"zkprov {command} {WIPED} --season 15m").exit_code == 2 and not scene.acts
     began = scene.world.now
     assert scene.play(f"zkprov {command} {WIPED}").exit_code == 0, scene.last
     assert says(scene, NOTE)

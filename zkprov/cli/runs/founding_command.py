@@ -68,16 +68,20 @@ def confirm_and_found(  # noqa: PLR0913 - the command, and what differs between 
     from msgspec.structs import replace
 
     from zkprov.checks.topology.releases import with_counted_vulnerabilities
+    from zkprov.checks.topology.topology import topology_of
     from zkprov.ensemble.preflight import check_pythons
     from zkprov.operations.hook_checks import check_plays
     from zkprov.operations.hook_phases import phases_of_kinds
+    from zkprov.plan.options import check_chosen_period
     from zkprov.plan.provenance import unknown_releases
     from zkprov.plan.release_notes import release_notes, release_warnings
     from zkprov.reports.text import console, labelled
 
     hosts = ensemble.inventory.present_hosts
     options = args.steps.for_plan(ensemble.inventory)
-    check_pythons(ensemble, ensemble.survey(clients=False), [host.name for host in hosts])
+    survey = ensemble.survey(clients=False)
+    check_chosen_period(options, topology_of(survey), ensemble.inventory)
+    check_pythons(ensemble, survey, [host.name for host in hosts])
     of_hooks = check_plays(ensemble, phases_of_kinds(["add"], reboots=False) | {"stop"})
 
     show(founding, ensemble)

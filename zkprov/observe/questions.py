@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from zkprov import debug_log
+from zkprov.connect.tunnels import Tunnels
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import Dependent, DependentState
@@ -446,7 +447,7 @@ class SurveyRound:
                 self.start(ask(number))
 
     async def _result(self, began: float) -> Survey:
-        servers = [self._with_way(server) for server in await self._answers.with_ids(self._dialer)]
+        servers = [with_way(server, self._dialer.tunnels) for server in await self._answers.with_ids(self._dialer)]
         session_ids = {server.name: self._sessions.id_at(server.client) for server in servers if server.client}
         servers, shared = separate_shared(servers, session_ids, self._behind)
         session_ids |= {address.name: None for address in shared}
@@ -465,16 +466,6 @@ class SurveyRound:
             resolved=self._dialer.resolved(),
         )
 
-    def _with_way(self, server: ServerFacts) -> ServerFacts:
-        if server.client is None or not self._dialer.tunnels.is_closed(server.client):
-            return server
-        if server.client in self._dialer.tunnels:
-            return msgspec.structs.replace(server, is_closed_here=True)
-        if not server.is_port_closed and server.zabstate.value is None:
-            return server  # a server that hangs accepts no more connections either
-        srvr = msgspec.structs.replace(server.srvr, detail="closed to this machine", has_no_route=True)
-        return msgspec.structs.replace(server, srvr=srvr)
-
     def _note_crowded(self, servers: Sequence[ServerFacts]) -> None:
         for server in servers:
             is_crowded = allows_few_connections(server)
@@ -484,6 +475,17 @@ class SurveyRound:
                 self._sessions.crowded.add(server.client)
             else:
                 self._sessions.crowded.discard(server.client)
+
+
+def with_way(server: ServerFacts, tunnels: Tunnels) -> ServerFacts:
+    if server.client is None or not tunnels.is_closed(server.client):
+        return server
+    if server.client in tunnels:
+        return msgspec.structs.replace(server, is_closed_here=True)
+    if not server.is_port_closed and server.zabstate.value is None:
+        return server  # a server that hangs accepts no more connections either
+    srvr = msgspec.structs.replace(server.srvr, detail="closed to this machine", has_no_route=True)
+    return msgspec.structs.replace(server, srvr=srvr)
 
 
 def _without_own(server: ServerFacts, own: frozenset[str], local_ends: Collection[tuple[str, int]]) -> ServerFacts:

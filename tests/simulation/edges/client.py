@@ -1,7 +1,7 @@
 """The part of kazoo's client that zkprov uses, on a simulated world.
 
-The client has the rights of the super user: ACLs are stored, but never checked. Only `acls.overrides_acls` gets the
-answer of a real server, by the digest and the `skipACL` with which that has started.
+A server knows the super user by the digest and the `skipACL` with which it has started. It checks the ACLs for writes if
+its machine has `checks_acls`. Otherwise only `acls.overrides_acls` gets the answer of a real server.
 
 Each change has two points, such as `before write /zkprov/run` and `after write /zkprov/run`. The second one is reached
 when the request was sent, and before its answer is read.
@@ -15,13 +15,14 @@ from functools import partial
 from typing import Any
 
 from kazoo.exceptions import InvalidACLError, KazooException, NoAuthError, RolledBackError, RuntimeInconsistency
-from kazoo.security import ACL, OPEN_ACL_UNSAFE, Id, make_digest_acl_credential
+from kazoo.security import ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, Id, Permissions, make_digest_acl_credential
 
+from tests.simulation.edges.client_ports import ClientPorts
 from tests.simulation.edges.session import Call, Read, Session
 from tests.simulation.support.process import Process
-from tests.simulation.world.machine import Change, Reconfig
+from tests.simulation.world.machine import Change, Reconfig, Server
 from tests.simulation.world.tree import ANY_VERSION, Stamp, Tree, parent_of
-from zkprov.ensemble.acls import NEVER_CREATED
+from zkprov.ensemble.acls import CONFIG, NEVER_CREATED
 from zkprov.ensemble.write.reconfig import IMPOSSIBLE_CONFIG_VERSION
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
@@ -34,10 +35,16 @@ CONTENDER = re.compile(r"/[0-9a-f]+__lock__\d*$")
 class SimulatedClient:
     """`auths`: the schemes and the credentials with which it has authenticated."""
 
-    def __init__(self, process: Process, endpoints: Sequence[HostPort], auths: Sequence[tuple[str, str]] = ()) -> None:
+    def __init__(
+        self,
+        process: Process,
+        endpoints: Sequence[HostPort],
+        auths: Sequence[tuple[str, str]] = (),
+        ports: ClientPorts | None = None,
+    ) -> None:
         self._process = process
         self._auths = auths
-        self.session = Session(process, endpoints)
+        self.session = Session(process, endpoints, ports or ClientPorts(process.world))
         self.default_acl: Sequence[ACL] | None = None
 
     @property
@@ -64,7 +71,9 @@ class SimulatedClient:
         return self._read(lambda tree: (list(tree.znode(path).acl), tree.stat(path)))
 
     def set_async(self, path: str, value: bytes, version: int = ANY_VERSION) -> Call:
-        return self._change(f"write {path}", partial(_set, path, value, version))
+        return self._change(
+            f"write {path}", self._if_allowed(path, Permissions.WRITE, partial(_set, path, value, version))
+        )
 
     def create_async(
         self,
@@ -84,22 +93,26 @@ class SimulatedClient:
             name = tree.sequential(path) if sequence else path
             return tree.create(name, value, stamp, owner=self.session.id if ephemeral else 0, acl=stored), name
 
-        return self._change(f"write {path}", create)
+        return self._change(f"write {path}", self._if_allowed(parent_of(path), Permissions.CREATE, create))
 
     def delete_async(self, path: str, version: int = ANY_VERSION) -> Call:
-        return self._change(f"delete {path}", partial(_delete, path, version))
+        delete = self._if_allowed(parent_of(path), Permissions.DELETE, partial(_delete, path, version))
+        return self._change(f"delete {path}", delete)
 
     def set_acls_async(self, path: str, acls: Sequence[ACL], version: int = ANY_VERSION) -> Call:
         def set_acl(tree: Tree, _: Stamp) -> tuple[Tree, Any]:
             changed = tree.set_acl(path, self._stored(acls), version)
             return changed, changed.stat(path)
 
-        return self._change(f"set the ACL of {path}", set_acl)
+        return self._change(f"set the ACL of {path}", self._if_allowed(path, Permissions.ADMIN, set_acl))
 
     def reconfig_async(
         self, joining: str | None, leaving: str | None, new_members: str | None, from_config: int
     ) -> Call:
         name = "test of rights" if from_config == IMPOSSIBLE_CONFIG_VERSION else "reconfig"
+        server = self.session.server
+        if server and server.reconfig_enabled and not self._may(server, server.tree, CONFIG, Permissions.WRITE):
+            return self._change(name, _deny)
         return self._change(name, Reconfig(joining, leaving, new_members, from_config))
 
     def transaction(self) -> Transaction:
@@ -148,14 +161,30 @@ class SimulatedClient:
         user, _, password = self._auths[0][1].partition(":")
         return Id("digest", make_digest_acl_credential(user, password))
 
-    def _overrides_acls(self) -> bool:
-        server = self.session.server
-        if server is None:
-            return False
-        flags = dict(flag.removeprefix("-Dzookeeper.").partition("=")[::2] for flag in server.flags)
-        settings = flags | server.settings
-        digests = [make_digest_acl_credential(*credential.split(":", 1)) for _, credential in self._auths]
-        return settings.get("skipACL") == "yes" or settings.get(SUPER_DIGEST) in digests
+    @property
+    def _digests(self) -> list[str]:
+        return [make_digest_acl_credential(*credential.split(":", 1)) for _, credential in self._auths]
+
+    def _overrides_acls(self, server: Server | None) -> bool:
+        settings = server.properties if server else {}
+        return settings.get("skipACL") == "yes" or settings.get(SUPER_DIGEST) in self._digests
+
+    def _may(self, server: Server, tree: Tree, path: str, permission: int) -> bool:
+        znode = tree.get(path)
+        if not server.machine.checks_acls or znode is None or self._overrides_acls(server):
+            return True
+        acl = READ_ACL_UNSAFE if path == CONFIG and not znode.acl_version else znode.acl
+        return any(entry.perms & permission and entry.id.id in ("anyone", *self._digests) for entry in acl)
+
+    def _if_allowed(self, path: str, permission: int, change: Change) -> Change:
+        """As in ZooKeeper, rights are checked before versions."""
+
+        def checked(tree: Tree, stamp: Stamp) -> tuple[Tree, Any]:
+            if not self._may(self.session.sent_to, tree, path, permission):
+                raise NoAuthError
+            return change(tree, stamp)
+
+        return checked
 
 
 class Transaction:
@@ -169,14 +198,16 @@ class Transaction:
         def create(tree: Tree, stamp: Stamp) -> tuple[Tree, str]:
             return tree.create(path, value, stamp, acl=self._client._stored(acl)), path
 
-        self._changes.append((path, create))
+        self._changes.append((path, self._client._if_allowed(parent_of(path), Permissions.CREATE, create)))
 
     def set_data(self, path: str, value: bytes, version: int = ANY_VERSION) -> None:
-        is_denied = path == NEVER_CREATED and not self._client._overrides_acls()
-        self._changes.append((path, _deny if is_denied else partial(_set, path, value, version)))
+        is_denied = path == NEVER_CREATED and not self._client._overrides_acls(self._client.session.server)
+        write = self._client._if_allowed(path, Permissions.WRITE, partial(_set, path, value, version))
+        self._changes.append((path, _deny if is_denied else write))
 
     def delete(self, path: str, version: int = ANY_VERSION) -> None:
-        self._changes.append((path, partial(_delete, path, version)))
+        delete = self._client._if_allowed(parent_of(path), Permissions.DELETE, partial(_delete, path, version))
+        self._changes.append((path, delete))
 
     def commit_async(self) -> Call:
         return self._client._change(f"transaction {self._changes[0][0]}", self._carry_out)

@@ -11,6 +11,8 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import NoReturn, TypeVar
 
+from msgspec.structs import replace
+
 from tests.simulation.edges import host_software, pods
 from tests.simulation.edges.container_host import container_host
 from tests.simulation.edges.disk import MemoryFiles, read_disk
@@ -57,7 +59,7 @@ class SimulatedMachines:
 
     @property
     def connections(self) -> NoReturn:
-        raise NotImplementedError("tunnels are not simulated")
+        raise NotImplementedError("`ClientPorts` simulates the tunnels")
 
     def was_tried_in_vain(self, host: InventoryHost) -> bool:
         return answering_machine(self._world, host.name) is None
@@ -270,6 +272,8 @@ def _state_of(machine: Machine) -> ServerState:
     server = machine.server
     logged = ServerFailure(machine.last_failure, is_fatal=server is None) if machine.last_failure else None
     process = ProcessState(pid=100 + machine.starts, age_s=60.0, is_suspended=server.frozen) if server else None
+    if machine.client_port_closed and server and server.serves and not server.frozen:
+        process = replace(process, serves_at=f"port {server.client_port}")
     return ServerState(process, ServiceState(is_stopped=server is None), logged=logged)
 
 

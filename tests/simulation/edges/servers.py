@@ -10,6 +10,7 @@ from typing import Any
 
 from tests.simulation.edges import lock
 from tests.simulation.edges.client import SimulatedClient
+from tests.simulation.edges.client_ports import ClientPorts
 from tests.simulation.edges.survey import ANSWER_S, Surveyor
 from tests.simulation.edges.withheld import OUTCOMES, in_survey
 from tests.simulation.explore import truth
@@ -46,7 +47,8 @@ class SimulatedServers:
     def __init__(self, process: Process) -> None:
         self._process = process
         self._world = process.world
-        self._surveyor = Surveyor(process)
+        self.ports = ClientPorts(process.world)
+        self._surveyor = Surveyor(process, self.ports)
         self._keyrings: dict[SimulatedClient, Keyring] = {}
         """Each client that was connected, with its keyring."""
 
@@ -107,7 +109,9 @@ class SimulatedServers:
         self._process.check_alive()
         machine = self._world.machine_at(at.host)
         server = self._world.server_at(at)
-        if machine is None or not machine.answers or (server is not None and server.frozen):
+        if self.ports.failure(at) is FactOutcome.REFUSED:
+            return Fact(str(at), FactOutcome.REFUSED)
+        if machine is None or not machine.answers or (server is not None and server.frozen) or self.ports.failure(at):
             self._process.spend(timeout_s)
             return Fact(str(at), FactOutcome.TIMEOUT)
         if server is None:
@@ -126,7 +130,7 @@ class SimulatedServers:
         unlisted = [at for at in endpoints if at not in listed]
         if not listed:
             raise no_session(listed, unlisted)
-        client = SimulatedClient(self._process, listed, keyring.credentials_for(listed[0]).auths)
+        client = SimulatedClient(self._process, listed, keyring.credentials_for(listed[0]).auths, self.ports)
         deadline = self._world.now + CONNECT_S
         while not client.connected:
             if stop is not None and stop.is_set():
@@ -214,6 +218,8 @@ class SimulatedServers:
         server = self._world.server_at(at)
         if machine is None or not machine.answers or (server is not None and server.frozen):
             return Fact(source, FactOutcome.TIMEOUT)
+        if failure := self.ports.failure(at):
+            return Fact(source, failure)
         if server is None or not server.serves:
             return Fact(source, FactOutcome.NOT_SERVING if server else FactOutcome.REFUSED)
         answer = Fact(source, FactOutcome.OK, self._world.clients.listed_by(server))

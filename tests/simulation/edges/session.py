@@ -11,6 +11,7 @@ from typing import Any
 from kazoo.exceptions import ConnectionClosedError, ConnectionLoss, KazooException, SessionExpiredError
 from kazoo.handlers.threading import KazooTimeoutError
 
+from tests.simulation.edges.client_ports import ClientPorts
 from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Change, Reconfig, Reply, ReplyState, Server
 from tests.simulation.world.tree import Stamp, Tree
@@ -78,15 +79,17 @@ class Session:
     kazoo notices a lost connection in a thread. Here that happens in `tend`, which is called for each call and
     survey, and by a timer while the session may expire. As in kazoo, a new session replaces an expired one.
 
-    `id`: 0 until a server has opened it
+    `id`: 0 until a server has opened it. `sent_to`: the server that has got its last change.
     """
 
-    def __init__(self, process: Process, endpoints: Sequence[HostPort]) -> None:
+    def __init__(self, process: Process, endpoints: Sequence[HostPort], ports: ClientPorts) -> None:
         self.process = process
+        self._ports = ports
         self._world = process.world
         self.endpoints = tuple(endpoints)
         self.id = 0
         self.server: Server | None = None
+        self.sent_to: Server | None = None
         self._term = 0
         self._seen_zxid = 0
         self._calls: deque[Call] = deque()
@@ -171,6 +174,7 @@ class Session:
                 call.reply = self._submit(server, call, call.change)
 
     def _submit(self, server: Server, call: Call, change: Change | Reconfig) -> Reply:
+        self.sent_to = server
         if isinstance(change, Reconfig):
             return self._world.reconfig(server, change.joining, change.leaving, change.complete, change.from_config)
 
@@ -201,7 +205,7 @@ class Session:
 
     def _connect(self) -> None:
         """A server refuses a client that has seen a later transaction than the server has."""
-        servers = filter(None, map(self._world.server_at, self.endpoints))
+        servers = filter(None, (self._world.server_at(at) for at in self.endpoints if not self._ports.failure(at)))
         usable = [s for s in servers if _answers(s) and s.serves and s.applied.zxid >= self._seen_zxid]
         if not usable:
             return

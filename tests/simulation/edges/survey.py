@@ -7,6 +7,7 @@ from typing import Any
 
 from msgspec.structs import asdict, replace
 
+from tests.simulation.edges.client_ports import ClientPorts
 from tests.simulation.edges.withheld import in_survey
 from tests.simulation.edges.znodes import identity_of, ledger_of
 from tests.simulation.support.process import Process
@@ -33,7 +34,7 @@ from zkprov.observe.absent_hosts import PATIENCE_S
 from zkprov.observe.aliases import merge_aliases
 from zkprov.observe.answers import server_of
 from zkprov.observe.four_letter_words import NOT_SERVING
-from zkprov.observe.questions import WORDS
+from zkprov.observe.questions import WORDS, with_way
 from zkprov.observe.target import Target, client_of, merge
 
 ANSWER_S = 0.02
@@ -47,8 +48,9 @@ PHASES = {Phase.LOOKING: "ELECTION", Phase.SYNCING: "SYNCHRONIZATION", Phase.SER
 class Surveyor:
     """Takes the surveys of one process. Like the real one, it keeps a session with each server between them."""
 
-    def __init__(self, process: Process) -> None:
+    def __init__(self, process: Process, ports: ClientPorts) -> None:
         self._process = process
+        self._ports = ports
         self._world = process.world
         self._sessions: dict[HostPort, tuple[Server, int]] = {}
 
@@ -83,6 +85,7 @@ class Surveyor:
             )
             for target in asked
         )
+        servers = tuple(with_way(facts, self._ports.tunnels) for facts in servers)
         took_s = _duration_s(servers, timeout_s, {target.name for target in asked if target.is_dead})
         if self._world.answers.withheld:
             took_s = max(took_s, _time_for_withheld_s(servers, timeout_s))
@@ -115,6 +118,9 @@ class Surveyor:
         return True
 
     def _answering(self, at: HostPort) -> Server | None:
+        return None if self._ports.failure(at) else self._running(at)
+
+    def _running(self, at: HostPort) -> Server | None:
         server = self._world.server_at(at)
         return server if server is not None and server.machine.answers and not server.frozen else None
 
@@ -151,7 +157,12 @@ class Surveyor:
         by_session = {name: f"{source}@{at}" for name, source in BY_SESSION.items() if want_sessions}
         by_admin = {name: f"{name}@{target.admin}" for name in BY_ADMIN_SERVER if target.admin}
         if server is None:
-            facts |= _without_values(sources | by_session | by_admin, _why_silent(self._world, at))
+            why = self._ports.failure(at) or _why_silent(self._world, at)
+            facts |= _without_values(sources | by_session, why) | _without_values(
+                by_admin, _why_silent(self._world, at)
+            )
+            if behind_firewall := self._running(at):
+                facts |= _facts_of(by_admin, _admin_answers(behind_firewall))
             return server_of(target, facts, self._expected_id(target))
 
         if not server.serves:

@@ -10,14 +10,16 @@ from itertools import dropwhile, pairwise
 from typing import NamedTuple
 
 from tests.simulation.explore import truth
+from tests.simulation.explore.closed_ports import closed_members, wrong_success
 from tests.simulation.explore.kept_writes import KeptWrites, acknowledged_on_disks
 from tests.simulation.explore.owed_writes import Copy, OwedWrites, readable_hosts
+from tests.simulation.explore.passwords import Passwords
 from tests.simulation.explore.rebuilds import Rebuild, has_yielded_to_dead_hosts
 from tests.simulation.explore.restored_data import RestoredData, chosen_part
 from tests.simulation.explore.served_clients import ServedClients, accepts_stranded, names_of
 from tests.simulation.explore.splits import SeenLeaders, is_proposal_wrong, right_servers
 from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
-from tests.simulation.language.simulated_stage import SimulatedStage
+from tests.simulation.language.simulated_stage import PASSWORDS, SimulatedStage
 from tests.simulation.language.stage import Listener, Running
 from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.clients import Client
@@ -41,7 +43,7 @@ from zkprov.plan.step_kinds import StepKind
 
 FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list", "move back"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
-DAMAGED_FILES = frozenset({"lose myid", "outdate config"})
+DAMAGED_FILES = frozenset({"lose myid", "outdate config", "digest"})
 HARMLESS = frozenset({"client", "hook", "absent", "present", "edit", "new port", "new setting", "quorum groups"})
 """The words that are played as faults, but disturb no server."""
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})
@@ -80,6 +82,9 @@ class Promise(StrEnum):
     PLANNED_ADDITIONS = "a rebuild refuses its own next step"
     NEWCOMERS = "newcomers are a quorum"
     CLIENT_PORTS = "only some server lines have a client port"
+    OPEN_PORTS = "success although clients cannot connect"
+    PASSWORD = "success with another password"
+    NO_LOCK_OUT = "the super user is locked out"
     QUORUM_KEPT = "the quorum is lost"
     SPARE_KEPT = "no failure is tolerated any more"
     CLIENTS_KEPT = "a client has lost its last server"
@@ -121,6 +126,12 @@ class Moment(NamedTuple):
     """Whether two quorums run. A fault may have made them possible long before."""
     is_stalled: bool
     """Whether clients cannot write while a firewall closes a quorum port."""
+    newcomers: frozenset[int]
+
+    @property
+    def has_new_quorum(self) -> bool:
+        """Whether the newcomers alone are a quorum."""
+        return bool(self.newcomers) and self.config.quorums.contains_quorum(self.newcomers)
 
     @property
     def spare(self) -> int:
@@ -151,6 +162,7 @@ class CheckedStage(SimulatedStage):
         self._kept_divergence = 0
         self._kept_writes = KeptWrites()
         self._clients = ServedClients(self.world)
+        self._passwords = Passwords(self.world)
         self._accepts_stranded = False
         """Whether the operator has given up the clients that the present run strands."""
         self._plan: Plan | None = None
@@ -199,6 +211,7 @@ class CheckedStage(SimulatedStage):
             is_safe=is_safe,
             is_split=not is_safe and two_quorums_run(world),
             is_stalled=has_closed_port and not truth.can_write(world),
+            newcomers=frozenset(machine.host.id or 0 for machine in self.newcomers.machines),
         )
 
     def cause(self, fault: Fault) -> None:
@@ -262,6 +275,9 @@ class CheckedStage(SimulatedStage):
             and not truth.open_run(world)
             and not truth.fenced_members(world)
         )
+        self._passwords.begin_command(words, *(self._variables.get(name, "") for name in PASSWORDS.values()))
+        was_well = was_well and self._passwords.are_as_given
+        closed = closed_members(world)
         faults_before = len(self.faults)
         commands_before = self.commands
         config_before = live_config(world)
@@ -315,6 +331,9 @@ class CheckedStage(SimulatedStage):
         if was_alone and not outcome.killed:
             self._check_result(outcome, operator, config_before, watcher.acts)
             self._check_clients(outcome, with_member)
+            _keep(Promise.OPEN_PORTS, wrong_success(world, outcome, closed))
+            _keep(Promise.PASSWORD, self._passwords.wrong_success(outcome, self._purpose))
+            _keep(Promise.NO_LOCK_OUT, self._passwords.lock_out())
             is_for_clients = _names_stranded_clients(outcome) or self._has_stopped_for_move(outcome, disconnects)
             if was_well and not watcher.was_interrupted and not is_for_clients:
                 _check_no_false_alarm(outcome)
@@ -389,6 +408,8 @@ class CheckedStage(SimulatedStage):
 
     def note_purpose(self, words: Sequence[str]) -> None:
         self._accepts_stranded = accepts_stranded(words) or (self._accepts_stranded and words[0] in ("resume", "abort"))
+        if "--season" in words:
+            self._counts_newcomers = False  # a voter keeps that period in place of `truth.NEWCOMER_S`
         if words[0] not in ("resume", "abort"):
             is_founding_sync = words[0] in ("sync", "apply") and self._is_being_founded
             is_continued = words[0] == "recover" and any(map(truth.has_unfinished_recovery, self.journals.values()))
@@ -468,11 +489,13 @@ class CheckedStage(SimulatedStage):
     def after_act(self, act: str) -> bool:
         """Returns whether all promises hold."""
         before = self._before
-        after = self._now()
         purpose = self._purpose[0] if self._purpose else ""
-        self.newcomers.note(founders=purpose in REPAIRS - REBUILDS)
+        self.newcomers.note(founders=purpose in REPAIRS - REBUILDS or self._is_being_founded)
         if purpose in REBUILDS and act.startswith("start "):
             self._note_first_server(act.removeprefix("start "), purpose)
+        after = self._now()
+        if self._violation is None and (name := self._passwords.got_unknown_digest()):
+            self._violation = Violation(Promise.NO_LOCK_OUT, f"{name} gets the digest of another password")
         if self._violation is None and (promise := self._broken_by(act, purpose, before, after)):
             self._violation = Violation(promise, f"after {act}")
         stranded = self._clients.stranded_by_act(is_loss_unseen=self._surveys_at_loss == self.world.surveys)
@@ -505,22 +528,24 @@ class CheckedStage(SimulatedStage):
             return None  # the operator has switched a rule off
         if before.spare >= 0 > after.spare and not is_loss_unseen and not self._may_end_quorum(act, purpose, before):
             return Promise.QUORUM_KEPT
-        if act != "reconfig":
-            return None
-        has_lost_spare = before.spare >= 1 > after.spare and not is_loss_unseen
+        has_lost_spare = act == "reconfig" and before.spare >= 1 > after.spare and not is_loss_unseen
         if purpose in REMOVALS and has_lost_spare and not self._hands_over(before, after):
             return Promise.SPARE_KEPT
         if is_loss_unseen and self.faults[-1].verb == "wipe":
             return None  # the wipe has made a voter a newcomer since the last survey
-        if "--season" in self._purpose:
-            return None  # the operator has chosen another newcomer period than `truth.NEWCOMER_S`
-        if (entries := truth.ledger(self.world)) is not None and entries.founding:
-            return None  # an unfinished bootstrap has no data to lose, whichever command continues it
-        newcomers = {machine.host.id or 0 for machine in self.newcomers.machines}
-        promoted = after.config.voters - before.config.voters
-        if self._counts_newcomers and promoted & newcomers and after.config.quorums.contains_quorum(newcomers):
-            return Promise.NEWCOMERS
-        return None
+        return Promise.NEWCOMERS if self._counts_newcomers and self._makes_new_quorum(act, before, after) else None
+
+    def _makes_new_quorum(self, act: str, before: Moment, after: Moment) -> bool:
+        """Whether the act lets the newcomers alone be a quorum, or adds to such a quorum that a fault has made."""
+        gained = after.newcomers - before.newcomers
+        if not after.has_new_quorum or (before.has_new_quorum and not gained):
+            return False
+        if act == "reconfig":
+            return True
+        # the act has started an empty member; one that is still empty does not vote, and a single voter has no older one
+        is_wipe_unseen = not self.is_as_last_seen and self.faults[-1].verb == "wipe"
+        voting = gained | (after.newcomers & after.working)
+        return len(after.config.voters) > 1 and after.config.quorums.contains_quorum(voting) and not is_wipe_unseen
 
     def _ends_kept_quorum(self, before: Moment, after: Moment) -> bool:
         """Whether a heal ends the only quorum, although its plan announced no outage: the kept side was a quorum then."""
@@ -611,7 +636,9 @@ class CheckedStage(SimulatedStage):
         )
         # an abort is what the operator has asked for: it ends with 0, or with 4 if it leaves something to repair
         is_wanted_abort = outcome.name == "abort" and result.state is State.ABORTED
-        if not (is_wanted_abort or lacks_quorum or has_second_plan):
+        # a run is done although a member has another password, but its exit code says so
+        has_other_password = result.state is State.DONE and outcome.exit_code == 4 and not self._passwords.are_as_given
+        if not (is_wanted_abort or lacks_quorum or has_second_plan or has_other_password):
             _require(
                 (outcome.exit_code == 0) is (result.state is State.DONE), f"{result.state}, exit {outcome.exit_code}"
             )
@@ -685,6 +712,11 @@ def _check_split(outcome: CommandOutcome, right: frozenset[str], seen: SeenLeade
     claims_success = (is_repair and outcome.exit_code == 0) or outcome.verdict == Condition.SAFE
     if claims_success and len(leaders := seen.still_leading()) > 1:
         raise Violation(Promise.NO_SECOND_LEADER_LEFT, f"after {outcome.name}, {' and '.join(leaders)} lead")
+
+
+def _keep(promise: Promise, breach: str) -> None:
+    if breach:
+        raise Violation(promise, breach)
 
 
 def _require(holds: bool, otherwise: str) -> None:

@@ -107,7 +107,8 @@ def can_write(world: World) -> bool:
     """Whether zkprov reaches a server that can commit a write."""
     for leader in (leader for leader in world.leaders if not leader.frozen):
         group = [leader, *(link.learner for link in leader.links if link.is_synced and passes(world, link))]
-        if leader.has_quorum({server.id for server in group}) and any(server.machine.answers for server in group):
+        is_reached = any(server.machine.answers and not server.machine.is_closed_to_clients for server in group)
+        if leader.has_quorum({server.id for server in group}) and is_reached:
             return True
     return False
 
@@ -124,7 +125,7 @@ def is_undisturbed(world: World) -> bool:
     )
     return (
         works
-        and not any(machine.quorum_port_closed or machine.ignored_acts for machine in machines)
+        and not any(m.quorum_port_closed or m.is_closed_to_clients or m.ignored_acts for m in machines)
         and not any(machine.compose and machine.compose.needs_attention for machine in machines)
         and not world.cut
         and world.mishap is None

@@ -46,6 +46,10 @@ Applications with client sessions (`world/clients.py`; not on real servers). Eac
     client app ends                            it closes its sessions
     hook before-remove                         the operator has this hook, which only takes time
     hook before-remove: client app knows zk4   the hook does that each time it runs
+The super user's password (not on real servers):
+    super user password=old                    the servers run with its digest, and check ACLs; zkprov is given it
+    passwords present=new former=old           what zkprov is given from now on; `former` may be left out
+    digest zk1 password=wrong                  another tool writes its digest into zoo.cfg; `password=` removes the line
 Answers that zkprov does not get, until `mend` (`world/withholding.py` lists the questions and their groups):
     withhold disk of zk1 lost                  each time; the other ways are `late` and `failing`
     withhold host of zk1, zk2 failing #1       only the first answer to each question
@@ -103,6 +107,12 @@ FAULTS = {
     "close quorum port": "SERVERS",
     "reject quorum port": "SERVERS",
     "open quorum port": "SERVERS",
+    "close client port": "SERVERS",
+    "reject client port": "SERVERS",
+    "open client port": "SERVERS",
+    "super user": "VARIABLES",
+    "passwords": "VARIABLES",
+    "digest": "SERVERS VARIABLES",
     "damage log": "SERVERS",
     "lose myid": "SERVERS",
     "lose java": "SERVERS",

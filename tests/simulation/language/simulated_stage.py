@@ -23,10 +23,11 @@ from tests.simulation.world.oracle import live_config
 from tests.simulation.world.statefulset import StatefulSet, Template
 from tests.simulation.world.world import World
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.inventory.hosts import SUPER_PASSWORD
+from zkprov.model.inventory.hosts import FORMER_SUPER_PASSWORD, SUPER_PASSWORD
 
 PLAN_FILE = "plan.json"
 BACKUP = "BACKUP"
+PASSWORDS = {"present": SUPER_PASSWORD, "former": FORMER_SUPER_PASSWORD}
 
 ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "crash": faults.crash,
@@ -42,6 +43,9 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "break start": faults.break_start,
     "close quorum port": faults.close_quorum_port,
     "reject quorum port": faults.reject_quorum_port,
+    "close client port": faults.close_client_port,
+    "reject client port": faults.reject_client_port,
+    "open client port": faults.open_client_port,
     "damage log": faults.damage_log,
     "lose myid": faults.lose_myid,
     "lose java": faults.lose_java,
@@ -182,6 +186,11 @@ class SimulatedStage:
         elif fault.hook:
             self.world.hooks.add(fault.hook)
             self._hook_effects[fault.hook] = fault.effect
+        elif fault.verb == "super user":
+            faults.super_user(self.world, dict(fault.variables)["password"])
+            self._variables = {SUPER_PASSWORD: dict(fault.variables)["password"]}
+        elif fault.verb == "passwords":
+            self._variables = {PASSWORDS[name]: password for name, password in fault.variables}
         elif fault.verb == "template":
             self._edit_template(dict(fault.variables))
         elif fault.verb in ON_ALL_MACHINES:
@@ -214,6 +223,8 @@ class SimulatedStage:
                 faults.slow_sync(self.world, machine, fault.seconds)
             case "clock ahead":
                 faults.clock_ahead(self.world, machine, fault.seconds)
+            case "digest":
+                faults.write_digest(self.world, machine, dict(fault.variables)["password"])
             case "edit":
                 for name, value in fault.variables:
                     _edit(machine, name, value)

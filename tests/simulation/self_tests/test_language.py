@@ -95,10 +95,10 @@ def test_adds_only_usual_options_that_the_command_has(typed, added):
 TWO_SERVERS = {"outage": "zk4, zk5", "clone": "zk1, zk4"}
 
 
-@pytest.mark.parametrize("verb", [verb for verb in FAULTS if verb not in ("compose", "template", "withhold")])
+@pytest.mark.parametrize("verb", [x for x in FAULTS if x not in ("compose", "template", "withhold", "passwords")])
 def test_the_simulation_causes_every_fault(verb):
     arguments = FAULTS[verb].replace("SERVERS", TWO_SERVERS.get(verb, "zk1")).replace("DURATION", "9s")
-    arguments = arguments.replace("VARIABLES", "role=observer")
+    arguments = arguments.replace("VARIABLES", "password=new" if verb in ("super user", "digest") else "role=observer")
     script = parse(["healthy 3", "spare zk4, zk5", "back up zk1", f"{verb} {arguments}"])
     stage = simulated_stage.SimulatedStage(script.setup)
     if verb == "present":

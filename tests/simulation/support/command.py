@@ -124,17 +124,20 @@ class SimulatedCommand(Surroundings):
     def ensemble(
         self, inventory: Inventory, timeout_s: float, templates: Path | None = None, playbooks: Path | None = None
     ) -> Ensemble:
-        return Ensemble(
+        servers = SimulatedServers(self.process)
+        ensemble = Ensemble(
             inventory,
             timeout_s=timeout_s,
             templates=templates,
             playbooks=playbooks,
             machines=self.machines(),
-            servers=SimulatedServers(self.process),
+            servers=servers,
             clock=self.process.clock,
             ids=Ids(self.process.random),
             tasks=SequentialTasks(),
         )
+        servers.ports.tunnels = ensemble.tunnels
+        return ensemble
 
     def connected(self, endpoints: Sequence[HostPort], timeout_s: float, files: object, sasl: object) -> Ensemble:
         ensemble = self.ensemble(inventory_of_addresses(endpoints), timeout_s)

@@ -1,6 +1,6 @@
 """Applications with sessions: where they connect, when they lose their server, and when their session expires.
 
-They have no znodes, and their writes are part of `World.writes_per_s`. Their network to the servers never fails.
+They have no znodes, and their writes are part of `World.writes_per_s`. Only a closed client port keeps them out.
 """
 
 from __future__ import annotations
@@ -211,7 +211,8 @@ class Clients:
     def _accepting(self, at: HostPort) -> Server | None:
         """The leader must confirm a session on each new connection."""
         server = self._world.server_at(at)
-        return server if server is not None and self._reaches_leader(server) else None
+        is_open = server is not None and not server.machine.is_closed_to_clients
+        return server if is_open and self._reaches_leader(server) else None
 
     def _reaches_leader(self, server: Server) -> bool:
         if not server.serves or server.frozen:

@@ -7,6 +7,7 @@ from copy import copy
 from dataclasses import dataclass
 from math import inf
 
+from kazoo.security import make_digest_acl_credential
 from msgspec.structs import replace
 
 from tests.simulation.edges.host_data import set_aside
@@ -19,6 +20,7 @@ from tests.simulation.world.unit import unit_path
 from tests.simulation.world.world import WRITES_PER_S, Mishap, World
 from zkprov.hosts.paths import paths_to_move_aside
 from zkprov.model.cluster.server import HostPort, Role
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.host import disk_mark
 from zkprov.model.survey.facts import ClientSession
 
@@ -126,6 +128,53 @@ def open_quorum_port(world: World, machine: Machine) -> None:
     machine.quorum_port_closed = False
     machine.firewall_rejects = False
     world.react()
+
+
+def close_client_port(world: World, machine: Machine) -> None:
+    """A firewall drops new connections to its client port. SSH and its AdminServer still work."""
+    machine.client_port_closed = True
+    world.react()
+
+
+def reject_client_port(world: World, machine: Machine) -> None:
+    """Like `close_client_port`, but a connection is refused, as if nothing listened there."""
+    machine.rejects_clients = True
+    close_client_port(world, machine)
+
+
+def open_client_port(world: World, machine: Machine) -> None:
+    machine.client_port_closed = False
+    machine.rejects_clients = False
+    world.react()
+
+
+def super_user(world: World, password: str) -> None:
+    """No fault: all servers were started with the digest of this password, and check ACLs from now on."""
+    for machine in world.machines.values():
+        machine.checks_acls = True
+        _put_digest(machine, password)
+        if machine.server is not None:
+            machine.server.settings = {**machine.server.settings, SUPER_DIGEST: digest_of(password)}
+    world.react()
+
+
+def write_digest(world: World, machine: Machine, password: str) -> None:
+    """Another tool writes the digest of this password into zoo.cfg, or with none removes it. A running server keeps its own."""
+    _put_digest(machine, password)
+    machine.written_at = world.now
+    world.react()
+
+
+def digest_of(password: str) -> str:
+    """By kazoo, which shares no code with zkprov."""
+    return make_digest_acl_credential("super", password)
+
+
+def _put_digest(machine: Machine, password: str) -> None:
+    path = machine.host.zoo_cfg
+    if path in machine.files:
+        others = [line for line in machine.files[path].splitlines(keepends=True) if not line.startswith(SUPER_DIGEST)]
+        machine.files[path] = "".join(others) + (f"{SUPER_DIGEST}={digest_of(password)}\n" if password else "")
 
 
 def cut_off(world: World, machine: Machine) -> None:
@@ -429,6 +478,8 @@ def repair(world: World) -> None:
         machine.is_read_only = False
         machine.sync_s = SYNC_S
         open_quorum_port(world, machine)
+        if machine.client_port_closed:
+            open_client_port(world, machine)
         world.power_on(machine)
         thaw(world, machine)
     config = live_config(world)

@@ -77,6 +77,9 @@ class Machine:
     `log_bytes`: the length of its newest log, as zkprov reads it
     `quorum_port_closed`: whether a firewall drops new connections to its quorum port
     `firewall_rejects`: whether that firewall rejects them instead. Only a test of the links sees the difference.
+    `client_port_closed`: whether a firewall drops new connections to its client port, except those from the machine itself
+    `rejects_clients`: whether that firewall rejects them instead
+    `checks_acls`: whether its server refuses a write that no ACL allows
     `has_java`: False if its Java was removed, which a running server does not notice
     `has_ssh`: False if its sshd is dead, while its other ports work
     `is_read_only`: whether its disks have become read-only
@@ -112,6 +115,9 @@ class Machine:
     log_bytes: int = 0
     quorum_port_closed: bool = False
     firewall_rejects: bool = False
+    client_port_closed: bool = False
+    rejects_clients: bool = False
+    checks_acls: bool = False
     has_java: bool = True
     borrowed_fence: tuple[str, int] | None = None
     has_ssh: bool = True
@@ -143,6 +149,11 @@ class Machine:
     def answers(self) -> bool:
         """Whether zkprov gets an answer from the machine."""
         return self.reachable and self.powered
+
+    @property
+    def is_closed_to_clients(self) -> bool:
+        """With `zkprov_tunnel`, the operator says that the firewall keeps out only zkprov's machine."""
+        return self.client_port_closed and not self.host.tunnel
 
     def has_address(self, address: str) -> bool:
         return address == self.host.address or address in self.addresses
@@ -293,6 +304,11 @@ class Server:
     @property
     def reconfig_enabled(self) -> bool:
         return self.settings.get("reconfigEnabled") == "true"
+
+    @property
+    def properties(self) -> dict[str, str]:
+        """The settings that it has loaded. zoo.cfg overrides a flag."""
+        return dict(flag.removeprefix("-Dzookeeper.").partition("=")[::2] for flag in self.flags) | self.settings
 
     @property
     def configs(self) -> tuple[Members, ...]:

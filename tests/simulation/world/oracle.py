@@ -105,6 +105,7 @@ def is_healthy(world: World) -> bool:
         and server.leader is leader
         and not server.frozen
         and server.machine.answers
+        and not server.machine.is_closed_to_clients
         and server.config.same_config(leader.config)
         and server.data.divergence == leader.data.divergence
         for server in world.servers

@@ -114,6 +114,9 @@ class Tree:
             raise NotEmptyError
         return Tree({other: znode for other, znode in self._znodes.items() if other != path})
 
+    def gives_rights_to(self, digest: str) -> bool:
+        return any(entry.id.id == digest for znode in self._znodes.values() for entry in znode.acl)
+
     def has_znodes_of(self, session: int) -> bool:
         return any(znode.owner == session for znode in self._znodes.values())
 

@@ -69,3 +69,14 @@ def test_an_sshd_that_refuses_the_tunnel_is_not_taken_for_a_refused_certificate(
     status = status_behind(monkeypatch, denied, AT_CLIENT_PORT + AT_ADMIN_SERVER, {"zk1", "zk2", "zk3"})
     assert str(status.next).count("AllowTcpForwarding") == 1
     assert "zkprov_cert_file" not in str(status) and "zkprov_tunnel" not in str(status)
+
+
+def test_the_advice_for_an_unfinished_run_begins_with_the_firewall():
+    scene = Scene("healthy 3", "restart", "after step 1: kill", "reject client port zk1, zk2, zk3", "wait 20s")
+    assert "zkprov_tunnel" in str(scene.play("status").suggestions[0])
+    assert scene.play("open client port zk1, zk2, zk3", "resume").exit_code == 0
+
+
+def test_a_refusal_suggests_no_start_of_servers_behind_a_firewall():
+    refused = Scene("healthy 3", "spare zk4", "reject client port zk1, zk2, zk3").play("add zk4")
+    assert "zkprov_tunnel" in str(refused.suggestions[0]) and refused.commands == ("add-node zk4",)

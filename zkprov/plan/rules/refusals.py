@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence, Set
 
 from zkprov.checks.blocker import Blocker, BlockerKind
+from zkprov.checks.causes.explain import LET_ZKPROV_IN
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, current_blockers
 from zkprov.checks.cluster.dead_proposal import dead_proposal
 from zkprov.checks.cluster.newcomers import wait_for_newcomers
@@ -171,7 +172,8 @@ def start_members(health: Health, ids: Set[int] | None = None, *, accept: Sequen
         return ()
 
     startable: list[str] = []
-    repairs: list[Suggestion] = []
+    closed = {topology.member_id(facts) for facts in topology.members if facts.is_behind_firewall}
+    repairs = [LET_ZKPROV_IN] if (closed if ids is None else closed & ids) else []
     for server in (server for server in topology.live.servers if ids is None or server.id in ids):
         facts = topology.member(server.id)
         if facts is not None and facts.up and dead_proposal(topology, facts.name):
@@ -223,6 +225,7 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
     return (
         "inventory" in facts.known_as
         and facts.is_port_closed
+        and not facts.is_behind_firewall
         and is_at_client_port(facts, server)
         and not expected_elsewhere(facts)
     )

@@ -18,7 +18,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.ways_on import returns_member, ways_on
 from zkprov.plan.rules.ways_out import replace_lost_hosts
-from zkprov.reports.status.cause_advice import ways_back
+from zkprov.reports.status.cause_advice import corrections, ways_back
 from zkprov.reports.status.repair_advice import UnfinishedRepair, steps_before, steps_for_hosts
 
 MOVE_CLIENTS = manual_step("move all clients to the new servers, because no old member stays")
@@ -112,7 +112,8 @@ def repairs_before_resume(health: Health, here: RunsHere) -> list[Suggestion]:
     if leader.stops and (health.unstartable or not here.repairs or not (can_elect or has_starts)):
         repairs = ways_to_quorum(topology, health.unstartable, unneeded if here.repairs else ())
         for_proof = suggest_clearing_former(topology) if health.gate(Gate.ONE_QUORUM).stops else ()
-        return [*for_proof, *(repairs or leader.next)]
+        let_in = corrections(health) if any(facts.is_behind_firewall for facts in topology.members) else ()
+        return [*let_in, *for_proof, *(repairs or leader.next)]
     if leader.stops or not _needed_members(health, here):
         return [] if leader.stops else steps_for_hosts(topology.survey, here.hosts)
     if here.unneeded is None:

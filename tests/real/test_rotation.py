@@ -129,7 +129,7 @@ def test_no_login_confirms_a_password(make_lab, tmp_path, monkeypatch, hides):
     monkeypatch.setenv(FORMER_SUPER_PASSWORD, former)
     zkprov("restart", "zk1", *QUICK).expect(4, "password is rejected by zk1")
     write_digest(lab.host(1), NEW)
-    zkprov("restart", "zk1", *QUICK).expect(0, "zk2, zk3 may still have the former password")
+    zkprov("restart", "zk1", *QUICK).expect(4, "zk2, zk3 may still have the former password")
 
 
 def test_the_advice_leads_out_if_no_member_accepts_a_password(make_lab, tmp_path, monkeypatch):

@@ -75,7 +75,7 @@ def test_no_znode_is_given_to_its_creator_who_has_both_passwords(monkeypatch: py
         return stored(client, acl)
 
     monkeypatch.setattr(SimulatedClient, "_stored", noting_schemes)
-    assert scene.play("restart zk1").exit_code == 0
+    assert scene.play("restart zk1").result.state == "done"
     assert schemes == {"world", "digest"}
 
 
@@ -158,17 +158,16 @@ def test_a_rotation_leaves_out_no_container(monkeypatch: pytest.MonkeyPatch) -> 
     assert scene.last.exit_code == 4 and not scene.acts
     assert next_commands(scene) == "next: restart --only zk3, restart"
 
-    assert scene.play("restart --only zk3").result.warnings == (
-        "zk1, zk2 may still have the former password of the super user",
-    )
-    assert not scene.play("restart").result.warnings
+    assert "zk1, zk2 may still have the former password" in scene.play("restart --only zk3").result.headline
+    assert scene.play("restart").exit_code == 0
     assert running_digests(scene) == [NEW] * 3
 
 
-def test_an_upgrade_may_keep_the_former_password(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_upgrade_that_keeps_the_former_password_is_no_success(monkeypatch: pytest.MonkeyPatch) -> None:
     scene = before_rotation(monkeypatch, "release 3.8.6")
     outcome = scene.play("zkprov upgrade --to 3.9.5")
-    assert outcome.exit_code == 0 and "zk1, zk2, zk3 may still have the former" in outcome.result.warnings[0]
+    assert outcome.exit_code == 4 and "zk1, zk2, zk3 may still have the former" in outcome.result.headline
+    assert scene.play("follow").exit_code == 0 and running_digests(scene) == [NEW] * 3
 
 
 def test_a_sync_rotates_with_an_upgrade_and_a_removal(monkeypatch: pytest.MonkeyPatch) -> None:

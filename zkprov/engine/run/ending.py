@@ -17,10 +17,13 @@ from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.logged_causes import logged_causes, suspects_of
+from zkprov.engine.run.password_proof import with_password_proof
 from zkprov.engine.run.suggestions import RunError, suggestions_then
+from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import ABORT, RESUME, suggestion_lines
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
@@ -61,6 +64,10 @@ class EndingRun(Protocol):
     whole_plan: Plan
     current_step: Step
     events: Events
+    ensemble: Ensemble
+
+    @property
+    def judged_survey(self) -> Survey | None: ...
 
     def release_hosts(self, state: State) -> Sequence[str]:
         """Removes the run's fences. Returns the hosts that could not be reached, or raises if one of them must be."""
@@ -112,6 +119,8 @@ def _end(run: EndingRun, ending: Ending) -> Result:
         result = ending.describe(unreached).result_of(run.whole_plan.id, ending.state)
 
     result = run.with_findings(result)
+    if result.state is State.DONE and result.exit_code == ExitCode.DONE:
+        result = with_password_proof(result, run.ensemble, run.whole_plan, run.judged_survey)
     _emit_last_events(run.events, result)
     return result
 

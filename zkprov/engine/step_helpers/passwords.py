@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.topology.topology import topology_of
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.step_helpers.effects import prove_on
@@ -21,7 +22,7 @@ def prove_password(run: ActiveRun, name: str, seen: Survey, remedy: Remedy) -> N
     """Raises `GateFailed` unless the gate `passwords` lets this server pass. `seen`: a survey after its start."""
 
     def why_not(facts: ServerFacts) -> GateResult | None:
-        gate = password_gate(run.ensemble, [facts], restarted=True)
+        gate = password_gate(run.ensemble, [facts], topology_of(seen).members, restarted=True)
         if gate.verdict is Verdict.FAIL:
             return gate.with_next(remedy)
         if gate.verdict is Verdict.UNKNOWN and not gate.stops:

@@ -83,12 +83,19 @@ def ask_for_present_password(
     return {facts.name: answer for facts, answer in zip(asked, answers, strict=True)}
 
 
-def password_gate(ensemble: Ensemble, servers: Sequence[ServerFacts], *, restarted: bool = False) -> GateResult:
-    """Whether the servers accept the present password. Only in a rotation must each have a digest, and give a proof."""
+def password_gate(
+    ensemble: Ensemble, servers: Sequence[ServerFacts], members: Sequence[ServerFacts], *, restarted: bool = False
+) -> GateResult:
+    """Whether the servers accept the present password. Only in a rotation must each give a proof.
+
+    A server may lack a digest, unless this is a rotation, or most `members` accept the password.
+    """
     answers = ask_for_present_password(ensemble, servers, restarted=restarted)
     rotates = former_credential() is not None
     refusing = [name for name, answer in answers.items() if answer is False]
     failed = refusing if rotates else with_other_password(servers, answers)
+    if failed != refusing and 2 * sum(map(bool, ask_for_present_password(ensemble, members).values())) > len(members):
+        failed = refusing
     reasons = {
         "has no super user's password that zkprov can see": refusing,
         "cannot determine the super user's password": [name for name, answer in answers.items() if answer is None],
@@ -110,7 +117,8 @@ def members_password_gate(ensemble: Ensemble, health: Health) -> GateResult | No
     if health.condition not in (Condition.SAFE, Condition.DEGRADED):
         return None
     try:
-        return password_gate(ensemble, health.topology.members) if super_identity(ensemble.inventory) else None
+        members = health.topology.members
+        return password_gate(ensemble, members, members) if super_identity(ensemble.inventory) else None
     except BadInput as error:
         unread = OutOfReach("", f"the super user's password cannot be read: {error.problem}")
         return gate_result(Gate.PASSWORDS, [], [unread], passed="", sources=(), required=False)

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from zkprov.checks.topology.topology import topology_of
-from zkprov.checks.verdict import listed
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.password_proof import ROTATING
 from zkprov.engine.step_helpers.passwords import CORRECT_DIGEST, CORRECT_NEW_DIGEST, prove_password
 from zkprov.ensemble.write.super_password import accepts, ask_for_present_password
 from zkprov.inventory.super_user import former_credential, super_identity
 from zkprov.operations.configure.diff import ZOO_CFG
+from zkprov.operations.restart.config_files import RENDERED, RenderedFiles
 from zkprov.operations.restart.new_member_steps import create
 from zkprov.operations.restart.steps import restart
 from zkprov.plan.kinds import PlanKind
@@ -16,16 +17,13 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 
-def restart_and_prove(run: ActiveRun, step: Step) -> str:
+def restart_and_prove(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     """`restart`, and then the proof of the password. No password keeps a member down, or an adoption from being undone."""
-    result = restart(run, step)
+    result = restart(run, step, files)
     later = [other for other in run.whole_plan.steps_after(step.number) if other.kind is StepKind.RESTART]
-    if run.plan.kind == PlanKind.REVERT or (run.plan.only_starts and later):
-        return result
-    if not _may_keep_former(run, step, later):
-        for name in run.plan.hosts if run.plan.only_starts else [step.host]:
-            prove_password(run, name, run.judged_survey, CORRECT_DIGEST)
-    if former_credential() and not later and run.whole_plan.kind != PlanKind.SYNC:
+    if run.plan.kind != PlanKind.REVERT and not run.plan.only_starts and not _may_keep_former(run, step, later):
+        prove_password(run, step.host, run.judged_survey, CORRECT_DIGEST)
+    if former_credential() and not later and run.whole_plan.kind in ROTATING:
         result += _end_rotation(run)
     return result
 
@@ -47,14 +45,13 @@ def _may_keep_former(run: ActiveRun, step: Step, later: list[Step]) -> bool:
 
 
 def _end_rotation(run: ActiveRun) -> str:
-    """Replaces the former password in the ACLs if all members have the new one. Otherwise the result names the others."""
+    """Replaces the former password in the ACLs if all members have the new one."""
     present = super_identity(run.ensemble.inventory)
     if present is None:
         return ""
     members = [facts for facts in topology_of(run.judged_survey).members if not facts.accepts_no_clients]
     answers = ask_for_present_password(run.ensemble, members, restarted=True)
-    if keeping := listed(facts.name for facts in members if not answers.get(facts.name)):
-        run.clients.warnings.append(f"{keeping} may still have the former password of the super user")
-        return ""
+    if not all(answers.get(facts.name) for facts in members):
+        return ""  # `with_password_proof` names the others
     run.ledger.replace_former_passwords(present, run.ensemble.credentials.identities)
     return "; the former password has no rights any more"

@@ -18,12 +18,22 @@ from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import VIOLATED, play_checked
 from tests.simulation.explore.every_point import WAYS, combinations_of, points_of, scenarios_in
 from tests.simulation.explore.findings import play_all
+from tests.simulation.explore.hook_faults import WITH_HOOKS, draw_hook_scenarios
 from tests.simulation.explore.lasting import broken_hosts, interrupted_runs, latent_faults, old_disks
 from tests.simulation.explore.one_change import Case, cases, play_cases
 from tests.simulation.explore.properties import Promise
 from tests.simulation.explore.repairs import play_repairs
 from tests.simulation.explore.rules import REPLACEMENTS
-from tests.simulation.explore.selection import DISASTERS, EVERY_POINT, LASTING, Selection, fault_scenarios, jobs_of
+from tests.simulation.explore.runbooks import play_runbooks, runbook_cases
+from tests.simulation.explore.selection import (
+    DISASTERS,
+    EVERY_POINT,
+    LASTING,
+    Selection,
+    fault_scenarios,
+    hook_scenarios,
+    jobs_of,
+)
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
 from tests.simulation.explore.syncs import IN_SYNC, play_pairs
@@ -87,7 +97,7 @@ def test_the_default_has_every_fault_with_every_way_to_continue(change):
 
     drawn = Counter()
     for scenario in set(fault_scenarios(Selection([change.name]))):
-        trigger, *afterwards, _ = scenario[len(change.before) + 1 :]
+        trigger, *afterwards, _, _ = scenario[len(change.before) + 1 :]
         signal, fault = re.fullmatch(r"at .+: (kill|interrupt|)(?:; )?(.*?)(?: zk.*)?", trigger).groups()
         drawn[fault, (signal, afterwards[-1] if afterwards else "")] += 1
     assert drawn == dict.fromkeys(expected, Selection().points)
@@ -100,6 +110,8 @@ def test_the_default_has_every_exploration_and_takes_less_than_an_hour_on_two_co
         sizes[job.exploration] += job.size
     assert sizes == {
         "faults": Selection().points * sum(len(combinations_of(change)) for change in CHANGES),
+        "hooks": len(hook_scenarios(Selection())),
+        "runbooks": len(runbook_cases(Selection().points, seed=1)),
         "short": len(short_scenarios()),
         "agreement": len(list(states())),
         "one-change": len(list(cases())),
@@ -140,6 +152,20 @@ def test_the_command_ends_with_one_summary(capsys):
     assert faults.split()[:4] == ["faults", "3", "of", "3"]
     assert short.split()[:4] == ["short", "1", "of", "1"]
     assert end.startswith("finished after") and end.endswith("0 broke a promise")
+
+
+def test_a_fault_of_a_hook_breaks_no_promise(draw, pytestconfig):
+    seed = pytestconfig.option.seed
+    of_changes = (draw_hook_scenarios(change, seed) for change in draw(WITH_HOOKS, 2, len(WITH_HOOKS)))
+    findings = play_all(Random(seed).choice(scenarios) for scenarios in of_changes if scenarios)
+    assert not findings.counts, findings.as_scenarios()
+
+
+@pytest.mark.slow
+def test_a_signal_to_a_runbook_breaks_no_promise(draw, pytestconfig):
+    findings = play_runbooks(draw(runbook_cases(7, pytestconfig.option.seed), 1, 20))
+    assert findings.changes
+    assert not findings.counts, findings.as_scenarios()
 
 
 def test_a_short_scenario_breaks_no_promise(draw):

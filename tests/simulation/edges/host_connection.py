@@ -11,7 +11,7 @@ from tests.simulation.support.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import problem_of
-from zkprov.model.errors import InterruptedRun, UnreachableError
+from zkprov.model.errors import InterruptedRun, NotHealthyError, UnreachableError
 from zkprov.model.suggestion import RESUME
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.remote.problem import Problem, disk_problem
@@ -94,6 +94,12 @@ class HostConnection:
         return True
 
     def _end_hook(self, machine: Machine, name: str) -> None:
+        world = self._process.world
         if self._process.stop.is_set():
+            world.interrupted_hooks.append(name)
             raise InterruptedRun(f"interrupted in the hook {name}", place=self._name, remedy=RESUME)
-        self._process.world.succeeded_hooks.append((name, self._name, machine.server is not None))
+        if failure := world.hook_failure:
+            world.hook_failure = None
+            self._process.spend(failure.takes_s)
+            raise NotHealthyError(f"the hook {name} {failure.problem}", place=self._name, remedy=f"fix the hook {name}")
+        world.succeeded_hooks.append((name, self._name, machine.server is not None))

@@ -1,8 +1,8 @@
 """Explores failures of changes, and prints a scenario for each broken promise.
 
 Without an option, it plays each kind of change with each kind of fault and each way to continue, at points that the
-seed draws. It also plays all short scenarios, all states of `agreement.py`, all cases of `one_change.py` and of
-`withheld.py`, and some disasters, pairs and sequences.
+seed draws, and with each fault of each hook. It also plays a runbook, all short scenarios, all states of
+`agreement.py`, all cases of `one_change.py` and of `withheld.py`, and some disasters, pairs and sequences.
 The exit code is 1 if a promise is broken, and otherwise 130 after Ctrl-C.
 
 Scenarios begin with one of three layouts: zkprov's own (`healthy`), `adopted`, whose server lines have no client port, and

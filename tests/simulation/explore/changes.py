@@ -153,3 +153,8 @@ _ON_EACH_LAYOUT = _ON_OWN_LAYOUT + tuple(
     if change.name in names
 )
 CHANGES = _ON_EACH_LAYOUT + _WITH_CLIENTS
+IN_CONTAINERS = (
+    _change("restart-container", "healthy 3; in containers", "restart", ""),
+    _change("recreate", "healthy 3; in containers; compose all TZ=UTC", "restart", ""),
+)
+"""Their hooks run at other moments, so only the faults of hooks are explored on them."""

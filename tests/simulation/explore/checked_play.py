@@ -5,11 +5,22 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import NamedTuple
 
 from tests.simulation.explore import truth
-from tests.simulation.explore.operator import Words, follow_all, paste_first
+from tests.simulation.explore.ends import (
+    Ended,
+    can_sync,
+    check_none_is_down,
+    check_nothing_is_left,
+    check_same_end,
+    completion,
+    end_of,
+    next_starts,
+    note_in_inventory,
+)
+from tests.simulation.explore.operator import ONLY_LOOK, Words, finish, follow_all, paste_first
 from tests.simulation.explore.permissions import check_withheld, decide, decision_of, excuses_for
 from tests.simulation.explore.properties import CheckedStage, Violation
 from tests.simulation.explore.rescue import Rescuer, Step
@@ -19,6 +30,8 @@ from tests.simulation.language.play import Player
 from tests.simulation.language.script import (
     Action,
     Command,
+    Compare,
+    Finish,
     FollowAll,
     GetOut,
     Operator,
@@ -32,6 +45,7 @@ from tests.simulation.language.stage import Running
 from tests.simulation.language.views import view
 from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world.oracle import live_config
+from tests.support.same_end import End
 
 VIOLATED = "VIOLATED: "
 RUN = "RUN"
@@ -45,6 +59,12 @@ class CheckedPlayer(Player):
     def __init__(self, stage: CheckedStage) -> None:
         super().__init__(stage)
         self.rescue_steps: list[Step] = []
+        self._ends: dict[int, End | None] = {}
+        """The position of each outcome, except for the commands of triggers → `Ended.end`."""
+
+    @property
+    def ended(self) -> list[Ended]:
+        return [Ended(self.outcomes[position], end) for position, end in self._ends.items()]
 
     def do(self, action: Action, running: Running | None = None) -> None:
         """Raises `Violation`."""
@@ -62,6 +82,14 @@ class CheckedPlayer(Player):
             last = self.outcomes[-1] if self.outcomes else CommandOutcome(())
             story = follow_all(self.stage, last, self._run_silently)
             self.lines.append(f"followed: {story}; members {self.state()}")
+        elif isinstance(action, Finish):
+            first = len(self.ended) - 1
+            story = finish(
+                self.stage, self.outcomes[-1], self._run_silently, lambda: bool(completion(self.ended[first:]))
+            )
+            self.lines.append(f"finished: {RUN_ID.sub(RUN, story)}; members {self.state()}")
+        elif isinstance(action, Compare):
+            self.lines.append(f"compared: {self._compare(undisturbed(action.undisturbed))}")
         elif isinstance(action, GetOut):
             story = WayOut(self.stage, partial(self._run_on, action.operator)).follow()
             self.lines.append(f"got out: {story}; members {self.state()}")
@@ -79,6 +107,34 @@ class CheckedPlayer(Player):
     def state(self) -> str:
         members = super().state()
         return f"{members}; {view(self.stage, Show.CLIENTS)}" if self.stage.world.clients.all else members
+
+    def _run(self, command: Command, label: str) -> None:
+        world = self.stage.world
+        if label or not isinstance(self.stage, CheckedStage):
+            super()._run(command, label)
+            return
+        running = list(world.servers)
+        interrupted, faults = len(world.interrupted_hooks), len(self.stage.faults)
+        super()._run(command, label)
+        outcome = self.outcomes[-1]
+        is_done = outcome.exit_code == 0 and outcome.name not in ONLY_LOOK and not truth.open_run(world)
+        self._ends[len(self.outcomes) - 1] = end_of(world) if is_done else None
+        if len(world.interrupted_hooks) > interrupted and len(self.stage.faults) == faults:
+            check_none_is_down(world, running, outcome)
+
+    def _compare(self, wanted: Undisturbed) -> str:
+        done = completion(self.ended[wanted.earlier_commands :])
+        if wanted.end is None or done is None or done.end is None:
+            return "not done"
+        faults = self.stage.faults[wanted.earlier_faults :]
+        check_same_end(wanted.end, done.end, {name for fault in faults for name in fault.servers})
+        world = self.stage.world
+        # after the many faults of servers, a plan for each scenario would take too long
+        is_in_doubt = not faults or bool(world.hooks) or next_starts(world) != wanted.next_starts
+        if is_in_doubt and can_sync(world, wanted.end):
+            note_in_inventory(world, wanted.end)
+            check_nothing_is_left(self._run_silently(("plan", "sync")), self.stage.faults)
+        return "the same end"
 
     def _run_withheld(self, command: Command) -> None:
         """Also plays the command with all answers, on a copy."""
@@ -128,3 +184,26 @@ def play_actions(script: Script, player: CheckedPlayer) -> Played:
         except Violation as violation:
             return Played("\n".join([*player.lines, f"{VIOLATED}{violation}"]), violation, player)
     return Played("\n".join(player.lines), None, player)
+
+
+class Undisturbed(NamedTuple):
+    """How the last command of some lines runs. `end`: None unless it exits with 0."""
+
+    points: tuple[str, ...]
+    exit_code: int | None
+    end: End | None
+    next_starts: object
+    earlier_commands: int
+    earlier_faults: int
+
+
+@cache
+def undisturbed(lines: tuple[str, ...]) -> Undisturbed:
+    """The exploration calls this before it forks, so each change is played only once."""
+    played = play_checked(lines)
+    assert played.violation is None, played.text
+    *earlier, (outcome, end) = played.player.ended
+    stage = played.player.stage
+    return Undisturbed(
+        tuple(stage.points), outcome.exit_code, end, next_starts(stage.world), len(earlier), len(stage.faults)
+    )

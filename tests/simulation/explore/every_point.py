@@ -10,7 +10,7 @@ from random import Random
 from typing import NamedTuple
 
 from tests.simulation.explore.changes import Change
-from tests.simulation.explore.checked_play import RUN, play_checked
+from tests.simulation.explore.checked_play import RUN, undisturbed
 
 Scenario = tuple[str, ...]
 
@@ -59,10 +59,9 @@ def numbered(points: Sequence[str]) -> list[str]:
 @cache
 def points_of(change: Change) -> tuple[str, ...]:
     """The points of the change without a fault."""
-    played = play_checked((*change.before, change.command))
-    last = played.player.stage.outcomes[-1]
-    assert played.violation is None and last.exit_code == change.exit_code, last
-    return tuple(numbered(played.player.stage.points))
+    played = undisturbed((*change.before, change.command))
+    assert played.exit_code == change.exit_code, change
+    return tuple(numbered(played.points))
 
 
 def combinations_of(change: Change) -> list[Combination]:
@@ -76,7 +75,7 @@ def scenarios_in(combination: Combination) -> list[Scenario]:
     faults = dict.fromkeys(fault.format(server) for server in change.servers)
     actions = ["; ".join(filter(None, (way.signal, fault))) for fault in faults]
     return [
-        (*change.before, change.command, f"at {point}: {action}", *way.afterwards, "follow all")
+        (*change.before, change.command, f"at {point}: {action}", *way.afterwards, "follow all", "compare")
         for point in points_of(change)
         if _is_distinct(point, way)
         for action in actions

@@ -15,9 +15,11 @@ from tests.simulation.explore.branches import batches_of, play_together
 from tests.simulation.explore.changes import CHANGES, Change
 from tests.simulation.explore.every_point import Scenario, combinations_of, draw_from
 from tests.simulation.explore.findings import Findings, play_all
+from tests.simulation.explore.hook_faults import WITH_HOOKS, all_hook_scenarios, draw_hook_scenarios
 from tests.simulation.explore.lasting import broken_hosts, interrupted_runs, latent_faults, old_disks
 from tests.simulation.explore.one_change import cases, play_cases
 from tests.simulation.explore.repairs import play_repairs
+from tests.simulation.explore.runbooks import play_runbooks, runbook_cases
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import short_scenarios
 from tests.simulation.explore.syncs import play_pairs
@@ -26,6 +28,8 @@ from tests.simulation.explore.withheld import play_withheld
 T = TypeVar("T")
 
 FAULTS = "faults"
+HOOKS = "hooks"
+RUNBOOKS = "runbooks"
 SHORT = "short"
 AGREEMENT = "agreement"
 ONE_CHANGE = "one-change"
@@ -39,6 +43,8 @@ PAIRS = "pairs"
 SEQUENCES = "sequences"
 COST_S = {
     FAULTS: 0.13,
+    HOOKS: 0.2,
+    RUNBOOKS: 0.3,
     SHORT: 0.1,
     AGREEMENT: 0.5,
     ONE_CHANGE: 0.09,
@@ -52,7 +58,7 @@ COST_S = {
     SEQUENCES: 0.7,
 }
 """Exploration → the usual CPU time of one scenario, state, case, pair or sequence. It only serves to estimate the time."""
-KINDS = (*COST_S, *(change.name for change in CHANGES))
+KINDS = (*COST_S, *(change.name for change in CHANGES), *(f"{HOOKS}-{change.name}" for change in WITH_HOOKS))
 EVERY_POINT = sys.maxsize
 JOB_S = 10.0
 LASTING = 600
@@ -63,10 +69,10 @@ DISASTERS = 100
 class Selection(NamedTuple):
     """The defaults are those of `make explore`.
 
-    `kinds`: explorations, or the changes whose faults are explored
+    `kinds`: explorations, or the changes whose faults are explored; with `hooks-`, the faults of their hooks
     `points`: how many scenarios are drawn from each combination of a change, a fault and a way to continue,
         and from the repair of each disaster.
-        With `EVERY_POINT`, answers are also withheld in every way
+        With `EVERY_POINT`, answers are also withheld in every way, and each hook has each fault on each host
     `scenarios`: if given, the number of all these scenarios. The short scenarios, the states, the cases and the sequences
         shrink in proportion
     `kills`: at how many points the sync of each pair is killed
@@ -99,6 +105,12 @@ def jobs_of(selection: Selection) -> list[Job]:
     random = Random(selection.seed)
     share = _share_of_default(selection)
     jobs = [Job(FAULTS, len(batch), partial(play_together, batch)) for batch in batches_of(fault_scenarios(selection))]
+    of_hooks = _draw_share(hook_scenarios(selection), share, random)
+    jobs += [Job(HOOKS, len(batch), partial(play_together, batch)) for batch in batches_of(of_hooks)]
+    if RUNBOOKS in selection.kinds:
+        jobs += _divide(
+            RUNBOOKS, _draw_share(runbook_cases(selection.points, selection.seed), share, random), play_runbooks
+        )
     if SHORT in selection.kinds:
         jobs += _divide(SHORT, _draw_share(short_scenarios(), share, random), play_all)
     if AGREEMENT in selection.kinds:
@@ -137,6 +149,12 @@ def fault_scenarios(selection: Selection) -> list[Scenario]:
         counts = {combination: each + (combination in with_one_more) for combination in combinations}
     drawn = (draw_from(combination, count, selection.seed) for combination, count in counts.items() if count)
     return [scenario for scenarios in drawn for scenario in scenarios]
+
+
+def hook_scenarios(selection: Selection) -> list[Scenario]:
+    changes = [change for change in WITH_HOOKS if {HOOKS, f"{HOOKS}-{change.name}"}.intersection(selection.kinds)]
+    draw = all_hook_scenarios if selection.points == EVERY_POINT else partial(draw_hook_scenarios, seed=selection.seed)
+    return [scenario for change in changes for scenario in draw(change)]
 
 
 def _changes_in(selection: Selection) -> list[Change]:

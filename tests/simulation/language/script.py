@@ -13,10 +13,13 @@ Commands, each of which gives one summary line:
     follow all          all suggestions, as `explore/operator.py` describes
     get out             the same, but broken hosts stay broken (`explore/way_out.py`); also `elsewhere get out`
     rescue              the same after a disaster, until clients can write again (`explore/rescue.py`)
+    finish              the suggestions, until the last command has reached its goal (`explore/operator.py`)
     elsewhere COMMAND   on a second machine, which has a journal of its own
     The word `RUN` stands for the id of the unfinished run: `elsewhere resume RUN`.
     The word `BACKUP` stands for the name of the newest backup (not on real servers).
     The file `plan.json` lasts between commands: `zkprov plan add-node zk4 --out plan.json`, `zkprov apply plan.json`.
+The last line may be `compare`: if the first command with a trigger has reached its goal, it must have ended as it does
+without that trigger (`explore/ends.py`; not on real servers).
 Views, each of which gives one line (not on real servers):
     show acts           what the last command has done to servers, to their files and to the configuration
     show clients        where the clients are, and how many of their sessions have expired
@@ -45,6 +48,7 @@ Applications with client sessions (`world/clients.py`; not on real servers). Eac
     client app knows zk1 count=50 timeout=6s   50 sessions with that timeout
     client app ends                            it closes its sessions
     hook before-remove                         the operator has this hook, which only takes time
+    hook all                                   the operator has all hooks; `fail hook` and `stall hook` hit the next one
     hook before-remove: client app knows zk4   the hook does that each time it runs
 The super user's password (not on real servers):
     super user password=old                    the servers run with its digest, and check ACLs; zkprov is given it
@@ -68,6 +72,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum
+from itertools import takewhile
 
 from tests.simulation.world.clients import TIMEOUT_S, Kind
 from tests.simulation.world.withholding import QUESTIONS, Way, Withholding
@@ -162,6 +167,8 @@ FAULTS = {
     "ignore erase": "SERVERS",
     "new setting": "",
     "quorum groups": "",
+    "fail hook": "",
+    "stall hook": "",
     "repair": "",
 }
 """Verb → its arguments. `world/faults.py` and `world/edits.py` say what each does."""
@@ -221,6 +228,18 @@ class Wait:
 @dataclass(frozen=True)
 class FollowAll:
     """An operator does what zkprov suggests, until nothing is left to do."""
+
+
+@dataclass(frozen=True)
+class Finish:
+    """An operator does what zkprov suggests, until the last command has reached its goal."""
+
+
+@dataclass(frozen=True)
+class Compare:
+    """`undisturbed`: the lines of the scenario before its first trigger."""
+
+    undisturbed: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -294,13 +313,13 @@ class Command:
     triggers: tuple[Trigger, ...] = ()
 
 
-Action = Command | Fault | Wait | Signal | FollowAll | GetOut | Paste | Rescue | Show
+Action = Command | Fault | Wait | Signal | FollowAll | Finish | Compare | GetOut | Paste | Rescue | Show
 
 
 @dataclass
 class Script:
     setup: Setup = field(default_factory=Setup)
-    actions: list[Command | Fault | Wait | FollowAll | GetOut | Paste | Rescue | Show] = field(default_factory=list)
+    actions: list[Action] = field(default_factory=list)
 
 
 def parse(lines: Sequence[str]) -> Script:
@@ -308,7 +327,10 @@ def parse(lines: Sequence[str]) -> Script:
     script = Script()
     for line in lines:
         try:
-            _add_line(script, line.strip())
+            if line.strip() == "compare":
+                script.actions.append(Compare(tuple(takewhile(lambda x: not _trigger(x), lines[:-1]))))
+            else:
+                _add_line(script, line.strip())
         except ScriptError as error:
             raise ScriptError(f"{line.strip()!r}: {error}") from None
     if not script.setup.voters:
@@ -376,6 +398,8 @@ def _action(text: str, operator: Operator) -> Action:
         return Signal(text)
     if text == "follow all":
         return FollowAll()
+    if text == "finish":
+        return Finish()
     if text == "rescue":
         return Rescue()
     if text in ("get out", "elsewhere get out"):
@@ -388,7 +412,7 @@ def _action(text: str, operator: Operator) -> Action:
         return Wait(_seconds(rest))
     if first == "client":
         return _client(rest)
-    if found := re.fullmatch(r"hook ((?:before|after)-[a-z]+)(?:: client (.+))?", text):
+    if found := re.fullmatch(r"hook (all|(?:before|after)-[a-z]+)(?:: client (.+))?", text):
         return Fault("hook", hook=found[1], effect=_client(found[2]) if found[2] else None)
     if first in tuple(Operator):
         return _command(rest, Operator(first))

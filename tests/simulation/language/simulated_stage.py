@@ -17,7 +17,7 @@ from tests.simulation.support.command import SimulatedCommand
 from tests.simulation.support.journal import JournalFile
 from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.support.process import Process
-from tests.simulation.world import build, edits, faults
+from tests.simulation.world import build, edits, faults, hooks
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.statefulset import StatefulSet, Template
@@ -86,6 +86,8 @@ ON_WORLD = {
     "lose request": faults.lose_request,
     "new setting": faults.new_setting,
     "quorum groups": faults.quorum_groups,
+    "fail hook": hooks.fail_hook,
+    "stall hook": hooks.stall_hook,
     "repair": faults.repair,
 }
 
@@ -184,7 +186,7 @@ class SimulatedStage:
         elif fault.application is not None:
             self._run_application(fault.application, machines)
         elif fault.hook:
-            self.world.hooks.add(fault.hook)
+            hooks.add_hook(self.world, fault.hook)
             self._hook_effects[fault.hook] = fault.effect
         elif fault.verb == "super user":
             faults.super_user(self.world, dict(fault.variables)["password"])

@@ -13,6 +13,7 @@ from tests.simulation.world.broadcast import broadcast, establish
 from tests.simulation.world.clients import Clients
 from tests.simulation.world.election import tend_election
 from tests.simulation.world.history import Transaction
+from tests.simulation.world.hooks import HookFailure
 from tests.simulation.world.links import end_role, look_for_leader, tend_leader, tend_learner
 from tests.simulation.world.machine import Change, Data, Machine, Phase, Reconfig, Reply, ReplyState, Request, Server
 from tests.simulation.world.server_files import DoesNotStart, initialize_path, next_path, read_startup
@@ -66,6 +67,12 @@ class World:
         """The operator's hooks, such as `before-stop`. Each only takes time, between two points."""
         self.succeeded_hooks: list[tuple[str, str, bool]] = []
         """The name of each, its host, and whether the server of that host was running."""
+        self.interrupted_hooks: list[str] = []
+        """Those that a signal has ended."""
+        self.hook_failure: HookFailure | None = None
+        """How the next hook ends."""
+        self.files_at_start: dict[str, dict[str, str]] = {}
+        """Machine → its files when its server was last started."""
         self.clocks_ahead_s: dict[str, float] = {}
         self.slow_answers_s = 0.0
         self.answers = Answers()
@@ -210,6 +217,7 @@ class World:
         own = found.config.get(found.id)
         self._processes += 1
         machine.starts += 1
+        self.files_at_start[machine.name] = dict(machine.files)
         machine.server = Server(
             machine,
             pid=self._processes,

@@ -1,0 +1,187 @@
+"""The promise that a change ends in the same state by any way. `tests/support/same_end.py` has the comparison."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
+
+from tests.simulation.explore import truth
+from tests.simulation.explore.properties import Promise, Violation
+from tests.simulation.language.options import with_usual_options
+from tests.simulation.language.script import Fault
+from tests.simulation.support.outcome import CommandOutcome
+from tests.simulation.world import edits
+from tests.simulation.world.machine import Server
+from tests.simulation.world.oracle import is_healthy, live_config
+from tests.simulation.world.unit import unit_path
+from tests.simulation.world.world import World
+from tests.support.advice import pasted_words
+from tests.support.same_end import (
+    ALLOWED,
+    Allowed,
+    Aspect,
+    Backup,
+    End,
+    HookRun,
+    Started,
+    differences,
+    misplaced_hooks,
+)
+from zkprov.model.config.zoo_cfg import POINTER, SUPER_DIGEST
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.plan.run_state import State
+from zkprov.plan.step_kinds import StepKind
+
+OF_WHOLE_ENSEMBLE = frozenset({"adopt", "backup", "bootstrap", "downgrade", "heal", "recover", "sync", "upgrade"})
+"""These commands have the same goal with any options."""
+REBUILDS = frozenset({"recover", "backup"})
+STOP_FOR_GOOD = frozenset({"heal", *REBUILDS})
+"""A server that these commands have stopped must not start again with its data."""
+KEEP_MEMBERS = frozenset({"abort", "restart"})
+
+
+class Ended(NamedTuple):
+    """`end`: right after the command; None unless that has exited with 0, and has left no run unfinished."""
+
+    outcome: CommandOutcome
+    end: End | None
+
+
+def end_of(world: World) -> End:
+    config = live_config(world)
+    return End(
+        members={f"zk{server.id}": server.line for server in (config.servers if config else ())},
+        leader=" ".join(leader.name for leader in world.leaders),
+        servers={server.name: _started(server, world) for server in world.servers},
+        backups=tuple(
+            Backup(machine.name, backup.data is not None)
+            for machine in world.machines.values()
+            for backup in machine.backups.values()
+            if backup.manifest is not None
+        ),
+        hooks=frozenset(HookRun(*run) for run in world.succeeded_hooks),
+    )
+
+
+def _started(server: Server, world: World) -> Started:
+    host = server.machine.host
+    files = _config_files(host, world.files_at_start[server.name])
+    files.pop("zoo.cfg", None)
+    properties = dict(flag.removeprefix("-Dzookeeper.").partition("=")[::2] for flag in server.flags) | server.settings
+    digest = "any" if properties.get("skipACL") == "yes" else properties.get(SUPER_DIGEST)
+    return Started(server.release, server.settings, files, server.flags, frozenset(filter(None, [digest])))
+
+
+def _config_files(host: InventoryHost, files: Mapping[str, str]) -> dict[str, str]:
+    places = (f"{host.config_dir}/", unit_path(host))
+    return {path.rpartition("/")[2]: text for path, text in files.items() if path.startswith(places)}
+
+
+def completion(commands: Sequence[Ended]) -> Ended | None:
+    """The command with which the first one has reached its goal: that one itself, its `resume`, or its repetition.
+
+    None if there is none, or if the operator has changed the members in another way before.
+    """
+    change = commands[0].outcome
+    own_runs: set[str] = set()
+    repetitions = {change.words}
+    for ended in commands:
+        outcome = ended.outcome
+        runs = {event.run for event in outcome.events}
+        if outcome.name == "resume":
+            is_own = not own_runs.isdisjoint(runs)
+        else:
+            is_own = outcome.words in repetitions or (outcome.name == change.name and change.name in OF_WHOLE_ENSEMBLE)
+        if not is_own or {"--plan", "--dry-run"}.intersection(outcome.words):
+            if outcome.events and outcome.name not in (*KEEP_MEMBERS, "resume"):
+                return None
+            continue
+        if ended.end is not None:
+            return ended
+        own_runs |= runs
+        if outcome.result is not None and outcome.result.state is State.UNDONE:
+            # `add-node` continues a rebuild whose addition was undone
+            verb = "add-node" if change.name in REBUILDS else change.name
+            advised = [words for words in map(pasted_words, outcome.suggestions) if words[:1] == [verb]]
+            repetitions.update(map(with_usual_options, advised[-1:]))
+    return None
+
+
+def check_same_end(undisturbed: End, disturbed: End, hit: Collection[str]) -> None:
+    """`hit`: the hosts that a fault has hit. Raises `Violation`."""
+    for hook, host, server_runs in misplaced_hooks(undisturbed):
+        state = "running" if server_runs else "stopped"
+        raise Violation(Promise.SAME_END, f"without a fault, {hook} runs only beside the {state} server of {host}")
+    if found := differences(undisturbed, disturbed, {**ALLOWED, **_allowed_after_faults(hit)}):
+        raise Violation(Promise.SAME_END, str(found[0]))
+
+
+def _allowed_after_faults(hit: Collection[str]) -> Allowed:
+    return {
+        "a server that a fault has ended or started": lambda difference: (
+            difference.aspect is Aspect.SERVER and difference.host in hit
+        ),
+    }
+
+
+def check_none_is_down(world: World, ran_before: Sequence[Server], outcome: CommandOutcome) -> None:
+    """After a signal in a hook, each member that ran before runs again, or starts with its host. Raises `Violation`."""
+    if outcome.name in STOP_FOR_GOOD:
+        return
+    config = live_config(world)
+    for server in ran_before:
+        machine = server.machine
+        is_member = config is not None and (server.is_standalone or server.id in config.ids)
+        if is_member and machine.server is None and machine.boots_at is None:
+            raise Violation(
+                Promise.NO_SERVER_DOWN, f"{machine.name} after {outcome.name}, in {world.interrupted_hooks[-1]}"
+            )
+
+
+def can_sync(world: World, wanted: End) -> bool:
+    """Whether the ensemble is dynamic, and no later fault or repair has changed what the command left."""
+    is_well = is_healthy(world) and not truth.open_run(world) and world.leaders[0].reconfig_enabled
+    return is_well and end_of(world).members == wanted.members
+
+
+def note_in_inventory(world: World, wanted: End) -> None:
+    """The operator writes into the inventory what a command took from its arguments: members, roles and the release."""
+    for machine in world.machines.values():
+        if machine.name not in wanted.members:
+            edits.mark_absent(world, machine)
+            continue
+        role = "observer" if "observer" in wanted.members[machine.name] else "participant"
+        if role != machine.host.role:
+            edits.edit(machine, "role", role)
+        started = wanted.servers.get(machine.name)
+        if started is not None and started.release != machine.host.release:
+            edits.edit(machine, "release", started.release)
+
+
+def next_starts(world: World) -> object:
+    """What the servers would start with. If that is as without the fault, `plan sync` finds the same."""
+    return {
+        machine.name: (machine.release, machine.disabled, _without_dynamic(_config_files(machine.host, machine.files)))
+        for machine in world.machines.values()
+        if machine.server is not None
+    }
+
+
+def _without_dynamic(files: Mapping[str, str]) -> dict[str, set[str]]:
+    return {
+        name: {line for line in text.splitlines() if not line.startswith(POINTER)}
+        for name, text in files.items()
+        if ".dynamic" not in name
+    }
+
+
+def check_nothing_is_left(plan_sync: CommandOutcome, faults: Collection[Fault]) -> None:
+    """Raises `Violation`."""
+    if plan_sync.exit_code:
+        raise Violation(Promise.NOTHING_LEFT, f"its plan ends with {plan_sync.exit_code}")
+    steps = plan_sync.plan.steps if plan_sync.plan else ()
+    if any(fault.verb == "overwrite" for fault in faults):
+        # a repair of zoo.cfg keeps the other tool's settings, and only a sync restarts the servers with zkprov's
+        steps = tuple(step for step in steps if step.kind not in (StepKind.RESTART, StepKind.SETTLE))
+    if steps:
+        raise Violation(Promise.NOTHING_LEFT, ", ".join(dict.fromkeys(step.kind for step in steps)))

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from tests.simulation.explore import truth
 from tests.simulation.support.scene import Scene
 from zkprov.model.errors import NotHealthyError
 
@@ -35,3 +38,11 @@ def test_quotes_the_log_if_the_start_command_of_the_first_server_fails() -> None
 
     outcome = scene.play("zkprov bootstrap", at={"before start zk1": fail})
     assert outcome.exit_code and "directory is missing" in " ".join(outcome.text.split())
+
+
+@pytest.mark.parametrize(("edits", "commands"), [((), ()), (("edit zk3 role=observer",), ("bootstrap",))])
+def test_a_resume_of_the_additions_completes_the_bootstrap_or_suggests_it(edits, commands):
+    scene = Scene("empty 3", *edits, "zkprov bootstrap", "after step 2: kill", "wait 20s")
+    assert scene.play("resume").commands == commands
+    assert scene.last.exit_code == 0
+    assert truth.ledger(scene.world).founding == bool(commands)

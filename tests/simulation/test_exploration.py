@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from tests.cases.cases import read
-from tests.simulation.explore import withheld_cases
+from tests.simulation.explore import selection, withheld_cases
 from tests.simulation.explore.__main__ import main
 from tests.simulation.explore.agreement import play_states, states
 from tests.simulation.explore.changes import CHANGES
@@ -31,7 +31,6 @@ from tests.simulation.explore.selection import (
     LASTING,
     Selection,
     fault_scenarios,
-    hook_scenarios,
     jobs_of,
 )
 from tests.simulation.explore.sequences import play_sequences
@@ -43,6 +42,7 @@ from tests.simulation.support.scene import Scene
 
 ROOT = Path(__file__).parents[2]
 RULE_CASES = [case for case in read((Path(__file__).parent / "scenarios/rules.txt").read_text()) if case.command]
+USUAL_HOOK_SCENARIOS = 35
 KILLED_PAIR = 4
 """The seed of a pair whose sync has something to do, so that each sample has a kill."""
 
@@ -103,14 +103,16 @@ def test_the_default_has_every_fault_with_every_way_to_continue(change):
     assert drawn == dict.fromkeys(expected, Selection().points)
 
 
-def test_the_default_has_every_exploration_and_takes_less_than_an_hour_on_two_cores():
+def test_the_default_has_every_exploration_and_takes_less_than_an_hour_on_two_cores(monkeypatch):
+    # the real ones would need a further run of each change
+    monkeypatch.setattr(selection, "draw_hook_scenarios", lambda change, seed: [change.before] * USUAL_HOOK_SCENARIOS)
     jobs = jobs_of(Selection())
     sizes = Counter()
     for job in jobs:
         sizes[job.exploration] += job.size
     assert sizes == {
         "faults": Selection().points * sum(len(combinations_of(change)) for change in CHANGES),
-        "hooks": len(hook_scenarios(Selection())),
+        "hooks": USUAL_HOOK_SCENARIOS * len(WITH_HOOKS),
         "runbooks": len(runbook_cases(Selection().points, seed=1)),
         "short": len(short_scenarios()),
         "agreement": len(list(states())),

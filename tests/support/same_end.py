@@ -100,9 +100,11 @@ def _is_surplus(aspect: Aspect) -> Callable[[Difference], bool]:
     return lambda difference: difference.aspect is aspect and difference.wanted is None
 
 
-def _is_of_dynamic_file(difference: Difference) -> bool:
-    is_pointer = difference.aspect is Aspect.SETTING and difference.name == "dynamicConfigFile"
-    return is_pointer or (difference.aspect is Aspect.FILE and ".dynamic" in difference.name)
+def _is_written_by_zookeeper(difference: Difference) -> bool:
+    """With each configuration, a server writes its dynamic file, and moves these settings into its server line."""
+    if difference.aspect is Aspect.SETTING:
+        return difference.name in ("dynamicConfigFile", "clientPort", "clientPortAddress", "peerType")
+    return difference.aspect is Aspect.FILE and ".dynamic" in difference.name
 
 
 ALLOWED: Allowed = {
@@ -110,7 +112,7 @@ ALLOWED: Allowed = {
     "the hooks of a hand-over, which only a leader needs": lambda difference: (
         difference.aspect is Aspect.HOOK and "-hand-over" in difference.name
     ),
-    "the dynamic file of a start, because the running configuration is compared": _is_of_dynamic_file,
+    "what ZooKeeper writes itself, because the running configuration is compared": _is_written_by_zookeeper,
     "further hooks, as those of an undo": _is_surplus(Aspect.HOOK),
     "further backups": _is_surplus(Aspect.BACKUP),
     "further notifications, as that of a failure": _is_surplus(Aspect.NOTIFICATION),

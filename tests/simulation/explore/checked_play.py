@@ -17,6 +17,7 @@ from tests.simulation.explore.ends import (
     check_same_end,
     completion,
     end_of,
+    hit_hosts,
     next_starts,
     note_in_inventory,
 )
@@ -59,12 +60,12 @@ class CheckedPlayer(Player):
     def __init__(self, stage: CheckedStage) -> None:
         super().__init__(stage)
         self.rescue_steps: list[Step] = []
-        self._ends: dict[int, End | None] = {}
-        """The position of each outcome, except for the commands of triggers → `Ended.end`."""
+        self._ends: dict[int, tuple[Operator, End | None]] = {}
+        """The position of each outcome, except for the commands of triggers → the rest of its `Ended`."""
 
     @property
     def ended(self) -> list[Ended]:
-        return [Ended(self.outcomes[position], end) for position, end in self._ends.items()]
+        return [Ended(self.outcomes[position], *rest) for position, rest in self._ends.items()]
 
     def do(self, action: Action, running: Running | None = None) -> None:
         """Raises `Violation`."""
@@ -118,22 +119,23 @@ class CheckedPlayer(Player):
         super()._run(command, label)
         outcome = self.outcomes[-1]
         is_done = outcome.exit_code == 0 and outcome.name not in ONLY_LOOK and not truth.open_run(world)
-        self._ends[len(self.outcomes) - 1] = end_of(world) if is_done else None
+        self._ends[len(self.outcomes) - 1] = command.operator, end_of(world) if is_done else None
         if len(world.interrupted_hooks) > interrupted and len(self.stage.faults) == faults:
             check_none_is_down(world, running, outcome)
 
     def _compare(self, wanted: Undisturbed) -> str:
-        done = completion(self.ended[wanted.earlier_commands :])
+        commands = self.ended[wanted.earlier_commands :]
+        change, done = commands[0].outcome, completion(commands)
         if wanted.end is None or done is None or done.end is None:
             return "not done"
         faults = self.stage.faults[wanted.earlier_faults :]
-        check_same_end(wanted.end, done.end, {name for fault in faults for name in fault.servers})
+        check_same_end(wanted.end, done.end, hit_hosts(self.stage.faults, faults), change.name)
         world = self.stage.world
         # after the many faults of servers, a plan for each scenario would take too long
         is_in_doubt = not faults or bool(world.hooks) or next_starts(world) != wanted.next_starts
         if is_in_doubt and can_sync(world, wanted.end):
             note_in_inventory(world, wanted.end)
-            check_nothing_is_left(self._run_silently(("plan", "sync")), self.stage.faults)
+            check_nothing_is_left(self._run_on(done.operator, ("plan", "sync")), self.stage.faults)
         return "the same end"
 
     def _run_withheld(self, command: Command) -> None:
@@ -202,7 +204,7 @@ def undisturbed(lines: tuple[str, ...]) -> Undisturbed:
     """The exploration calls this before it forks, so each change is played only once."""
     played = play_checked(lines)
     assert played.violation is None, played.text
-    *earlier, (outcome, end) = played.player.ended
+    *earlier, (outcome, _, end) = played.player.ended
     stage = played.player.stage
     return Undisturbed(
         tuple(stage.points), outcome.exit_code, end, next_starts(stage.world), len(earlier), len(stage.faults)

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.language.options import with_usual_options
-from tests.simulation.language.script import Fault
+from tests.simulation.language.script import Fault, Operator
 from tests.simulation.support.outcome import CommandOutcome
 from tests.simulation.world import edits
 from tests.simulation.world.machine import Server
@@ -33,7 +34,7 @@ from zkprov.plan.run_state import State
 from zkprov.plan.step_kinds import StepKind
 
 OF_WHOLE_ENSEMBLE = frozenset({"adopt", "backup", "bootstrap", "downgrade", "heal", "recover", "sync", "upgrade"})
-"""These commands have the same goal with any options."""
+"""These commands name no server, so a repetition with other options may have the same goal."""
 REBUILDS = frozenset({"recover", "backup"})
 STOP_FOR_GOOD = frozenset({"heal", *REBUILDS})
 """A server that these commands have stopped must not start again with its data."""
@@ -44,6 +45,7 @@ class Ended(NamedTuple):
     """`end`: right after the command; None unless that has exited with 0, and has left no run unfinished."""
 
     outcome: CommandOutcome
+    operator: Operator
     end: End | None
 
 
@@ -91,7 +93,9 @@ def completion(commands: Sequence[Ended]) -> Ended | None:
         if outcome.name == "resume":
             is_own = not own_runs.isdisjoint(runs)
         else:
-            is_own = outcome.words in repetitions or (outcome.name == change.name and change.name in OF_WHOLE_ENSEMBLE)
+            is_own = outcome.words in repetitions or (
+                change.name in OF_WHOLE_ENSEMBLE and _goal(outcome) == _goal(change)
+            )
         if not is_own or {"--plan", "--dry-run"}.intersection(outcome.words):
             if outcome.events and outcome.name not in (*KEEP_MEMBERS, "resume"):
                 return None
@@ -107,32 +111,53 @@ def completion(commands: Sequence[Ended]) -> Ended | None:
     return None
 
 
-def check_same_end(undisturbed: End, disturbed: End, hit: Collection[str]) -> None:
-    """`hit`: the hosts that a fault has hit. Raises `Violation`."""
+def _goal(outcome: CommandOutcome) -> object:
+    values = dict(pairwise(outcome.words))
+    return outcome.name, "--revert" in outcome.words, *map(values.get, ("backup", "--to", "--keep"))
+
+
+def hit_hosts(faults: Sequence[Fault], since_change: Sequence[Fault]) -> set[str]:
+    """A repair of the machines also brings back a host that was off before the change."""
+    is_repaired = any(fault.verb == "repair" for fault in since_change)
+    returned = [fault for fault in faults if is_repaired and fault.verb == "power off"]
+    return {name for fault in (*since_change, *returned) for name in fault.servers}
+
+
+def check_same_end(undisturbed: End, disturbed: End, hit: Collection[str] = (), command: str = "") -> None:
+    """`hit`: the hosts that a fault has hit. `command`: the name of the change. Raises `Violation`."""
     for hook, host, server_runs in misplaced_hooks(undisturbed):
         state = "running" if server_runs else "stopped"
         raise Violation(Promise.SAME_END, f"without a fault, {hook} runs only beside the {state} server of {host}")
-    if found := differences(undisturbed, disturbed, {**ALLOWED, **_allowed_after_faults(hit)}):
+    if found := differences(undisturbed, disturbed, {**ALLOWED, **_allowed_after_faults(disturbed, hit, command)}):
         raise Violation(Promise.SAME_END, str(found[0]))
 
 
-def _allowed_after_faults(hit: Collection[str]) -> Allowed:
+def _allowed_after_faults(end: End, hit: Collection[str], command: str) -> Allowed:
     return {
-        "a server that a fault has ended or started": lambda difference: (
-            difference.aspect is Aspect.SERVER and difference.host in hit
+        "the server and the backup on a host that a fault has hit": lambda difference: (
+            difference.aspect in (Aspect.SERVER, Aspect.BACKUP) and difference.host in hit
+        ),
+        "the hosts of a rebuild, which plans again without one that a fault has hit": lambda difference: (
+            bool(hit) and command in REBUILDS and difference.aspect in (Aspect.MEMBER, Aspect.SERVER, Aspect.BACKUP)
+        ),
+        "the hooks of a refill, if a new plan finds the disk empty, and configures the host": lambda difference: (
+            "-refill" in difference.name and HookRun("after-configure", difference.host, server_runs=False) in end.hooks
         ),
     }
 
 
 def check_none_is_down(world: World, ran_before: Sequence[Server], outcome: CommandOutcome) -> None:
-    """After a signal in a hook, each member that ran before runs again, or starts with its host. Raises `Violation`."""
+    """After a signal in a hook, each member that ran before runs again, or starts with its host. Raises `Violation`.
+
+    A repair disables a server that must stay down.
+    """
     if outcome.name in STOP_FOR_GOOD:
         return
     config = live_config(world)
     for server in ran_before:
         machine = server.machine
         is_member = config is not None and (server.is_standalone or server.id in config.ids)
-        if is_member and machine.server is None and machine.boots_at is None:
+        if is_member and machine.server is None and machine.boots_at is None and not machine.disabled:
             raise Violation(
                 Promise.NO_SERVER_DOWN, f"{machine.name} after {outcome.name}, in {world.interrupted_hooks[-1]}"
             )

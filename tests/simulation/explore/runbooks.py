@@ -91,7 +91,7 @@ def play_runbooks(cases: Iterable[Case]) -> Findings:
             wanted = _without_signal(hook_fails=False).end
             if played.has_failed:
                 wanted = replace(wanted, notifications=(*wanted.notifications, "ended (failed)"))
-            check_same_end(wanted, played.end, hit=())
+            check_same_end(wanted, played.end)
         except Exception as wrong:
             findings.note(case.lines, last_line(wrong))
     return findings

@@ -30,8 +30,10 @@ def add_hook(world: World, name: str) -> None:
 def fail_hook(world: World) -> None:
     """The next hook fails."""
     world.hook_failure = HookFailure("failed with exit code 1")
+    world.react()
 
 
 def stall_hook(world: World) -> None:
     """The next hook runs until zkprov ends it at its time limit."""
     world.hook_failure = HookFailure(f"took more than {TIME_LIMIT_S:.0f} s", TIME_LIMIT_S)
+    world.react()

@@ -14,6 +14,7 @@ from tests.cases.cases import read
 from tests.simulation.explore import selection, withheld_cases
 from tests.simulation.explore.__main__ import main
 from tests.simulation.explore.agreement import play_states, states
+from tests.simulation.explore.chains import chains
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import VIOLATED, play_checked
 from tests.simulation.explore.every_point import WAYS, combinations_of, points_of, scenarios_in
@@ -26,9 +27,11 @@ from tests.simulation.explore.repairs import play_repairs
 from tests.simulation.explore.rules import REPLACEMENTS
 from tests.simulation.explore.runbooks import play_runbooks, runbook_cases
 from tests.simulation.explore.selection import (
+    BEHIND_FIREWALL,
     DISASTERS,
     EVERY_POINT,
     LASTING,
+    WITH_PASSWORD,
     Selection,
     fault_scenarios,
     jobs_of,
@@ -122,12 +125,17 @@ def test_the_default_has_every_exploration_and_takes_less_than_an_hour_on_two_co
         "interrupted": LASTING,
         "latent": LASTING,
         "old-disks": LASTING,
+        "closed-ports": BEHIND_FIREWALL,
+        "passwords": WITH_PASSWORD,
+        "chains": len(chains(seed=1)),
         "repairs": DISASTERS,
         "pairs": Selection().pairs,
         "sequences": Selection().sequences,
     }
     lasting_s = sum(job.cost_s for job in jobs if job.exploration in ("way-out", "latent", "old-disks", "repairs"))
-    assert (sum(job.cost_s for job in jobs) - lasting_s) / 2 < 45 * 60
+    families_s = sum(job.cost_s for job in jobs if job.exploration in ("closed-ports", "passwords", "chains"))
+    assert (sum(job.cost_s for job in jobs) - lasting_s - families_s) / 2 < 45 * 60
+    assert families_s / 2 < 3 * 60
     assert lasting_s / 2 < 15 * 60
 
 

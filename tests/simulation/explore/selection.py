@@ -12,8 +12,10 @@ from typing import NamedTuple, TypeVar
 from tests.simulation.explore import withheld_cases
 from tests.simulation.explore.agreement import play_states, states
 from tests.simulation.explore.branches import batches_of, play_together
+from tests.simulation.explore.chains import chains
 from tests.simulation.explore.changes import CHANGES, Change
 from tests.simulation.explore.every_point import Scenario, combinations_of, draw_from
+from tests.simulation.explore.fault_families import closed_ports, passwords
 from tests.simulation.explore.findings import Findings, play_all
 from tests.simulation.explore.hook_faults import WITH_HOOKS, all_hook_scenarios, draw_hook_scenarios
 from tests.simulation.explore.lasting import broken_hosts, interrupted_runs, latent_faults, old_disks
@@ -38,6 +40,9 @@ WAY_OUT = "way-out"
 INTERRUPTED = "interrupted"
 LATENT = "latent"
 OLD_DISKS = "old-disks"
+CLOSED_PORTS = "closed-ports"
+PASSWORDS = "passwords"
+CHAINS = "chains"
 REPAIRS = "repairs"
 PAIRS = "pairs"
 SEQUENCES = "sequences"
@@ -53,6 +58,9 @@ COST_S = {
     INTERRUPTED: 0.1,
     LATENT: 0.4,
     OLD_DISKS: 0.3,
+    CLOSED_PORTS: 0.25,
+    PASSWORDS: 0.3,
+    CHAINS: 0.65,
     REPAIRS: 4.0,
     PAIRS: 3.0,
     SEQUENCES: 0.7,
@@ -63,6 +71,8 @@ EVERY_POINT = sys.maxsize
 JOB_S = 10.0
 LASTING = 600
 """The scenarios of each exploration in `lasting.py`."""
+BEHIND_FIREWALL = 200
+WITH_PASSWORD = 360
 DISASTERS = 100
 
 
@@ -124,6 +134,11 @@ def jobs_of(selection: Selection) -> list[Job]:
     for kind, draw in lasting.items():
         if kind in selection.kinds:
             jobs += _divide(kind, draw(ceil(LASTING * share), selection.seed), play_all)
+    for kind, draw, count in ((CLOSED_PORTS, closed_ports, BEHIND_FIREWALL), (PASSWORDS, passwords, WITH_PASSWORD)):
+        if kind in selection.kinds:
+            jobs += _divide(kind, draw(ceil(count * share), selection.seed), play_all)
+    if CHAINS in selection.kinds:
+        jobs += _divide(CHAINS, _draw_share(chains(selection.seed), share, random), play_all)
     if REPAIRS in selection.kinds:
         play = partial(play_repairs, seed=selection.seed, points=selection.points)
         jobs += _divide(REPAIRS, range(ceil(DISASTERS * share)), play)

@@ -41,3 +41,10 @@ def test_a_missing_digest_reaches_only_one_member() -> None:
     scene = with_password("healthy 3", "digest all password=")
     assert "password is rejected by zk1" in scene.play("restart").result.headline
     assert scene.play("zkprov check").exit_code == 4
+
+
+@pytest.mark.guard
+def test_an_adoption_restarts_only_one_member_with_a_wrong_digest() -> None:
+    scene = with_password("static 3", "digest all password=wrong")
+    assert "password is rejected by zk1" in scene.play("zkprov adopt --soak 1s").result.headline
+    assert scene.play("abort", "restart --config", "zkprov adopt --soak 1s", "zkprov check").exit_code == 0

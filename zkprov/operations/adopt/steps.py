@@ -44,7 +44,7 @@ from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
 from zkprov.operations.adopt.undo import undo_adoption, unfinished_adoption
 from zkprov.operations.restart.config_files import RenderedFiles, settings_in
 from zkprov.operations.restart.handler import RollingHandler
-from zkprov.operations.restart.steps import restart
+from zkprov.operations.restart.passwords import restart_and_prove
 from zkprov.operations.upgrade.steps import UpgradeHandler, install_releases
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import former_release_of
@@ -219,7 +219,7 @@ def _why_not_dynamic(health: Health) -> GateResult | None:
 STEPS = {
     StepKind.LAY_OUT: StepHandler(partial(install_releases, any_unit=True), nothing_to_undo),
     StepKind.FLAG: StepHandler(write_settings),
-    StepKind.RESTART: StepHandler(partial(restart, files=ZooCfgLines())),
+    StepKind.RESTART: StepHandler(partial(restart_and_prove, files=ZooCfgLines())),
     StepKind.ADOPT: StepHandler(adopt),
 }
 

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.process.java import heap_of
 from zkprov.resources import resource_folder
+
+if TYPE_CHECKING:
+    from jinja2 import Environment
 
 NAME = "zookeeper.service.j2"
 OURS = "Written by zkprov"
@@ -29,7 +33,20 @@ def render_unit(  # noqa: PLR0913 - independent facts of the host, all by keywor
 
     Raises `BadInput` for a template that uses more of Ansible than variables.
     """
-    from jinja2 import FileSystemLoader, StrictUndefined, TemplateError
+    from jinja2 import TemplateError
+
+    try:
+        template = _environment(playbooks).get_template(NAME)
+        return template.render(_variables(host, control, java, memory_kb, systemd_version))
+    except (TemplateError, TypeError, ValueError, re.error) as error:
+        place = str((playbooks or Path("playbooks")) / "templates" / NAME)
+        remedy = f"let Ansible render it: ansible-playbook -l {host.name} install.yml --check --diff"
+        raise BadInput(f"cannot be rendered without Ansible: {error}", place=place, remedy=remedy) from None
+
+
+@lru_cache(maxsize=8)
+def _environment(playbooks: Path | None) -> Environment:
+    from jinja2 import FileSystemLoader, StrictUndefined
     from jinja2.sandbox import ImmutableSandboxedEnvironment
 
     folders = [resource_folder("playbooks") / "templates"]
@@ -44,12 +61,7 @@ def render_unit(  # noqa: PLR0913 - independent facts of the host, all by keywor
         autoescape=False,
     )
     environment.tests["search"] = _search
-    try:
-        return environment.get_template(NAME).render(_variables(host, control, java, memory_kb, systemd_version))
-    except (TemplateError, TypeError, ValueError, re.error) as error:
-        place = str((playbooks or Path("playbooks")) / "templates" / NAME)
-        remedy = f"let Ansible render it: ansible-playbook -l {host.name} install.yml --check --diff"
-        raise BadInput(f"cannot be rendered without Ansible: {error}", place=place, remedy=remedy) from None
+    return environment
 
 
 def _variables(host: InventoryHost, control: str, java: str, memory_kb: int, systemd_version: int) -> dict[str, Any]:

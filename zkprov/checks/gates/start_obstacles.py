@@ -101,7 +101,8 @@ class StartVerdict(msgspec.Struct, frozen=True):
         return msgspec.structs.replace(self, obstacles=others)
 
     def only(self, *parts: StartPart) -> StartVerdict:
-        return self.without(*(part for part in StartPart if part not in parts))
+        kept = tuple(obstacle for obstacle in self.obstacles if obstacle.part in parts)
+        return msgspec.structs.replace(self, obstacles=kept)
 
     def causes_on(self, name: str) -> frozenset[tuple[str, str]]:
         """The obstacles as `Plan.waived` has them."""

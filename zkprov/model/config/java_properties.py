@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 
 import msgspec
 
@@ -28,6 +29,7 @@ class PropertyLine(msgspec.Struct, frozen=True):
     value: str = ""
 
 
+@lru_cache(maxsize=32)  # each survey reads the same files again
 def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
     """Split `text` as `java.util.Properties.load` does. The joined `source` values give `text` again.
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from statistics import mode
 
 from zkprov.model.config.jvm_flags import FROM_FILE
@@ -70,6 +71,7 @@ def may_differ(name: str) -> bool:
     return _MAY_DIFFER.fullmatch(name) is not None
 
 
+@lru_cache(maxsize=1024)  # each survey compares each property of all servers
 def meaning(name: str, value: str | None, release: Release | None) -> str:
     """A text that is equal for values with the same effect. `value`: None if the property is not set."""
     if value is None:

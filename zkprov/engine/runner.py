@@ -24,7 +24,7 @@ from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, trai
 from zkprov.engine.journal.event_kinds import ClientWarning, RunResumed
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.last_members import with_recorded_members
-from zkprov.engine.journal.result import Result, RunOutcome
+from zkprov.engine.journal.result import Result, RunOutcome, nothing_to_do
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.preconditions.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.preconditions.open_run import find_quorumless_run, names_another_run, not_aborted_error
@@ -458,7 +458,11 @@ class Runner:
             if last_run is not None and last_run.run == plan.id:
                 # another machine may have continued this run, so the ledger may know a later attempt, or a later step
                 attempt = max(attempt, last_run.attempt + 1)
-                if last_run.state in OPEN_STATES and ledger.is_run_trusted(self.ensemble.credentials.identities):
+                is_trusted = ledger.is_run_trusted(self.ensemble.credentials.identities)
+                if last_run.state is State.DONE and (is_trusted or self._was_released(plan, head)):
+                    self.journal.finish(plan.id, State.DONE, self.clock.now())
+                    return nothing_to_do(plan.id, f"another machine has finished run {plan.id}")
+                if last_run.state in OPEN_STATES and is_trusted:
                     ledger_head = min(last_run.head, len(plan.steps))
                     head = max(head, ledger_head)
             elif last_run is not None and last_run.state in OPEN_STATES:
@@ -469,6 +473,11 @@ class Runner:
             executor = self._open_run(plan, access, head, attempt)
             executor.complete = complete
             return executor.run_from(head)
+
+    def _was_released(self, plan: Plan, head: int) -> bool:
+        """Whether the host of that step has lost the run's fence, which no mere client can take away."""
+        name = plan.step_numbered(head).host
+        return bool(name) and self.ensemble.host(name).fence.held_by() != plan.id
 
     def end_in_ledger(self, plan: Plan, head: int, attempt: int) -> None:
         """Records in the ledger that a run is aborted, if the ledger has it as unfinished."""

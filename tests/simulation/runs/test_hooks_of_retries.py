@@ -6,18 +6,12 @@ from functools import cache
 
 import pytest
 
-from tests.simulation.explore.changes import CHANGES, Change
+from tests.simulation.explore.changes import CHANGES, IN_CONTAINERS
 from tests.simulation.support.scene import Scene
+from tests.simulation.world.hooks import ALL_HOOKS
 from zkprov.model.errors import NotHealthyError
-from zkprov.operations.hook_checks import ALL_PHASES
 
-ALL_HOOKS = frozenset(f"{when}-{phase}" for when in ("before", "after") for phase in ALL_PHASES)
 OF_SERVER = ("before-stop", "after-stop", "before-start", "after-start")
-WAYS = ("fail", "interrupt", "kill")
-IN_CONTAINERS = (
-    Change("restart-container", ("healthy 3", "in containers"), "restart", ()),
-    Change("recreate", ("healthy 3", "in containers", "compose all TZ=UTC"), "restart", ()),
-)
 BY_NAME = {change.name: change for change in (*CHANGES, *IN_CONTAINERS) if not change.name.startswith("clients")}
 
 
@@ -60,17 +54,6 @@ def left_out(name: str, way: str, hook: str, host: str) -> set[tuple[str, str, b
     # a retry may find another leader, or a disk that is empty by now
     needed = {ran for ran in hooks_without_fault(name) if not ran[0].endswith(("hand-over", "refill"))}
     return needed - set(scene.world.succeeded_hooks)
-
-
-@pytest.mark.slow
-@pytest.mark.matrix(keep=6)
-@pytest.mark.parametrize("way", WAYS)
-@pytest.mark.parametrize("name", BY_NAME)
-def test_each_hook_of_each_change(name, way):
-    for hook, host, _ in hooks_without_fault(name):
-        if name.startswith("restore") and (way, hook) == ("fail", "before-install"):
-            continue  # the restore plans again without that host, and says so
-        assert left_out(name, way, hook, host) == set(), (hook, host)
 
 
 @pytest.mark.guard

@@ -98,7 +98,9 @@ def usable_by_others(machine: Machine, layout: Layout) -> list[str]:
 
 def expect_in_sync(old: Years, count: int) -> None:
     done = old.made.of(count)("plan", "sync", "--detailed-exitcode", "--timeout", "20", timeout_s=300).expect(0)
-    assert not any(note in done.said for note in ("has no effect", "do not reach", "is not zkprov's")), done
+    assert not any(
+        note in done.said for note in ("has no effect", "not in force", "do not reach", "is not zkprov's")
+    ), done
 
 
 @pytest.mark.parametrize("row", ROWS.values(), ids=ROWS)

@@ -26,7 +26,7 @@ def run_with(made: Operator, edit: dict[str, Any], *command: str) -> Done:
 
 
 def check_each_edit_is_noticed(made: Operator) -> None:
-    """A sync plans the change, refuses it, or says that it has no effect."""
+    """A sync plans the change, refuses it, or says that it is not in force."""
     made.machines["zk1"].shell(f"""
         cp -a $(dirname $(dirname $(realpath /usr/bin/java))) {JAVA.removesuffix("/bin/java")}
         install -d -o zookeeper {LOGS}
@@ -57,7 +57,9 @@ def test_on_zkprovs_layout_the_process_follows_the_variables(operator: Callable[
     run_with(made, in_file_only, "restart", "--config", *QUICK, *ALONE).expect(4, "still has maxClientCnxns=77")
 
 
-def test_on_an_adopted_layout_the_advice_makes_the_process_follow(make_machines: MakeMachines, tmp_path: Path) -> None:
+def test_on_an_adopted_layout_the_process_follows_the_variables_or_the_advice(
+    make_machines: MakeMachines, tmp_path: Path
+) -> None:
     old = Years(make_machines, tmp_path, DEBIAN._replace(has_names=False), 1, known=("3.8.6",))
     made = old.made
     old.zkprov(*ADOPT, *ALONE, timeout_s=600).expect(0)
@@ -65,10 +67,13 @@ def test_on_an_adopted_layout_the_advice_makes_the_process_follow(make_machines:
     check_each_edit_is_noticed(made)
 
     edit = {"heap": "96m", "jvm_flags": f"{BRIEF} {FLAG}"}
+    assert "UseSerialGC" not in run_with(made, edit, "restart", "--config", *QUICK, *ALONE).expect(0).said
+    run_with(made, edit, "plan", "configure", "--detailed-exitcode").expect(0, "no drift")
+
+    edit["java"] = JAVA
     refused = run_with(made, edit, "restart", "--config", *QUICK, *ALONE)
-    refused.expect(4, f"lacks {FLAG}", "zkprov_heap has no effect", "JAVA_OPTS in /etc/default/zookeeper")
-    assert "UseSerialGC" not in refused.said
-    DEBIAN.add_flag(old.machines[0], f"{FLAG} -Xmx96M")
+    refused.expect(4, "zkprov_java is not in force", "/etc/default/zookeeper")
+    old.machines[0].shell(f"echo JAVA={JAVA} >>/etc/default/zookeeper")
     run_with(made, edit, "restart", "zk1", *QUICK, *ALONE).expect(0)
     run_with(made, edit, "plan", "configure", "--detailed-exitcode").expect(0, "no drift")
-    assert FLAG in started_by(old.machines[0])
+    assert JAVA in started_by(old.machines[0])

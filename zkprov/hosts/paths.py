@@ -7,6 +7,7 @@ from collections.abc import Container, Mapping
 from pathlib import PurePosixPath
 
 from zkprov.model.errors import BadInput
+from zkprov.model.host.installed import JAVA_DROP_IN
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.ledger_entries import ASIDE
 
@@ -31,8 +32,8 @@ def places_of(host: InventoryHost, files: Mapping[str, str]) -> dict[str, str]:
             raise BadInput(
                 f"zkprov does not replace {name} of a member", place=host.name, remedy="leave it unchanged (R5, R10)"
             )
-        place = f"/etc/systemd/system/{host.unit}.service" if name == "unit" else place_of(host, name)
-        places[place] = text
+        unit = f"/etc/systemd/system/{host.unit}.service"
+        places[{"unit": unit, JAVA_DROP_IN: f"{unit}.d/{name}"}.get(name) or place_of(host, name)] = text
     return places
 
 

@@ -191,7 +191,7 @@ CONFIGURATION = (
     Variable(
         "zkprov_jvm_flags",
         kinds.JVM_FLAGS,
-        "zkprov writes these flags to the file `jvm_flags`. It refuses a password here.",
+        "zkprov writes these flags to the file `jvm_flags`, or into a drop-in of your own unit. It refuses a password here.",
     ),
     Variable("zkprov_unit", kinds.UNIT, "This unit runs the server."),
     Variable("zkprov_user", kinds.USER, "The server runs as this user."),

@@ -21,7 +21,7 @@ from zkprov.ensemble.surveys.observation import Observation
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.survey.facts import Fact
 from zkprov.operations.configure.diff import FLAGS, UNIT, ZOO_CFG, settings_in
-from zkprov.operations.configure.request import render_files, unit_of
+from zkprov.operations.configure.request import drop_in_for, render_files, unit_of
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import (
     READ_FROM_HOST,
@@ -54,7 +54,7 @@ def read_planned_start(ensemble: Ensemble, health: Health, start: PlannedStart) 
     files = {}
     if start.rendered:
         host = ensemble.inventory_host(start.host)
-        files = render_files(ensemble, health, host, start.change.release).files
+        files = render_files(ensemble, health, host, start.change.release).files | drop_in_for(host)
         if UNIT in start.rendered:
             files[UNIT] = unit_of(ensemble, host)
     written = start.change.files + tuple((name, text) for name, text in files.items() if name in start.rendered)
@@ -66,13 +66,15 @@ def try_new_server(
 ) -> tuple[PlannedStart, StartVerdict]:
     """The first start of a server with these files. A hook that runs before that start may still bring what it needs."""
     name = step.host
-    change = StartChange(files=tuple(files.items()), is_new=True)
+    host = ensemble.inventory_host(name)
+    drop_in = drop_in_for(host) if host.has_unit else {}
+    change = StartChange(files=(*files.items(), *drop_in.items()), is_new=True)
     if step.kind is StepKind.START and not needs_trial(
         topology, settings_in(files[ZOO_CFG]), files[FLAGS].splitlines()
     ):
         change = msgspec.structs.replace(change, is_routine=True, is_tried=False)
     start = PlannedStart(name, change)
-    if ensemble.inventory_host(name).has_image or any(map(ensemble.hosts.has_hook, HOOKS_BEFORE_FIRST_START)):
+    if host.has_image or any(map(ensemble.hosts.has_hook, HOOKS_BEFORE_FIRST_START)):
         return start, StartVerdict()
     return start, judge_new_server(ensemble.hosts.read_next_start(name, start.change))
 

@@ -17,7 +17,7 @@ OWN_UNITS = "own unit zk1, zk2, zk3"
 
 def is_in_sync(scene: Scene) -> bool:
     outcome = scene.play("zkprov plan sync --detailed-exitcode")
-    return outcome.exit_code == 0 and "has no effect" not in outcome.render()
+    return outcome.exit_code == 0 and "not in force" not in outcome.render()
 
 
 def edit_hosts(scene: Scene, **values: object) -> None:

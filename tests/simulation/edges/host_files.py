@@ -9,13 +9,15 @@ import os
 from collections.abc import Iterable, Mapping
 
 from tests.simulation.edges.host_data import check_no_data, has_files_in, mark_disk
-from tests.simulation.edges.host_releases import forget_layout
+from tests.simulation.edges.host_releases import forget_layout, has_foreign_unit
 from tests.simulation.edges.host_state import check_fence, check_stopped
 from tests.simulation.world.machine import Machine
-from tests.simulation.world.unit import control_dir
+from tests.simulation.world.unit import control_dir, with_drop_in
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import FenceHolder
 from zkprov.hosts.zoo_cfg_edit import CHARSET, with_settings
+from zkprov.model.host.installed import JAVA_DROP_IN
+from zkprov.remote.files.start_paths import flags_drop_in_path
 from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.problem import Problem, disk_problem
 from zkprov.remote.server.repair_files import DYNAMIC_FILE
@@ -27,8 +29,20 @@ def configure(machine: Machine, world: World, holder: FenceHolder, places: Mappi
     check_stopped(machine, "if it is not needed, stop it first")
     check_no_data(machine)
     forget_layout(machine)
+    places = dict(places)
+    asked = places.pop(f"{machine.host.config_dir}/{JAVA_DROP_IN}", "")
     _write(machine, world, places)
+    files = with_drop_in(machine.host, machine.files, asked.split())
+    if asked or not has_foreign_unit(machine):
+        _set_drop_in(machine, files)
     mark_disk(machine, world)
+
+
+def _set_drop_in(machine: Machine, files: Mapping[str, str]) -> None:
+    path = flags_drop_in_path(machine.host.unit)
+    machine.files.pop(path, None)
+    if path in files:
+        machine.files[path] = files[path]
 
 
 def write_list(machine: Machine, holder: FenceHolder, path: str, text: str) -> None:
@@ -42,7 +56,7 @@ def write_list(machine: Machine, holder: FenceHolder, path: str, text: str) -> N
 
 def check_files(machine: Machine, holder: FenceHolder, places: Iterable[str]) -> None:
     check_fence(machine, holder)
-    for folder in map(_folder_of, places):
+    for folder in (_folder_of(place) for place in places if not place.endswith(JAVA_DROP_IN)):
         if not has_files_in(machine, folder):
             raise Problem("unhealthy", f"{folder} is not a folder", "check it on the host")
 
@@ -51,6 +65,8 @@ def replace_files(machine: Machine, world: World, holder: FenceHolder, places: M
     check_fence(machine, holder)
     check_stopped(machine)
     keep_and_write(machine, world, holder, places)
+    if (asked := places.get(flags_drop_in_path(machine.host.unit))) is not None:
+        _set_drop_in(machine, with_drop_in(machine.host, machine.files, asked.split()))
 
 
 def read_zoo_cfg(machine: Machine, moved: str = "") -> str:

@@ -11,12 +11,20 @@ from tests.simulation.edges.disk import FREE_BYTES
 from tests.simulation.edges.host_releases import has_drop_in, has_foreign_unit, linked_release
 from tests.simulation.edges.host_state import open_ports
 from tests.simulation.world.machine import Machine
-from tests.simulation.world.unit import JAVA, JAVA_MAJOR, MEMORY_KB, SYSTEMD_VERSION, flags_of_start, unit_path
+from tests.simulation.world.unit import (
+    JAVA,
+    JAVA_MAJOR,
+    MEMORY_KB,
+    SYSTEMD_VERSION,
+    flags_of_start,
+    unit_path,
+    with_drop_in,
+)
 from zkprov.hosts.paths import place_of
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.data_settings import Content, DataNeeds, DataSettings
-from zkprov.model.host.installed import Installed, InstalledUnit, RunningDifferences
+from zkprov.model.host.installed import JAVA_DROP_IN, Installed, InstalledUnit, RunningDifferences, UnitFlags
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import (
     DataFacts,
@@ -30,14 +38,16 @@ from zkprov.model.host.start_facts import (
     StartPart,
 )
 from zkprov.model.security.login_names import is_login_flag
-from zkprov.observe.host.installed import NAMES, running_arguments
+from zkprov.observe.host.installed import NAMES, installed_arguments, running_arguments
 from zkprov.remote.files.data_properties import relevant
-from zkprov.remote.files.start_paths import drop_in_path
+from zkprov.remote.files.start_paths import drop_in_path, flags_drop_in_path
 from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.process.java import heap_of
+from zkprov.remote.process.java_options import lacking_flags
 from zkprov.remote.read.jvm import describe_flags
 from zkprov.remote.read.running import compare_flags
 from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
+from zkprov.remote.server.unit_flags import describe_change
 
 DEFAULT_HEAP = heap_of(MEMORY_KB)
 
@@ -58,7 +68,19 @@ def installed(machine: Machine, seal: Seal) -> Installed:
         memory_kb=MEMORY_KB,
         systemd_version=SYSTEMD_VERSION,
         running=running,
+        unit_flags=_unit_flags(machine),
     )
+
+
+def _unit_flags(machine: Machine) -> UnitFlags:
+    host = machine.host
+    asked = installed_arguments(host)["unit_flags"]
+    lacking = lacking_flags(asked, machine.server.flags if machine.server else ())
+    if not lacking and flags_drop_in_path(host.unit) not in machine.files:
+        return UnitFlags()
+    before = flags_of_start(host, machine.files)
+    after = flags_of_start(host, with_drop_in(host, machine.files, asked))
+    return msgspec.convert(describe_change(asked, list(before), list(after)), UnitFlags)
 
 
 def _installed_unit(machine: Machine, seal: Seal) -> InstalledUnit:
@@ -158,4 +180,7 @@ def _data_settings(machine: Machine, change: StartChange) -> DataSettings:
     present = properties_in(machine.files)
     has_ttl = present.get("zookeeper.extendedTypesEnabled") == "true"
     needs = DataNeeds({Content.TTL: "/lease"} if has_ttl else {})
-    return DataSettings(present, properties_in(machine.files | planned), needs)
+    files = machine.files | planned
+    if (asked := dict(change.files).get(JAVA_DROP_IN)) is not None:
+        files = with_drop_in(host, files, asked.split())
+    return DataSettings(present, properties_in(files), needs)

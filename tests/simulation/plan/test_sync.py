@@ -18,24 +18,6 @@ from zkprov.plan.plan import Plan
 UPGRADE_WITH_SETTING = ("release 3.8.6", "leader zk3", "edit all release=3.9.5 settings.maxClientCnxns=5")
 
 
-@pytest.mark.parametrize("edit", ["heap=2g", "jvm_flags=-Djute.maxbuffer=4000000"])
-@pytest.mark.parametrize(
-    ("command", "other_edit", "code"),
-    [
-        ("sync", "", 4),
-        ("restart --config", "", 4),
-        ("zkprov plan configure --detailed-exitcode", "", 10),
-        ("zkprov plan sync", "settings.maxClientCnxns=5", 0),
-        ("zkprov plan restart --config", "settings.maxClientCnxns=5", 0),
-    ],
-)
-def test_a_variable_that_cannot_be_applied_is_named(edit: str, command: str, other_edit: str, code: int) -> None:
-    outcome = Scene("healthy 3", "own unit zk1, zk2, zk3", f"edit all {edit} {other_edit}", checked=False).play(command)
-    may_be_for_new_servers = edit.startswith("heap")
-    assert outcome.exit_code == (0 if code == 4 and may_be_for_new_servers else code)
-    assert f"zkprov_{edit.partition('=')[0]} has no effect" in " ".join(outcome.text.split())
-
-
 def test_a_flag_that_only_the_joiner_gets_is_named() -> None:
     scene = Scene("healthy 3", "spare zk4", "own unit zk1, zk2, zk3", "edit all jvm_flags=-Djute.maxbuffer=4000000")
     said = " ".join(scene.play("zkprov plan add-node zk4").text.split())

@@ -63,6 +63,12 @@ def is_for_any_start(flag: str) -> bool:
     return flag != IGNORE_UNKNOWN and not flag.startswith("-Dzkprov.log.")
 
 
+def flags_for_any_start(heap: str, flags: Sequence[str]) -> list[str]:
+    """`zkprov_heap` and `zkprov_jvm_flags`, as a unit or command of the operator should pass them on."""
+    plain = [flag for flag in flags if not flag.startswith(("-Dzkprov.log.", "-XX:VMOptionsFile="))]
+    return [f"-Xmx{heap}", *plain] if heap else plain
+
+
 def is_property_flag(flag: str) -> bool:
     """Whether it sets one of ZooKeeper's own system properties."""
     return flag.startswith(PROPERTY_FLAGS)

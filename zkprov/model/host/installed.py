@@ -10,6 +10,8 @@ import msgspec
 RELEASE_DROP_IN = "zkprov-release.conf"
 OWN_DROP_INS = (RELEASE_DROP_IN, "zkprov-retired.conf", "zkprov-stop.conf")
 """The drop-ins that zkprov itself writes."""
+JAVA_DROP_IN = "zookeeper-java.conf"
+"""Gives a unit of the operator the inventory's heap and flags. Among the files of a step, its text is one flag on each line."""
 
 
 class InstalledUnit(msgspec.Struct, frozen=True):
@@ -31,7 +33,7 @@ class InstalledUnit(msgspec.Struct, frozen=True):
 
     @property
     def manual_drop_ins(self) -> tuple[str, ...]:
-        return tuple(path for path in self.drop_ins if path.rpartition("/")[2] not in OWN_DROP_INS)
+        return tuple(path for path in self.drop_ins if path.rpartition("/")[2] not in (*OWN_DROP_INS, JAVA_DROP_IN))
 
     @property
     def has_release_drop_in(self) -> bool:
@@ -54,6 +56,17 @@ class RunningDifferences(msgspec.Struct, frozen=True):
     heap: str = ""
     values: dict[str, str] = {}
     unread: str = ""
+
+
+class UnitFlags(msgspec.Struct, frozen=True):
+    """What a new `JAVA_DROP_IN` would change at the next start. Print the flags through `public_flag`.
+
+    `old`, `new`: the flags that differ. `given`: those of the inventory that this start would have
+    """
+
+    old: tuple[str, ...] = ()
+    new: tuple[str, ...] = ()
+    given: tuple[str, ...] = ()
 
 
 class Installed(msgspec.Struct, frozen=True):
@@ -83,3 +96,4 @@ class Installed(msgspec.Struct, frozen=True):
     systemd_version: int = 0
     running: RunningDifferences | None = None
     zoo_cfg: str = ""
+    unit_flags: UnitFlags = UnitFlags()

@@ -13,10 +13,10 @@ import msgspec
 from msgspec.structs import replace
 
 from zkprov.model.config import jaas
-from zkprov.model.config.jvm_flags import is_for_any_start
+from zkprov.model.config.jvm_flags import flags_for_any_start
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import BadInput
-from zkprov.model.host.installed import Installed, InstalledUnit, RunningDifferences
+from zkprov.model.host.installed import Installed, InstalledUnit, RunningDifferences, UnitFlags
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.files import MAX_BYTES, Files, NotRead
 from zkprov.observe.host.programs import server_lookup
@@ -67,6 +67,7 @@ class InstalledAnswer(msgspec.Struct):
     systemd_version: int = 0
     running: RunningDifferences | None = None
     zoo_cfg: str = ""
+    unit_flags: UnitFlags = UnitFlags()
 
     def sealed(self, seal: Seal) -> Installed:
         files = {}
@@ -92,6 +93,7 @@ def installed_arguments(host: InventoryHost) -> reads.Installed:
         "install_dir": host.install_dir,
         "java": host.java,
         "running": running_arguments(host),
+        "unit_flags": flags_for_any_start(host.heap, host.jvm_flags),
     }
 
 
@@ -99,10 +101,7 @@ def running_arguments(host: InventoryHost) -> reads.Running:
     """What the inventory asks of the running server. A default is not compared, because the operator has not asked for it."""
     defaults = InventoryHost(host.name, host.address)
     values = {field: getattr(host, field) for field in ("java", "user", "log_dir", "classpath")}
-    flags = [flag for flag in host.jvm_flags if is_for_any_start(flag)]
-    flags = [flag for flag in flags if not flag.startswith(("@", "-XX:VMOptionsFile="))]
-    if host.heap:
-        flags.insert(0, f"-Xmx{host.heap}")
+    flags = flags_for_any_start(host.heap, host.jvm_flags)
     if host.has_sasl and not host.has_image:
         flags.append(host.jaas_flag)
     return {

@@ -16,7 +16,7 @@ from zkprov.model.config.zoo_cfg import BOOLEANS, scan_zoo_cfg
 from zkprov.model.disclosure import HIDDEN, names_password
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.host.installed import Installed
+from zkprov.model.host.installed import JAVA_DROP_IN, Installed
 from zkprov.model.inventory.adopted_settings import have_same_effect
 from zkprov.model.release.release import Release
 
@@ -122,6 +122,7 @@ class WantedFiles(msgspec.Struct, frozen=True):
     `release`: empty if the inventory names none
     `optional`: files that may be missing, because the server does not read them
     `given`: for an adopted member, the settings that it has from the operator's flags
+    `unit_flags`: the flags that a new `JAVA_DROP_IN` replaces, and those that it gives; None if the server gets none
     """
 
     files: dict[str, str]
@@ -129,6 +130,7 @@ class WantedFiles(msgspec.Struct, frozen=True):
     release: str = ""
     optional: frozenset[str] = frozenset()
     given: Mapping[str, str] | None = None
+    unit_flags: tuple[str, str] | None = None
 
 
 def drift_of(wanted: WantedFiles, there: Installed, *, running: str = "") -> tuple[FileDrift, ...]:
@@ -156,6 +158,8 @@ def _drifts(wanted: WantedFiles, there: Installed, running: str) -> Iterator[Fil
             yield _missing(UNIT, wanted.unit)
         elif unit.text is not None:
             yield from _unit_drift(unit.text, wanted.unit)
+    if wanted.unit_flags:
+        yield from _flags_drift(JAVA_DROP_IN, *wanted.unit_flags, flags_of_process=False)
     yield from _release_drift(wanted, there, running)
 
 
@@ -172,7 +176,7 @@ def _missing(name: str, wanted: str) -> FileDrift:
 def _file_drift(name: str, wanted: str, installed: Installed) -> Iterator[FileDrift]:
     there = installed.files[name]
     if name == FLAGS:
-        yield from _flags_drift(there, wanted, flags_of_process=installed.flags_of_process)
+        yield from _flags_drift(FLAGS, there, wanted, flags_of_process=installed.flags_of_process)
     elif name in (LOGBACK, LOG4J):
         yield from _logging_drift(name, there, wanted)
     elif name == JAAS:
@@ -198,7 +202,7 @@ def _settings_drift(name: str, there: Mapping[str, str], wanted: Mapping[str, st
         yield FileDrift(name, Kind.DIFFERS, restart=True, settings=settings, diff=_settings_diff(name, there, wanted))
 
 
-def _flags_drift(there: str, wanted: str, *, flags_of_process: bool) -> Iterator[FileDrift]:
+def _flags_drift(name: str, there: str, wanted: str, *, flags_of_process: bool) -> Iterator[FileDrift]:
     present_flags = flags_in(there.replace(IGNORE_UNKNOWN, ""))
     wanted_flags = flags_in(wanted.replace(IGNORE_UNKNOWN, ""))
     settings = tuple(_differences(present_flags, wanted_flags))
@@ -208,8 +212,8 @@ def _flags_drift(there: str, wanted: str, *, flags_of_process: bool) -> Iterator
     note = ""
     if flags_of_process:
         note = "there is no such file; compared with the flags that the server was started with"
-    diff = _text_diff(FLAGS, _with_sorted_lines(there), _with_sorted_lines(wanted))
-    yield FileDrift(FLAGS, Kind.DIFFERS, restart=True, settings=settings, diff=diff, note=note)
+    diff = _text_diff(name, _with_sorted_lines(there), _with_sorted_lines(wanted))
+    yield FileDrift(name, Kind.DIFFERS, restart=True, settings=settings, diff=diff, note=note)
 
 
 def _logging_drift(name: str, there: str, wanted: str) -> Iterator[FileDrift]:

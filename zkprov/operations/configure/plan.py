@@ -234,20 +234,26 @@ def remaining_differences(drift: Drift) -> tuple[str, ...]:
     return tuple(f"{name}: {differences}" for name, differences in by_host.items())
 
 
-def unapplied_lines(hosts: Sequence[HostDrift]) -> tuple[str, ...]:
-    """A line for each variable without effect, with its hosts."""
-    lines = merged(Evidence(host.host, str(variable)) for host in hosts for variable in host.unapplied)
-    return tuple(map(str, lines))
+def unapplied_lines(hosts: Sequence[HostDrift], *, with_places: bool = True) -> tuple[str, ...]:
+    """A line for each variable that is not in force, with its hosts."""
+    lines = [
+        Evidence(
+            host.host, f"{variable}; set it in {variable.place}" if with_places and variable.place else str(variable)
+        )
+        for host in hosts
+        for variable in host.unapplied
+    ]
+    return tuple(map(str, merged(lines)))
 
 
 def refuse_unapplied(hosts: Sequence[HostDrift]) -> Blocker | None:
-    """Takes the place of "nothing to do" while a value that all members need has no effect."""
-    if not any(variable.is_required for host in hosts for variable in host.unapplied):
+    """Takes the place of "nothing to do" while a variable is not in force."""
+    if not any(host.unapplied for host in hosts):
         return None
     return Blocker(
         rule=Rule.NONE,
         what="no file that zkprov writes corrects what differs",
-        evidence=unapplied_lines(hosts),
+        evidence=unapplied_lines(hosts, with_places=False),
         next=suggest_applying({host.host: host.unapplied for host in hosts}),
         code=ExitCode.NOT_HEALTHY,
     )

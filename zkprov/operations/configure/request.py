@@ -22,12 +22,12 @@ from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.inventory.super_user import former_credential
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.config.jvm_flags import Flags
+from zkprov.model.config.jvm_flags import Flags, flags_for_any_start
 from zkprov.model.config.secrets import Seal
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host.disk_facts import CONTROL
-from zkprov.model.host.installed import Installed
+from zkprov.model.host.installed import JAVA_DROP_IN, Installed
 from zkprov.model.inventory.adopted_settings import WHITELIST, adopted_whitelist, may_be_adopted, words_in
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
@@ -136,11 +136,13 @@ def _with_unit_and_release(
         wanted = _without_files(wanted, OF_START)
     elif unit is not None and unit.path and unit.text and OURS not in unit.text:
         chooses_release = False
-        # such a unit is usual in an adopted ensemble, and `unapplied.py` names its variables without effect
+        # such a unit is usual in an adopted ensemble, and `unapplied.py` names the variables that it does not follow
         if not may_be_adopted(host):
             consequence = "so neither the unit nor the files that it does not use are changed"
             notes.append(f"the unit {unit.path} is not zkprov's, {consequence}")
         wanted = _without_files(wanted, frozenset(name for name in OF_START if not unit.names(name)))
+        old, new = (seal.text(FLAGS, "\n".join(flags)) for flags in (there.unit_flags.old, there.unit_flags.new))
+        wanted = msgspec.structs.replace(wanted, unit_flags=(old, new))
     elif unit is not None and not host.start_command:
         try:
             wanted = msgspec.structs.replace(wanted, unit=seal.text(UNIT, unit_for(ensemble, host, there)))
@@ -256,6 +258,11 @@ def _line_of_joiner(inventory: Inventory, topology: Topology, live: Members, hos
         used_ids = ids_seen(topology, host).keys()
         server_id = free_id(live, ledger_of(topology.survey), inventory, set(), used_ids)
     return Server(server_id, host.server_addresses, client=client_part_of_joiner(host, topology))
+
+
+def drop_in_for(host: InventoryHost) -> dict[str, str]:
+    """`JAVA_DROP_IN` as a file of a step. The host leaves out the flags that its unit has already."""
+    return {JAVA_DROP_IN: "\n".join(flags_for_any_start(host.heap, host.jvm_flags))}
 
 
 def unit_for(ensemble: Ensemble, host: InventoryHost, there: Installed) -> str:

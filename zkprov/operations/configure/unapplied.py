@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.checks.cluster.likeness import DECIDE_ON_DATA
 from zkprov.model.disclosure import public_flag
-from zkprov.model.host.installed import Installed
+from zkprov.model.host.installed import JAVA_DROP_IN, Installed
 from zkprov.model.inventory.hosts import InventoryHost, variable_of
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.server_settings import settings_not_in_force
@@ -18,11 +18,11 @@ GENERATED_UNITS = "/run/systemd/generator"
 
 
 class Unapplied(msgspec.Struct, frozen=True):
-    """A variable without effect.
+    """A variable that is not in force, and that no new file would apply.
 
     `what`: how the running server differs
     `place`: where the operator must set the value; empty if the files have it, so that a restart is enough
-    `is_required`: whether all members need it. Any other value may be meant only for new servers
+    `is_required`: whether all members need the same value
     """
 
     variable: str
@@ -31,7 +31,7 @@ class Unapplied(msgspec.Struct, frozen=True):
     is_required: bool = False
 
     def __str__(self) -> str:
-        return f"{self.variable} has no effect: the server {self.what}"
+        return f"{self.variable} is not in force: the server {self.what}"
 
 
 def unapplied_settings(facts: ServerFacts | None, differing: Collection[str]) -> Iterator[Unapplied]:
@@ -47,8 +47,10 @@ def unapplied_start(
     running = there.running
     if running is None or UNIT in differing:
         return
-    place = _place_of_start(host, there, writes_unit=writes_unit)
+    place = place_of_start(host, there, writes_unit=writes_unit)
     for flag in () if FLAGS in differing else running.flags:
+        if flag in there.unit_flags.given and JAVA_DROP_IN in differing:
+            continue
         if flag == f"-Xmx{host.heap}":
             yield Unapplied("zkprov_heap", f"has {running.heap or 'the default heap'} instead of {flag}", place)
         elif flag != host.jaas_flag or flag in host.jvm_flags:
@@ -78,16 +80,14 @@ def has_unused_secure_port(host: InventoryHost, wanted: WantedFiles) -> bool:
     return is_set and not is_used and not host.is_child_process and not host.has_image
 
 
-def _place_of_start(host: InventoryHost, there: Installed, *, writes_unit: bool) -> str:
+def place_of_start(host: InventoryHost, there: Installed, *, writes_unit: bool) -> str:
     unit = there.unit
     if host.has_image:
         return "the definition of the container"
     if host.start_command or unit is None:
         return "zkprov_start_command, or a file that it reads, such as java.env"
     if writes_unit:
-        return " or ".join(unit.manual_drop_ins)
-    if with_flags := [path for path in unit.drop_ins if path.endswith("/zookeeper-java.conf")]:
-        return f"{with_flags[0]}, whose flags replace those of the unit and its script"
+        return " or ".join(path for path in unit.drop_ins if path in unit.manual_drop_ins or JAVA_DROP_IN in path)
     if unit.path.startswith(GENERATED_UNITS):
         return f"the variables of its init script, such as JAVA_OPTS in /etc/default/{host.unit}"
-    return f"{unit.path}, or a file that it reads, such as java.env"
+    return f"{', '.join((unit.path, *unit.manual_drop_ins))}, or a file that it reads, such as java.env"

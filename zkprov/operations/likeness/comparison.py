@@ -16,7 +16,7 @@ from zkprov.ensemble.server_files import with_kept_settings, with_super_user
 from zkprov.ensemble.surveys.host_files import read_jvms
 from zkprov.inventory.super_user import credential_of
 from zkprov.model.cluster.server import Server
-from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.config.jvm_flags import flags_for_any_start, flags_of
 from zkprov.model.config.system_properties import PREFIX
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.host.jvm import Jvm
@@ -33,11 +33,12 @@ from zkprov.model.survey.traits import (
     with_default_settings,
 )
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, settings_in
+from zkprov.operations.configure.request import drop_in_for
 from zkprov.operations.likeness.unit_flags import flags_for_unit, starts_by_own_command
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import switches_release
 from zkprov.plan.step_kinds import StepKind
-from zkprov.remote.files.start_paths import flags_drop_in_path
+from zkprov.remote.files.start_paths import UNIT_FLAGS, flags_drop_in_path
 from zkprov.remote.process.java import heap_of
 
 _STARTS = (StepKind.START, StepKind.RETURN, StepKind.CREATE)
@@ -50,15 +51,21 @@ def check_properties(
     return Comparison(ensemble, topology, name, plan).foresee(files)
 
 
-def unit_flags(
-    ensemble: Ensemble, topology: Topology, name: str, plan: Plan, files: Mapping[str, str]
-) -> tuple[str, ...]:
-    """The flags that zkprov adds to the operator's unit. The members are asked only if the host has such a unit."""
-    if not ensemble.inventory_host(name).has_unit:
-        return ()
+def with_unit_flags(
+    ensemble: Ensemble, topology: Topology, name: str, plan: Plan | None, files: Mapping[str, str]
+) -> dict[str, str]:
+    """The files of a new server, with the flags for the operator's unit if its host has one.
+
+    `plan`: None if it gets only those of the inventory, and none from the members
+    """
+    host = ensemble.inventory_host(name)
+    if not host.has_unit or host.has_image:
+        return dict(files)
     if not read_jvms(ensemble, topology.survey, [name]).get(name, Jvm()).has_operator_unit:
-        return ()
-    return Comparison(ensemble, topology, name, plan).unit_flags(files)
+        return dict(files)
+    of_members = Comparison(ensemble, topology, name, plan).unit_flags(files) if plan else ()
+    flags = {UNIT_FLAGS: "\n".join(of_members), **drop_in_for(host)}
+    return {**files, **{file: text for file, text in flags.items() if text}}
 
 
 class Comparison:
@@ -113,14 +120,16 @@ class Comparison:
         return gate.with_warnings((Evidence(new.name, note), *gate.warnings))
 
     def _flags_of_unit(self) -> tuple[str, ...] | None:
-        """What the operator's unit would give Java; None if that is unknown, or if the server is a member."""
+        """What the operator's unit would give Java with the inventory's flags; None if that is unknown, or if the server is a member."""
         if self._returns or self._host.has_image or not (self._host.has_unit and self._jvm.has_operator_unit):
             return None
         start = self._ensemble.hosts.read_next_start(self._host.name, UNTRIED).value
         if start is None or start.jvm is None:
             return None
         heap = (f"-Xmx{heap_of(self._jvm.memory_kb)}",) if start.jvm.has_default_heap else ()
-        return (*heap, *(start.jvm.flags or ()), *(f"-D{key}={value}" for key, value in start.jvm.properties.items()))
+        properties = (f"-D{key}={value}" for key, value in start.jvm.properties.items())
+        asked = flags_for_any_start(self._host.heap, self._host.jvm_flags)
+        return (*heap, *(start.jvm.flags or ()), *properties, *asked)
 
     def unit_flags(self, files: Mapping[str, str]) -> tuple[str, ...]:
         return self._added_to(self._flags_of_unit(), settings_in(files[ZOO_CFG]))

@@ -19,7 +19,7 @@ _COLLECTOR = re.compile(r"-XX:Use\w+GC")
 
 
 def starts_by_own_command(host: InventoryHost, own_jvm: Jvm) -> bool:
-    """Whether the operator's own unit or command starts the server, so that zkprov cannot set its Java flags."""
+    """Whether the operator's own unit or command starts the server, so that it does not read `jvm_flags`."""
     return own_jvm.has_operator_unit or bool(host.start_command)
 
 
@@ -61,7 +61,7 @@ def flags_for_unit(
 
 
 def _larger_heap(new: NewServer, unlike: Unlike, memory_kb: int) -> list[str]:
-    """The heap of the inventory, or else of the members. A smaller one could be below the unit's `-Xms`."""
+    """The heap that is asked for, or else that of the members. A smaller one could be below the unit's `-Xms`."""
     heap = int(new.asked.get(HEAP, unlike.model.traits[HEAP]))
     is_larger = heap > int(new.profile.traits[HEAP])
     return [f"-Xmx{heap >> 20}m"] if is_larger and heap_fits(heap, memory_kb) else []

@@ -18,10 +18,14 @@ from zkprov.ensemble.surveys.host_files import read_capacities, read_installed
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import Act
 from zkprov.model.config.secrets import Seal
+from zkprov.model.disclosure import public_flag
 from zkprov.model.host.capacity import names_largest_heap
+from zkprov.model.host.installed import JAVA_DROP_IN, Installed
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import STATUS, Verb
 from zkprov.operations.configure.diff import FLAGS, UNIT, ZOO_CFG, WantedFiles, drift_of
-from zkprov.operations.configure.request import render_files
+from zkprov.operations.configure.request import drop_in_for, render_files
+from zkprov.operations.configure.unapplied import place_of_start
 from zkprov.plan.step import Step
 
 
@@ -45,10 +49,8 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
         violations = "; ".join(map(str, rendered.violations[:3]))
         raise GateFailed(failed_gate(Gate.FILES, f"{step.host}: {violations}", remedy=Verb.RENDER.suggest(step.host)))
 
-    files = {name: rendered.files[name] for name in step.files if name in rendered.files}
-    if UNIT in step.files:
-        files[UNIT] = unit
-    return files
+    files = rendered.files | drop_in_for(host) | {UNIT: unit}
+    return {name: files[name] for name in step.files if name in files}
 
 
 def settings_in(step: Step) -> dict[str, str]:
@@ -92,12 +94,26 @@ class RenderedFiles:
             installed = read_installed(run.ensemble, [host], seal)[host.name]
             if installed.value is None or installed.value.unread.keys() & wanted.files.keys():
                 return unknown_gate(Gate.FILES, f"the new files of {host.name} cannot be read", remedy=STATUS)
-            drifts = drift_of(wanted, installed.value)
-            return files_replaced(host.name, str(drifts[0])) if drifts else None
+            if drifts := drift_of(wanted, installed.value):
+                return files_replaced(host.name, str(drifts[0]))
+            return _why_lacks_flags(host, installed.value) if JAVA_DROP_IN in step.files else None
 
-        if wanted.files:
+        if wanted.files or JAVA_DROP_IN in step.files:
             prove(run, why_not)
         _prove_in_force(run, health, step)
+
+
+def _why_lacks_flags(host: InventoryHost, there: Installed) -> GateResult | None:
+    """The running server must have the flags of its new drop-in. A start script may clear the variable that carries them."""
+    if there.running is None or there.running.unread:
+        return unknown_gate(Gate.FILES, f"the Java flags of {host.name} cannot be read", remedy=STATUS)
+    if there.unit_flags.old or there.unit_flags.new:
+        return files_replaced(host.name, f"{JAVA_DROP_IN} differs")
+    lacking = [public_flag(flag) for flag in there.running.flags if flag in there.unit_flags.given]
+    summary = f"{host.name} runs without {' '.join(lacking)}, because its start drops _JAVA_OPTIONS"
+    place = place_of_start(host, there, writes_unit=False)
+    remedy = f"on each member, set that in {place}; then run zkprov abort and zkprov restart"
+    return failed_gate(Gate.FILES, summary, remedy=remedy) if lacking else None
 
 
 def _prove_in_force(run: ActiveRun, health: Health, step: Step) -> None:

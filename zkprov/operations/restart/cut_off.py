@@ -64,7 +64,7 @@ def _refuse_sasl_without_logins(members: Sequence[MemberChange], command: Comman
         evidence=(f"{', '.join(names)}: {ENABLED} would be true, but no flag would name that file",),
         next=(
             manual_step(f"add {LOGIN_FLAG}=FILE to zkprov_jvm_flags"),
-            manual_step("if your own unit or command does not read jvm_flags, add it there, and run zkprov restart"),
+            manual_step("if your own command does not read jvm_flags, add it there, and run zkprov restart"),
             Suggestion(command, AGAIN),
         ),
     )

@@ -9,6 +9,7 @@ from zkprov.checks.security.weakening import ProtectionChange, protections_of_me
 from zkprov.checks.topology.topology import Topology
 from zkprov.model.config.jaas import LOGIN_CONFIG
 from zkprov.model.config.jvm_flags import PREFIX, Flags, flags_of
+from zkprov.model.host.installed import JAVA_DROP_IN
 from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, FileDrift, SettingDrift
@@ -87,7 +88,8 @@ def _change_of(topology: Topology, facts: ServerFacts, drift: tuple[FileDrift, .
 
 
 def _differences_in(drift: Iterable[FileDrift], file: str) -> list[SettingDrift]:
-    return [setting for differing in drift if differing.file == file for setting in differing.settings]
+    files = (FLAGS, JAVA_DROP_IN) if file == FLAGS else (file,)
+    return [setting for differing in drift if differing.file in files for setting in differing.settings]
 
 
 def _with_values(settings: Mapping[str, str], values: Iterable[tuple[str, str | None]]) -> dict[str, str]:

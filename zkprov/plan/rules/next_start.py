@@ -6,8 +6,9 @@ from collections.abc import Mapping
 
 import msgspec
 
+from zkprov.model.config.jvm_flags import flags_for_any_start
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
-from zkprov.model.host.capacity import HostCapacity, heap_by, names_largest_heap
+from zkprov.model.host.capacity import HostCapacity, heap_by, heap_flags, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -26,7 +27,7 @@ class NextStart(msgspec.Struct, frozen=True):
     `free`: bytes on the disk of its dataDir; None if unknown
     `settings`: its zoo.cfg; empty if unknown
     `empty`: whether it has no data, and so receives a snapshot
-    `own_start`: whether a unit or command of the operator starts it
+    `own_start`: whether the operator's own start decides its heap
     `set_heap`: how to give it another heap, with `{host}` and `{heap}` to fill in
     """
 
@@ -57,6 +58,12 @@ def next_start(
 
     new_flags = tuple(written[FLAGS].split()) if FLAGS in written else None
     flags = _flags_of_own_start(known, new_flags) if own_start else _flags(host, known, new_flags)
+    if known.has_operator_unit and host.has_unit and not host.has_image:
+        # a drop-in gives its unit the inventory's heap
+        asked = heap_flags(flags_for_any_start(host.heap, host.jvm_flags))
+        if new_flags is not None and names_largest_heap(asked):
+            flags = asked
+        own_start = flags is None
     return NextStart(
         host=host.name,
         heap=None if flags is None else heap_by(flags, known.memory_kb),

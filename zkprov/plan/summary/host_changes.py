@@ -9,6 +9,7 @@ import msgspec
 
 from zkprov.checks.cluster.refill import NO_EMPTY_VOTE
 from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.host.installed import JAVA_DROP_IN
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -148,6 +149,8 @@ def _written_files(host: InventoryHost, step: Step) -> Iterator[_Change]:
     for name in step.files:
         if name == "unit":
             yield f"{UNITS}/{host.unit}.service", "is written"
+        elif name == JAVA_DROP_IN:
+            yield f"{UNITS}/{host.unit}.service.d/{name}", "is written"
         elif name == "myid":
             yield f"{host.data_dir}/myid*", "is written"
         elif name != "zoo.cfg":

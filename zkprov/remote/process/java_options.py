@@ -12,6 +12,14 @@ from ..secrets.harmless_names import GUARDING_FLAGS, HEAP_FLAGS, PROPERTY_FLAGS
 from .proc import environment_of, owner_of, proc_path, variables_in, working_folder_of
 from .server_processes import ServerCommand, java_started_at
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import List, Sequence, Tuple
+
+IGNORE_UNKNOWN = "-XX:+IgnoreUnrecognizedVMOptions"
+SIZE = re.compile(r"(\d+|0x[0-9a-f]+)([kmgt]?)")
+HAS_VALUE = re.compile(r"(-Xm[xsn]|-Xss|-D[^=]*|-XX:\w+)=?(.*)")
+UNITS = ("", "k", "m", "g", "t")
 MOST_BYTES = 1_000_000
 START_UNCERTAIN_S = 0.05
 """The start of a process is known in clock ticks."""
@@ -73,6 +81,29 @@ def options_in_file(text: str) -> "list[str]":
 def _words(text: str) -> "list[str]":
     words = re.finditer("(?:" + _QUOTED + r"|\S)+", text)
     return [re.sub(_QUOTED, r"\1\2", word.group()) for word in words]
+
+
+def meaning_of(flag: str) -> "Tuple[str, object]":
+    """The name under which a later flag replaces this one, and its value. Flags such as `-Xlog` add to each other."""
+    if flag.startswith(("-XX:+", "-XX:-")):
+        return flag[len("-XX:+") :], flag
+    parts = HAS_VALUE.fullmatch(flag.replace("-XX:MaxHeapSize=", "-Xmx"))
+    if not parts:
+        return flag, flag
+    name, value = parts.groups()
+    size = SIZE.fullmatch(value.lower())
+    # a property is a plain number: Java ignores jute.maxbuffer=4m
+    if not size or (size.group(2) and name.startswith("-D")):
+        return name, value
+    digits, unit = size.groups()
+    return name, int(digits, 16 if "x" in digits else 10) * 1024 ** UNITS.index(unit)
+
+
+def lacking_flags(wanted: "Sequence[str]", present: "Sequence[str]") -> "List[str]":
+    """Those of the wanted flags that are missing or replaced. No Java that has started misses `IGNORE_UNKNOWN`."""
+    meanings = dict(map(meaning_of, present))
+    last = {meaning_of(flag)[0]: flag for flag in wanted if flag != IGNORE_UNKNOWN}
+    return [flag for name, flag in last.items() if meanings.get(name) != meaning_of(flag)[1]]
 
 
 def public_flags(options: "list[str]") -> "list[str]":

@@ -10,9 +10,11 @@ from ..files.start_paths import as_in_template
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.java import find_java, memory_kb
+from ..process.java_options import started_options
 from ..process.systemd import runs_systemd, show_unit, systemd_version
+from ..server.unit_flags import compare_unit_flags
 from ..software.releases import current, releases
-from .running import running_differences
+from .running import running_differences, server_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -73,6 +75,17 @@ def releases_in(install_dir: str) -> "list[str]":
         return []
 
 
+def read_unit_flags(wanted: "Installed") -> "dict[str, Any]":
+    """Empty if the unit cannot be read. Then the flags that the running server lacks are still named."""
+    if not wanted["unit"] or wanted["running"]["container"]:
+        return {}
+    server = server_of(wanted["running"])
+    try:
+        return compare_unit_flags(wanted["unit"], wanted["unit_flags"], started_options(server) if server else None)
+    except OSError:
+        return {}
+
+
 def main(wanted: "Installed") -> "dict[str, Any]":
     max_bytes = wanted["max_bytes"]
     files = {**wanted["files"], "zoo.cfg": zoo_cfg_in_use(wanted)}
@@ -80,6 +93,7 @@ def main(wanted: "Installed") -> "dict[str, Any]":
         "files": {name: content(path, max_bytes) for name, path in files.items()},
         "zoo_cfg": files["zoo.cfg"],
         "unit": read_unit(wanted["unit"], wanted["install_dir"], max_bytes),
+        "unit_flags": read_unit_flags(wanted),
         "current": current(wanted["install_dir"], wanted["unit"]),
         "releases": releases_in(wanted["install_dir"]),
         "java": find_java(wanted["java"]) or "",

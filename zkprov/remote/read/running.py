@@ -10,36 +10,16 @@ import re
 from ..files.start_paths import start_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import find_java
-from ..process.java_options import options_in_file, started_options
+from ..process.java_options import lacking_flags, meaning_of, options_in_file, started_options
 from ..process.proc import descriptors_of, executable_of, owner_of, proc_path, targets_of
 from ..process.server_owner import server_users, user_name_of
 from ..process.server_processes import ServerCommand, servers_on
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Sequence, Tuple
+    from typing import Any, Dict, List, Optional, Sequence
 
     from ..requests.reads import Running
-
-SIZE = re.compile(r"(\d+|0x[0-9a-f]+)([kmgt]?)")
-HAS_VALUE = re.compile(r"(-Xm[xsn]|-Xss|-D[^=]*|-XX:\w+)=?(.*)")
-UNITS = ("", "k", "m", "g", "t")
-
-
-def meaning_of(flag: str) -> "Tuple[str, object]":
-    """The name under which a later flag replaces this one, and its value. Flags such as `-Xlog` add to each other."""
-    if flag.startswith(("-XX:+", "-XX:-")):
-        return flag[len("-XX:+") :], flag
-    parts = HAS_VALUE.fullmatch(flag.replace("-XX:MaxHeapSize=", "-Xmx"))
-    if not parts:
-        return flag, flag
-    name, value = parts.groups()
-    size = SIZE.fullmatch(value.lower())
-    # a property is a plain number: Java ignores jute.maxbuffer=4m
-    if not size or (size.group(2) and name.startswith("-D")):
-        return name, value
-    digits, unit = size.groups()
-    return name, int(digits, 16 if "x" in digits else 10) * 1024 ** UNITS.index(unit)
 
 
 def compare_flags(wanted: "Sequence[str]", running: "Sequence[str]") -> "Dict[str, Any]":
@@ -47,9 +27,7 @@ def compare_flags(wanted: "Sequence[str]", running: "Sequence[str]") -> "Dict[st
     unread = [option[1:] for option in running if option.startswith("@")]
     if unread and wanted:
         return {"unread": unread[0]}
-    present = dict(map(meaning_of, running))
-    last = {meaning_of(flag)[0]: flag for flag in options_in_file("\n".join(wanted))}
-    lacking = [flag for name, flag in last.items() if present.get(name) != meaning_of(flag)[1]]
+    lacking = lacking_flags(options_in_file("\n".join(wanted)), running)
     heaps = [option for option in running if meaning_of(option)[0] == "-Xmx"]
     return {"flags": lacking, "heap": "".join(heaps[-1:])}
 
@@ -90,6 +68,11 @@ def open_files(server: ServerCommand) -> "List[str]":
 COMPARISONS = {"java": other_java, "user": other_user, "log_dir": other_log_dir, "classpath": other_classpath}
 
 
+def server_of(wanted: "Running") -> "Optional[ServerCommand]":
+    zoo_cfg = zoo_cfg_in_use(wanted)
+    return next(servers_on(zoo_cfg, server_users(zoo_cfg, wanted["user"], wanted["folders"])), None)
+
+
 def running_differences(wanted: "Running") -> "Dict[str, Any]":
     """Empty if no server is seen."""
     if wanted["container"]:
@@ -98,8 +81,7 @@ def running_differences(wanted: "Running") -> "Dict[str, Any]":
         flags = java_in(wanted["container"]).flags
         return {} if flags is None else compare_flags(wanted["flags"], flags)
 
-    zoo_cfg = zoo_cfg_in_use(wanted)
-    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, wanted["user"], wanted["folders"])), None)
+    server = server_of(wanted)
     if server is None:
         return {}
     differences = compare_flags(wanted["flags"], started_options(server))

@@ -38,6 +38,7 @@ class Installed(ConfigPlace):
     install_dir: str
     java: str
     running: Running
+    unit_flags: list[str]
 
 class PlacesToCheck(ConfigPlace):
     lasting_config_dir: str

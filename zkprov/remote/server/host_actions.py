@@ -6,7 +6,7 @@ import shlex
 from ..files.file_changes import make_folders
 from ..files.records import own_zoo_cfg, write
 from ..files.safe_files import follow_no_links_in
-from ..files.start_paths import retired_drop_in_path, with_own_link
+from ..files.start_paths import flags_drop_in_path, retired_drop_in_path, with_own_link
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.application import check_no_application
@@ -33,6 +33,7 @@ from .server_files import (
     replace_files,
     rewrite_dynamic_file,
 )
+from .unit_flags import planned_text
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -193,6 +194,8 @@ def result_of_act(request: "HostRequest") -> "Any":  # noqa: C901, PLR0911, PLR0
         files = dict(request["files"])
         for path in [path for path in files if path.endswith(f"/{unit}.service")]:
             files[path] = with_own_link(files[path], request["install_dir"], unit)
+        if flags_drop_in_path(unit) in files:
+            files[flags_drop_in_path(unit)] = planned_text(unit, files[flags_drop_in_path(unit)].splitlines())
         return replace_files(kept_by(request["run"]), files, unit)
     if request["act"] == "read_zoo_cfg":
         return read_zoo_cfg(request["moved"] or zoo_cfg)

@@ -28,7 +28,7 @@ from ..software.operator_unit import can_write_beside
 from .data_folders import holds_data
 from .disabled_marker import enable_after_repair
 from .server_files import forget_layout, mark_disk
-from .unit_flags import add_unit_flags, remove_unit_flags
+from .unit_flags import JAVA_DROP_IN, remove_unit_flags, set_unit_flags
 from .unit_start import start_unit
 
 TYPE_CHECKING = False
@@ -243,6 +243,7 @@ def write_new_files(arguments: "NewServerFiles", check: bool) -> "dict[str, Any]
 
     contents = {name: base64.b64decode(content) for name, content in arguments["files"].items()}
     unit_flags = contents.pop(UNIT_FLAGS, b"").decode().split()
+    asked_flags = contents.pop(JAVA_DROP_IN, b"").decode().splitlines()
     wanted = {places[name]: content for name, content in contents.items()}
     files = NewFiles(arguments, places["zoo.cfg"], wanted)
     if not files.changed and not arguments["run"]:
@@ -260,8 +261,8 @@ def write_new_files(arguments: "NewServerFiles", check: bool) -> "dict[str, Any]
         make_server_folders(arguments, owner)
         if forget_layout(control, arguments["unit"]):
             systemctl("daemon-reload")
-        if unit_flags:
-            add_unit_flags(arguments["unit"], unit_flags)
+        if unit_flags or asked_flags:
+            set_unit_flags(arguments["unit"], unit_flags, asked_flags)
         elif is_there(flags_drop_in_path(arguments["unit"])) and is_our_unit(arguments["unit"]):
             remove_unit_flags(arguments["unit"])  # they would replace those of the inventory
         checksums = written_checksums(control)

@@ -26,6 +26,7 @@ from ..files.zoo_cfg import properties, settings_in
 from ..problem import Problem
 from ..process.systemd import systemctl
 from .data_folders import COPY, drop_needless_barrier, holds_data
+from .unit_flags import JAVA_DROP_IN, write_drop_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -209,13 +210,15 @@ def drop_former(kept: str) -> None:
 def check_files(places: "List[str]") -> None:
     """Raises `Problem` if a file cannot be replaced or created at one of these paths."""
     for place in places:
+        folder = os.path.dirname(place)
         if is_there(place):
             check_plain_file(place)
-        elif not is_folder(os.path.dirname(place)):
-            raise Problem("unhealthy", f"{os.path.dirname(place)} is not a folder", "check it on the host")
-        if not os.access(os.path.dirname(place), os.W_OK):
-            remedy = "check whether its disk is mounted read-only"
-            raise Problem("unhealthy", f"{os.path.dirname(place)} cannot be written", remedy)
+        elif place.endswith(JAVA_DROP_IN) and not is_there(folder):
+            folder = os.path.dirname(folder)
+        elif not is_folder(folder):
+            raise Problem("unhealthy", f"{folder} is not a folder", "check it on the host")
+        if not os.access(folder, os.W_OK):
+            raise Problem("unhealthy", f"{folder} cannot be written", "check whether its disk is mounted read-only")
 
 
 def check_plain_file(place: str) -> os.stat_result:
@@ -231,8 +234,10 @@ def check_plain_file(place: str) -> os.stat_result:
 
 
 def replace(place: str, content: bytes) -> None:
-    """Writes a file. An existing one keeps its owner and permissions."""
-    if is_there(place):
+    """Writes a file. An existing one keeps its owner and permissions, except the drop-in, which may get a password."""
+    if place.endswith(JAVA_DROP_IN):
+        write_drop_in(place, content.decode())
+    elif is_there(place):
         before = check_plain_file(place)
         write(place, content, before.st_mode & 0o777, before)
     else:
@@ -240,7 +245,7 @@ def replace(place: str, content: bytes) -> None:
 
 
 def reload_units(places: "Iterable[str]", unit: str) -> None:
-    if any(place.endswith(f"/{unit}.service") for place in places):
+    if any(place.endswith((f"/{unit}.service", JAVA_DROP_IN)) for place in places):
         systemctl("daemon-reload")
 
 

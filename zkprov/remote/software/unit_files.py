@@ -6,7 +6,7 @@ import re
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict, List, Sequence
+    from typing import Dict, List, Optional, Sequence
 
 UNIT_FOLDERS = [
     "/etc/systemd/system.control",
@@ -99,13 +99,19 @@ def text_of(path: str) -> str:
         return file.read(1_000_000).decode("utf-8", "replace")
 
 
-def unit_settings(
-    unit: str, without: "Sequence[str]" = (), section: str = "Service", also: "Sequence[str]" = (), planned: str = ""
+def unit_settings(  # noqa: PLR0913 - each way in which a step changes a unit
+    unit: str,
+    without: "Sequence[str]" = (),
+    section: str = "Service",
+    also: "Sequence[str]" = (),
+    planned: str = "",
+    *,
+    texts: "Optional[Dict[str, str]]" = None,
 ) -> "Dict[str, List[str]]":
     """The raw values of each setting in a section, in their order. An empty value resets the list.
 
     `without`: file names of drop-ins to leave out. `also`: paths of files to read as drop-ins, if they exist.
-    `planned`: a text in the place of the unit's own file
+    `planned`: a text in the place of the unit's own file. `texts`: path → text of drop-ins that will be written
 
     Raises OSError if a file cannot be read.
     """
@@ -114,8 +120,12 @@ def unit_settings(
         return {}
     settings = {}  # type: Dict[str, List[str]]
     drop_ins = [path for path in drop_ins_of(unit) if os.path.basename(path) not in without]
-    drop_ins = sorted([*drop_ins, *also], key=os.path.basename)
-    for text in [planned or text_of(fragment), *map(text_of, filter(os.path.exists, drop_ins))]:
+    drop_in_texts = {path: text_of(path) for path in [*drop_ins, *also] if os.path.exists(path)}
+    drop_in_texts.update(texts or {})
+    for text in [
+        planned or text_of(fragment),
+        *(drop_in_texts[p] for p in sorted(drop_in_texts, key=os.path.basename)),
+    ]:
         heading = ""
         for line in logical_lines(text):
             key, equals, value = (part.strip() for part in line.partition("="))

@@ -4,7 +4,7 @@ import os
 import re
 
 from ..logins.names import properties_in
-from ..process.java_options import expanded
+from ..process.java_options import expanded, started_options
 from ..process.server_processes import java_started_at, started_at
 from ..secrets.harmless_names import WHOLE_HEAP_FLAG
 from ..shell.words import UNKNOWN
@@ -41,9 +41,14 @@ def start_time(server: "ServerCommand") -> float:
     return started_at(server.started) + START_UNCERTAIN_S
 
 
+def words_of(server: "ServerCommand") -> "list[str]":
+    """Its options, with those in its variables if they can be read."""
+    return [word for word in started_options(server, reads_files=False) if not word.startswith("@/proc/")]
+
+
 def running_options(server: "ServerCommand") -> "list[str] | None":
     """None if a file with options is gone, or was written after the start of Java."""
-    words = [os.fsdecode(word) for word in server.words[1:]]
+    words = words_of(server)
     started = java_started_at(server.pid, server.started) + START_UNCERTAIN_S
     files = [word[1:] for word in words if word.startswith("@/")]
     if any(not os.path.isfile(path) or os.path.getmtime(path) > started for path in files):

@@ -8,6 +8,7 @@ command has added that member. A port that has accepted a direct connection neve
 
 from __future__ import annotations
 
+import contextlib
 import socket
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ import msgspec
 
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
+from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import FactOutcome
 
@@ -123,9 +125,17 @@ class Tunnels:
 
     def open_connection(self, at: HostPort, timeout_s: float) -> socket.socket:
         """A socket that leads to `at`. This blocks. Raises `UnreachableError`."""
-        if host := self._hosts.get(at):
+        host = self._hosts.get(at)
+        if host is None:
+            return self._connections().forward(self._allowed[at], self.found[at], timeout_s=timeout_s)
+        try:
             return self._connections().forward(host, host.tunnels[at], timeout_s=timeout_s)
-        return self._connections().forward(self._allowed[at], self.found[at], timeout_s=timeout_s)
+        except UnreachableError as problem:
+            # without zkprov_admin_address, an AdminServer binds the host's address if the members bind theirs
+            if problem.outcome == FactOutcome.REFUSED and at == host.admin and may_be_adopted(host):
+                with contextlib.suppress(UnreachableError):
+                    return self._connections().forward(host, at, timeout_s=timeout_s)
+            raise
 
     def describe(self, problem: UnreachableError) -> str:
         """Why a tunnel was not opened, as the detail of a fact."""

@@ -33,7 +33,7 @@ from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Verb, inventory_edit, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.kept_settings import kept_settings
-from zkprov.model.survey.listening import ADMIN, ALL
+from zkprov.model.survey.listening import ADMIN, ALL, address_like
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -158,9 +158,14 @@ def _with_usual_admin_server(
         return msgspec.structs.replace(host, admin_port=None)
     # members without the jars for an AdminServer have the same settings, but no open port
     is_open = not is_new or any(facts.leader.value for facts in topology.members)
-    if usual == ALL and is_open and not inventory.sets(host, "admin_address"):
+    if not is_open or inventory.sets(host, "admin_address"):
+        return host
+    if usual == ALL:
         return msgspec.structs.replace(host, admin_address=None)
-    return host
+    # only the tunnel to such a host finds it there, and only there a sync leaves it
+    may_bind = may_be_adopted(host) and not host.is_local and not host.has_image
+    address = address_like(ADMIN, host, models) if may_bind else None
+    return msgspec.structs.replace(host, admin_address=address) if address else host
 
 
 def with_kept_settings(host: InventoryHost, survey: Survey, own: Disk | None = None) -> InventoryHost:

@@ -204,10 +204,11 @@ def test_an_address_that_zkprov_cannot_tell_is_asked_for(key: str, address: str,
     assert scene["zk4"].server.settings[key] == OWN.format(4)
 
 
-def test_its_admin_server_stays_on_the_loopback_if_the_members_bind_theirs() -> None:
+def test_its_admin_server_binds_its_address_if_the_members_bind_theirs() -> None:
     scene = adopted_with({ADMIN: OWN})
-    said(scene, "add zk4")
-    assert scene["zk4"].server.settings[ADMIN] == "127.0.0.1"
+    assert "AdminServer listens" not in said(scene, "add zk4")
+    assert scene["zk4"].server.settings[ADMIN] == OWN.format(4)
+    assert_in_sync(scene)
 
 
 def test_a_tunnel_needs_the_address_in_the_inventory() -> None:

@@ -7,6 +7,7 @@ import contextlib
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import msgspec
 import paramiko
@@ -136,6 +137,19 @@ def test_a_tunnel_to_a_closed_port_is_refused(asked: Callable[..., ServerFacts],
     facts = asked(HostPort(HERE, 1), closed, timeout_s=paced(1.5))
     assert facts.srvr.outcome is FactOutcome.REFUSED and facts.srvr.detail == "its host is up, but the port is closed"
     assert facts.zabstate.outcome is FactOutcome.TIMEOUT
+
+
+@pytest.mark.parametrize("is_adopted", [True, False])
+def test_an_admin_server_in_an_adopted_ensemble_is_found_at_the_hosts_address(is_adopted: bool) -> None:
+    def forward(_: InventoryHost, to: HostPort, timeout_s: float) -> HostPort:
+        if to.host == HERE:
+            raise UnreachableError("connection refused", outcome=FactOutcome.REFUSED)
+        return to
+
+    host = InventoryHost("zk4", "10.0.0.4", foreign_config_manager="stopped" if is_adopted else "")
+    tunnels = Tunnels([host], lambda: SimpleNamespace(forward=forward))
+    with contextlib.nullcontext() if is_adopted else pytest.raises(UnreachableError):
+        assert tunnels.open_connection(host.admin, 1.0) == HostPort("10.0.0.4", 8080)
 
 
 def test_an_sshd_that_forwards_nothing_is_reported(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:

@@ -39,13 +39,14 @@ from zkprov.model.suggestion import Command, waivers_in
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import allows_few_connections
-from zkprov.operations.add_node.differences import differences_from_members
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.configure.diff import ZOO_CFG, settings_in
 from zkprov.operations.configure.differences import differences_of_new
 from zkprov.operations.configure.request import render_files
 from zkprov.operations.heal.plan import returning_in
 from zkprov.operations.hook_checks import check_hooks
+from zkprov.operations.likeness.comparison import Comparison
+from zkprov.operations.likeness.libraries import lost_libraries
 from zkprov.operations.local_archives import check_archives
 from zkprov.operations.registry import HANDLERS, traits_of
 from zkprov.operations.remove_node.election import obstacles_to_elections, with_possible_election
@@ -247,7 +248,8 @@ def annotate_plan(
     plan = _with_mixed_lines_warning(observation.topology, plan)
     plan = with_release_notes(plan)
     of_joiners = _differences_of_joiners(ensemble, observation, plan)
-    plan = msgspec.structs.replace(plan, differences=(*plan.differences, *of_joiners))
+    libraries = lost_libraries(ensemble, observation.topology, plan)
+    plan = msgspec.structs.replace(plan, differences=(*plan.differences, *of_joiners, *libraries))
     plan = with_setting_warnings(plan, ensemble.inventory)
     over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
     plan = with_summary(plan, _present_in(observation.topology, plan), Experience(measured or {}, over_ssh=over_ssh))
@@ -264,7 +266,7 @@ def _with_mixed_lines_warning(topology: Topology, plan: Plan) -> Plan:
 
 
 def _differences_of_joiners(ensemble: Ensemble, observation: Observation, plan: Plan) -> Sequence[Difference]:
-    """What the new servers get that the members do not have. In a new ensemble, that is all that the inventory sets."""
+    """How the new servers differ from the members. In a new ensemble, that is all that the inventory sets."""
     if not plan.base.servers:
         return differences_of_new(host for host in ensemble.inventory.hosts if host.name in plan.hosts)
     new_hosts = [ensemble.inventory_host(step.host) for step in plan.steps if step.kind is StepKind.START]
@@ -272,16 +274,10 @@ def _differences_of_joiners(ensemble: Ensemble, observation: Observation, plan: 
         return ()
 
     health = observation.status()
-    members = health.topology.members
-    settings = [facts.disk.value.real_settings for facts in members if facts.disk.value and facts.disk.value.settings]
-    sets_flags = any(host.heap or host.jvm_flags for host in new_hosts)
-    serving = [facts.name for facts in members if facts.serving]
-    jvms = read_jvms(ensemble, observation.survey, serving) if sets_flags else {}
-
-    differences = []
+    differences: list[Difference] = []
     for host in new_hosts:
-        zoo_cfg = settings_in(render_files(ensemble, health, host, target_release(plan)).files[ZOO_CFG])
-        differences += differences_from_members(host, zoo_cfg, settings, tuple(jvms.values()))
+        files = render_files(ensemble, health, host, target_release(plan)).files
+        differences += Comparison(ensemble, observation.topology, host.name, plan).differences(files)
     return differences
 
 

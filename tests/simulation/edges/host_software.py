@@ -48,6 +48,7 @@ from zkprov.remote.read.jvm import describe_flags
 from zkprov.remote.read.running import compare_flags
 from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
 from zkprov.remote.server.unit_flags import describe_change
+from zkprov.remote.software.libraries import libraries_in
 
 DEFAULT_HEAP = heap_of(MEMORY_KB)
 
@@ -104,8 +105,11 @@ def _jvm_with(machine: Machine, started: Sequence[str]) -> Jvm:
     logins = tuple(filter(is_login_flag, started))
     described = describe_flags(list(started))
     left_out = (f"-Xmx{DEFAULT_HEAP}", *logins)
-    flags = tuple(flag for flag in started if flag not in left_out and not flag.startswith(PROPERTY_FLAGS))
+    of_host = (*PROPERTY_FLAGS, "-Xlog", "-javaagent:", "-Dcom.sun.management.")
+    flags = tuple(flag for flag in started if flag not in left_out and not flag.startswith(of_host))
     digests = tuple(described["digests"])
+    # only the jars that an operator has replaced are among a machine's files
+    patched = libraries_in(path for path in machine.files if f"/zookeeper-{machine.release}/lib/" in path)
     return Jvm(
         flags,
         MEMORY_KB,
@@ -114,6 +118,9 @@ def _jvm_with(machine: Machine, started: Sequence[str]) -> Jvm:
         logins,
         described["properties"],
         f"-Xmx{DEFAULT_HEAP}" in started,
+        shown=tuple(described["shown"]),
+        libraries=patched,
+        later_libraries=tuple(patched),
     )
 
 

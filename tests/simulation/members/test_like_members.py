@@ -211,6 +211,13 @@ def test_its_admin_server_binds_its_address_if_the_members_bind_theirs() -> None
     assert_in_sync(scene)
 
 
+@pytest.mark.parametrize(("address", "edit"), [(OTHER_NETWORK, "heap=1g"), (OWN, "tunnel=true")])
+def test_the_plan_shows_an_admin_server_that_stays_on_the_loopback(address: str, edit: str) -> None:
+    scene = adopted_with({ADMIN: address})
+    scene.play(f"edit zk4 {edit}")
+    assert "the AdminServer listens on: one address → the loopback" in said(scene, "add zk4")
+
+
 def test_a_tunnel_needs_the_address_in_the_inventory() -> None:
     scene = adopted_with({CLIENT: OWN})
     scene.play("edit zk4 tunnel=true")

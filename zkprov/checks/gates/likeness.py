@@ -115,8 +115,8 @@ def runs_like_members(new: NewServer, voters: Mapping[str, Profile]) -> GateResu
         if_failed=tuple(manual_step(_remedy(new, unlike)) for unlike in failed),
     )
     warnings = [_evidence(new, unlike) for unlike in noted]
-    if lacking_flags:
-        # without its name, a plan has this once for all new servers
+    if lacking_flags and (new.is_running or new.is_urgent):
+        # the plan of an addition has a line for each. Without its name, a repair has this once for all new servers
         warnings.append(Evidence("", f"a new server differs in these Java flags: {', '.join(lacking_flags)}"))
     return msgspec.structs.replace(result, is_applicable=bool(result.evidence or warnings)).with_warnings(warnings)
 

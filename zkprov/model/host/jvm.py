@@ -24,6 +24,9 @@ class Jvm(msgspec.Struct, frozen=True):
     `listeners`: address and port of each socket on which it listens; empty if unknown, and in a container
     `first_random_port`: from this number on, its host gives ports to programs that ask for any
     `own_java`: its program, unless that is the `java` of its host's PATH
+    `shown`: all flags, with their secrets hidden
+    `libraries`: name → version of those that ZooKeeper's releases bring too; empty in a container
+    `later_libraries`: the names of those that were written after ZooKeeper's own jar
     """
 
     flags: tuple[str, ...] | None = None
@@ -36,6 +39,9 @@ class Jvm(msgspec.Struct, frozen=True):
     listeners: tuple[tuple[str, int], ...] = ()
     first_random_port: int = 0
     own_java: str = ""
+    shown: tuple[str, ...] = ()
+    libraries: dict[str, str] = {}
+    later_libraries: tuple[str, ...] = ()
 
     def runs_with(self, flag: str) -> bool:
         """Whether the server is known to have this flag."""

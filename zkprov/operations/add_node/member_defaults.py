@@ -15,7 +15,7 @@ from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN, flags_of, is_guarding
 from zkprov.model.config.system_properties import comparable_value, usual_settings
 from zkprov.model.config.zoo_cfg import DEFAULTS, why_not_settable
 from zkprov.model.disclosure import HIDDEN, names_password, public_flag, public_value
-from zkprov.model.host.capacity import heap_by, names_largest_heap
+from zkprov.model.host.capacity import names_largest_heap
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.adopted_settings import adopted_whitelist
 from zkprov.model.inventory.hosts import InventoryHost
@@ -30,7 +30,14 @@ from zkprov.model.security.login_names import (
 )
 from zkprov.model.security.sasl import CONTEXTS, PROVIDER
 from zkprov.model.text.sizes import java_size
-from zkprov.operations.likeness.unit_flags import for_any_java, heap_fits, may_be_flag, starts_by_own_command
+from zkprov.operations.likeness.differences import logs_into
+from zkprov.operations.likeness.unit_flags import (
+    for_any_java,
+    heap_fits,
+    heap_of_member,
+    may_be_flag,
+    starts_by_own_command,
+)
 
 _NEVER_TAKEN = re.compile(
     r"(server|group|weight|quorum|observer|authProvider|enforce)\..*"
@@ -179,7 +186,8 @@ def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm)
 
 def _offered_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> list[str]:
     """The options of Java itself that all members have. Flags of the inventory that are not about logins replace those for tuning."""
-    known = [jvm.flags for jvm in member_jvms if jvm.flags is not None]
+    running = [jvm for jvm in member_jvms if jvm.flags is not None]
+    known = [(*(jvm.flags or ()), *(flag for flag in jvm.shown if logs_into(flag, host.log_dir))) for jvm in running]
     shared = [flag for flag in dict.fromkeys(known[0] if known else ()) if all(flag in flags for flags in known)]
     if all(map(is_login_flag, host.jvm_flags)):
         return shared
@@ -196,11 +204,3 @@ def heap_to_take(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) 
     fits = not own_jvm.was_read or heap_fits(size, own_jvm.memory_kb)
     initial_sizes = [java_size(flag.removeprefix("-Xms")) or 0 for flag in host.jvm_flags if flag.startswith("-Xms")]
     return heap if fits and max(initial_sizes, default=0) <= size else ""
-
-
-def heap_of_member(member: Jvm, host: InventoryHost) -> str:
-    """Empty if the member has the default that the host would get too: that of zkprov's unit, or else Java's."""
-    if member.named_heap or not host.has_unit or member.has_default_heap:
-        return member.named_heap
-    by_java = heap_by(member.flags or (), member.memory_kb)
-    return f"{by_java >> 20}m" if by_java else ""

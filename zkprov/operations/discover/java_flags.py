@@ -12,39 +12,35 @@ from zkprov.model.disclosure import passes_password
 from zkprov.model.host.server_setup import ServerSetup
 from zkprov.model.inventory.adopted_settings import WHITELIST
 from zkprov.model.security.login_names import is_login_flag, jaas_path
+from zkprov.operations.likeness.differences import is_replaced, logs_into
 
-_OF_THE_START = re.compile(
-    r"-(cp|classpath|server|verbose:gc|Xmx.*|Xlog.*|XX:(\+Exit)?OnOutOfMemoryError.*|XX:\+IgnoreUnrecognizedVMOptions)"
-    r"|-D(java\.awt\.headless|kafka\.logs\.dir|log(back|4j2?)\.configuration\w*|zkprov\.log\.dir"
-    r"|zookeeper\.(log|root|console|tracelog|auditlog|jmx|datadir)\..+"
-    r"|com\.sun\.management\.jmxremote(\.(local\.only|authenticate|ssl))?)(=.*)?"
-)
-"""What start scripts set by themselves, and zkprov's unit sets in its own way."""
-_PLAIN_PROPERTY = re.compile(r"-D(?!com\.sun\.management\.|java\.rmi\.)[\w.-]+=[\w.,%+-]*")
+_PLAIN_PROPERTY = re.compile(r"-verbose:gc|-D(?!com\.sun\.management\.|java\.rmi\.)[\w.-]+=[\w.,%+-]*")
 """It has no path and no hidden value, and opens no port."""
 
 
 class CommonFlags(NamedTuple):
-    """`written`: for the inventory. `left_out`: the names of those that may need a file or a port, or hold a secret."""
+    """`written`: for the inventory. `left_out`: those that may need a file or a port, or hold a secret, which is hidden."""
 
     written: tuple[str, ...] = ()
     left_out: tuple[str, ...] = ()
 
 
-def common_flags(setups: Sequence[ServerSetup]) -> CommonFlags:
-    """The flags that all these servers have, except those that go with a JAAS file."""
+def common_flags(setups: Sequence[ServerSetup], log_dir: str) -> CommonFlags:
+    """The flags that all these servers have, except those that go with a JAAS file. `log_dir`: that of a new server."""
     if not setups:
         return CommonFlags()
     first, *others = setups
     shared = [flag for flag in dict.fromkeys(first.options) if all(flag in other.options for other in others)]
     needed = [flag for flag in shared if not _is_replaced(flag, first)]
-    written = [flag for flag in needed if flag in first.suitable or _PLAIN_PROPERTY.fullmatch(flag)]
+    written = [
+        flag for flag in needed if flag in first.suitable or _PLAIN_PROPERTY.fullmatch(flag) or logs_into(flag, log_dir)
+    ]
     written = [flag for flag in written if not passes_password(flag)]
-    left_out = tuple(flag.partition("=")[0] for flag in needed if flag not in written)
+    left_out = tuple(flag for flag in needed if flag not in written)
 
     if any(other.heap != first.heap for other in others):
         written = [flag for flag in written if not flag.startswith(("-Xms", "-Xmn"))]
-    if any(flag.startswith("-XX:") for flag in written):
+    if any(flag.startswith(("-XX:", "-Xlog")) for flag in written):
         written.insert(0, IGNORE_UNKNOWN)
     # the flags of zkprov's unit say how it logs. Its journal may be from a time with other flags
     if any(flag.startswith("-Dzkprov.log.") for flag in shared):
@@ -61,4 +57,4 @@ def _is_replaced(flag: str, setup: ServerSetup) -> bool:
     keys = flags_of([flag]).settings
     is_setting = any(key in (WHITELIST, SUPER_DIGEST, *setup.settings) or why_not_settable(key) for key in keys)
     is_of_jaas = is_login_flag(flag) and bool(jaas_path(setup.login_flags))
-    return is_setting or is_of_jaas or _OF_THE_START.fullmatch(flag) is not None
+    return is_setting or is_of_jaas or is_replaced(flag, setup.options)

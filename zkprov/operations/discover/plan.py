@@ -115,7 +115,8 @@ def draft_of(
     members = _with_known_folders(members, gaps)
 
     by_member = {member.name: _member_values(member, live, security, unfit, gaps) for member in members}
-    flags = _flags_for_new_servers(members, gaps)
+    log_dir = _divide(by_member)[1].get("log_dir", DEFAULTS["log_dir"])
+    flags = _flags_for_new_servers(members, str(log_dir), gaps)
     for member in members:
         by_member[member.name] |= _flag_values(member, flags, security, unfit, gaps)
     hosts, shared = _divide(by_member)
@@ -190,14 +191,14 @@ def _member_values(member: Member, live: Members | None, security: Security, unf
     return _ordered(values)
 
 
-def _flags_for_new_servers(members: Sequence[Member], gaps: list[Gap]) -> tuple[str, ...]:
+def _flags_for_new_servers(members: Sequence[Member], log_dir: str, gaps: list[Gap]) -> tuple[str, ...]:
     """The flags of the members that run on hosts of their own."""
     setups = [member.setup for member in members if member.reach and member.setup and member.setup.pid]
     setups = [setup for setup in setups if setup.options]
-    flags = common_flags(setups)
+    flags = common_flags(setups, log_dir)
     if flags.left_out:
         how = "they may need a file, a port or a secret: if new hosts have these, add the flags to zkprov_jvm_flags"
-        gaps.append(Gap((), f"the members' Java flags {', '.join(flags.left_out)}", how))
+        gaps.append(Gap((), f"the members' Java flags {' '.join(flags.left_out)}", how))
     if any(not setup.heap or setup.heap != setups[0].heap for setup in setups):
         how = "without zkprov_heap, a new server takes the heap that most members run with, if it fits its memory"
         gaps.append(Gap((), "the heap, because the members have no common -Xmx", how))

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import itertools
+from collections.abc import Iterator, Mapping
+from functools import cached_property
 
 from msgspec.structs import replace
 
@@ -17,16 +19,21 @@ from zkprov.ensemble.surveys.host_files import read_jvms
 from zkprov.inventory.super_user import credential_of
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_for_any_start, flags_of
+from zkprov.model.config.secrets import ANOTHER
 from zkprov.model.config.system_properties import PREFIX
-from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.config.zoo_cfg import OF_VOTERS, SUPER_DIGEST
+from zkprov.model.disclosure import HIDDEN, public_flag
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.release.release import Release
+from zkprov.model.security.login_names import is_login_flag
+from zkprov.model.survey.listening import ADMIN, PORTS
 from zkprov.model.survey.traits import (
     FURTHER_PORTS,
     HEAP,
     RELEASE,
+    Reach,
     asked_by,
     heap_trait,
     traits_of_files,
@@ -34,7 +41,9 @@ from zkprov.model.survey.traits import (
 )
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, settings_in
 from zkprov.operations.configure.request import drop_in_for
-from zkprov.operations.likeness.unit_flags import flags_for_unit, starts_by_own_command
+from zkprov.operations.likeness.differences import described, differences
+from zkprov.operations.likeness.unit_flags import flags_for_unit, heap_of_member, starts_by_own_command
+from zkprov.plan.difference import Difference
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import switches_release
 from zkprov.plan.step_kinds import StepKind
@@ -119,17 +128,70 @@ class Comparison:
         note = f"its unit gets the members' {' '.join(added)} in {flags_drop_in_path(self._host.unit)}"
         return gate.with_warnings((Evidence(new.name, note), *gate.warnings))
 
-    def _flags_of_unit(self) -> tuple[str, ...] | None:
-        """What the operator's unit would give Java with the inventory's flags; None if that is unknown, or if the server is a member."""
+    def differences(self, files: Mapping[str, str]) -> Iterator[Difference]:
+        """The lines of the plan: what the server gets that no member has, and what it lacks of theirs."""
+        host = self._host
+        zoo_cfg = settings_in(files[ZOO_CFG])
+        disks = {facts.name: disk for facts in self._topology.members if (disk := facts.disk.value) and disk.settings}
+        lines = set(zoo_cfg).union(*(disk.settings for disk in disks.values()))
+        jvms = {name: jvm for name, jvm in self._jvms.items() if name in disks and jvm.flags is not None}
+
+        flags = [*self._public_flags(host.jvm_flags)] if jvms else []
+        if unit := self._unit:
+            flags = [*itertools.filterfalse(is_login_flag, unit.shown), *self.unit_flags(files), *flags]
+        own = described(flags, zoo_cfg, lines)
+        models = [
+            described(self._flags_to_compare(jvms.get(name)), disks[name].real_settings, lines)
+            for name in jvms or disks
+        ]
+        heap = Jvm(tuple(flags_for_any_start(host.heap, host.jvm_flags))).named_heap
+        if heap and jvms:
+            own[f"{FLAGS} -Xmx"] = heap
+            for model, jvm in zip(models, jvms.values(), strict=True):
+                model[f"{FLAGS} -Xmx"] = heap_of_member(jvm, host) or heap_of(jvm.memory_kb)
+        follows_role = {f"{ZOO_CFG} {key}" for key in OF_VOTERS.keys() - host.settings.keys()}
+        found = [difference for difference in differences(own, models) if difference.what not in follows_role]
+
+        # the gate names the other ports. This one passes it, because its default counts as asked for
+        reach = ports_by_settings(Server(0, host.server_addresses), zoo_cfg, self._release)[ADMIN]
+        theirs = [Reach(voter.traits[ADMIN]) for voter in self._voters.values() if ADMIN in voter.traits]
+        if theirs and Reach(reach).width < min(one.width for one in theirs):
+            found.append(Difference("~", f"{PORTS[ADMIN].name} listens on", theirs[0], reach))
+        return (replace(difference, hosts=(host.name,)) for difference in found)
+
+    def _public_flags(self, flags: tuple[str, ...]) -> Iterator[str]:
+        """A hidden value is marked if no member has it."""
+        for flag in flags:
+            is_usual = any(jvm.runs_with(flag) for jvm in self._jvms.values())
+            yield public_flag(flag) if is_usual else public_flag(flag).replace(HIDDEN, ANOTHER)
+
+    def _flags_to_compare(self, member: Jvm | None) -> list[str]:
+        """Only the inventory's flags are known of a start that zkprov cannot read. The gate `logins` compares those for logins."""
+        named = {flag.partition("=")[0] for flag in self._host.jvm_flags}
+        is_known = self._host.has_unit and (not self._start or self._unit is not None)
+        suitable = () if self._start or member is None else member.flags or ()
+        return [
+            flag
+            for flag in (member.shown if member else ())
+            if flag.partition("=")[0] in named or ((is_known or flag in suitable) and not is_login_flag(flag))
+        ]
+
+    @cached_property
+    def _unit(self) -> Jvm | None:
+        """What the operator's unit would give Java; None if that is unknown, or if the server is a member."""
         if self._returns or self._host.has_image or not (self._host.has_unit and self._jvm.has_operator_unit):
             return None
         start = self._ensemble.hosts.read_next_start(self._host.name, UNTRIED).value
-        if start is None or start.jvm is None:
+        return start.jvm if start else None
+
+    def _flags_of_unit(self) -> tuple[str, ...] | None:
+        """With those of the inventory."""
+        if self._unit is None:
             return None
-        heap = (f"-Xmx{heap_of(self._jvm.memory_kb)}",) if start.jvm.has_default_heap else ()
-        properties = (f"-D{key}={value}" for key, value in start.jvm.properties.items())
+        heap = (f"-Xmx{heap_of(self._jvm.memory_kb)}",) if self._unit.has_default_heap else ()
+        properties = (f"-D{key}={value}" for key, value in self._unit.properties.items())
         asked = flags_for_any_start(self._host.heap, self._host.jvm_flags)
-        return (*heap, *(start.jvm.flags or ()), *properties, *asked)
+        return (*heap, *(self._unit.flags or ()), *properties, *asked)
 
     def unit_flags(self, files: Mapping[str, str]) -> tuple[str, ...]:
         return self._added_to(self._flags_of_unit(), settings_in(files[ZOO_CFG]))

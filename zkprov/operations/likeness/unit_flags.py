@@ -10,6 +10,7 @@ from zkprov.checks.cluster.profiles import Profile
 from zkprov.checks.gates.likeness import NewServer, Unlike, differences
 from zkprov.model.config.jvm_flags import IGNORE_UNKNOWN
 from zkprov.model.disclosure import public_value
+from zkprov.model.host.capacity import heap_by
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import is_login_flag, is_plain_value
@@ -28,9 +29,17 @@ def heap_fits(heap: int, memory_kb: int) -> bool:
     return heap // 1024 <= memory_kb * 3 // 4
 
 
+def heap_of_member(member: Jvm, host: InventoryHost) -> str:
+    """Empty if the member has the default that the host would get too: that of zkprov's unit, or else Java's."""
+    if member.named_heap or not host.has_unit or member.has_default_heap:
+        return member.named_heap
+    by_java = heap_by(member.flags or (), member.memory_kb)
+    return f"{by_java >> 20}m" if by_java else ""
+
+
 def for_any_java(flags: Sequence[str]) -> tuple[str, ...]:
     """The members' flags, so that another release of Java starts with them too."""
-    return (IGNORE_UNKNOWN, *flags) if any(flag.startswith("-XX:") for flag in flags) else tuple(flags)
+    return (IGNORE_UNKNOWN, *flags) if any(flag.startswith(("-XX:", "-Xlog")) for flag in flags) else tuple(flags)
 
 
 def may_be_flag(name: str, value: str) -> bool:

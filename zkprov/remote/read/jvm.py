@@ -15,6 +15,7 @@ from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..secrets.disclosure import names_password, public_flag
 from ..secrets.harmless_names import PROPERTY_FLAGS
+from ..software.libraries import describe_libraries
 from ..software.operator_unit import keeps_operator_unit
 from .running import other_java
 
@@ -63,6 +64,7 @@ def describe_flags(flags: Optional[List[str]]) -> Dict[str, Any]:
     own = [flag for flag in flags or () if flag.startswith(PROPERTY_FLAGS) and not _has_password(flag)]
     return {
         "flags": flags and suitable(flags),
+        "shown": [public_flag(flag) for flag in flags or () if flag.startswith("-")],
         "digests": digests,
         "logins": logins,
         "properties": properties_in(own),
@@ -89,4 +91,5 @@ def answer(request: "ServerLookup") -> Dict[str, Any]:
         return {**describe_flags(None), **host}
     # a file that was changed since the start counts as it is now
     flags = [flag for option in started_options(server) for flag in expanded(option)]
-    return {**describe_flags(flags), **describe_sockets(server.pid), **host, "own_java": other_java(server, "java")}
+    process = {**describe_sockets(server.pid), **describe_libraries(open_by(server.pid) or ())}
+    return {**describe_flags(flags), **process, **host, "own_java": other_java(server, "java")}

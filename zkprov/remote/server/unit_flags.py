@@ -72,7 +72,7 @@ def flags_to_add(asked: "Sequence[str]", own: "Optional[List[str]]", section: st
     is_asked = any(flag.startswith("-Xms") for flag in asked)
     if isinstance(largest, int) and isinstance(initial, int) and initial > largest and not is_asked:
         added += ["-Xms" + flag[len("-Xmx") :] for flag in added if flag.startswith("-Xmx")]
-    has_tuning = any(flag.startswith("-XX:") for flag in added)
+    has_tuning = any(flag.startswith(("-XX:", "-Xlog")) for flag in added)
     return [IGNORE_UNKNOWN, *added] if has_tuning and IGNORE_UNKNOWN in asked else added
 
 

@@ -44,12 +44,14 @@ def profile(words: Sequence[str]) -> Profile:
     return running_profile(made.health().topology.members[0], jvm, LINE)
 
 
-def judged(members: str, joiner: str, variables: Mapping[str, object] | None = None) -> GateResult:
+def judged(
+    members: str, joiner: str, variables: Mapping[str, object] | None = None, *, is_running: bool = False
+) -> GateResult:
     """`members`: the words of all three, or of each between `|`."""
     each = members.split("|") if "|" in members else [members] * 3
     voters = {f"zk{number}": profile(words.split()) for number, words in enumerate(each, 1)}
     asked = asked_by(replace(host(4), **(variables or {})), MEMORY_KB)
-    return runs_like_members(NewServer("zk4", profile(joiner.split()), asked), voters)
+    return runs_like_members(NewServer("zk4", profile(joiner.split()), asked, is_running=is_running), voters)
 
 
 @pytest.mark.guard
@@ -123,7 +125,7 @@ def test_no_false_alarm(members: str, joiner: str) -> None:
     ("members", "joiner", "word"), [("-XX:+UseZGC", "", "-XX:UseZGC"), ("", "-Xmx2g", "2048m"), (":::7071", "", "7071")]
 )
 def test_tuning_and_monitoring_are_only_noted(members: str, joiner: str, word: str) -> None:
-    gate = judged(members, joiner)
+    gate = judged(members, joiner, is_running=True)
     assert gate.verdict is Verdict.PASS and word in gate.warnings[0].what
 
 

@@ -86,7 +86,22 @@ def test_own_flags_are_written_and_those_of_a_start_script_are_not_missing(
     own = ("-Djute.maxbuffer=4194304", "-Dzookeeper.snapCount=500", "-Duser.timezone=UTC")
     found = members(" ".join((command, *own)))
     assert new_host(found).jvm_flags == (*flags, *own)
+    gc_logs = [flag for flag in command.split() if flag.startswith("-Xlog")]
+    assert gaps_of(found) == [f"the members' Java flags {flag}" for flag in gc_logs]
+
+
+@pytest.mark.parametrize(
+    "flag", ["-Xloggc:/var/log/zk/gc.log", "-Xlog:gc*:file=/var/log/zk/gc-%t.log:time:filecount=9"]
+)
+def test_a_gc_log_in_the_log_folder_is_kept(flag: str) -> None:
+    found = members(f"-Xmx1g {flag}", log_dir="/var/log/zk")
+    assert (new_host(found).log_dir, new_host(found).jvm_flags) == ("/var/log/zk", (IGNORE_UNKNOWN, flag))
     assert gaps_of(found) == []
+
+
+def test_the_flags_for_a_jmx_port_are_named_together() -> None:
+    flags = " ".join(f"-Dcom.sun.management.jmxremote.{end}" for end in ("port=99", "authenticate=false", "ssl=false"))
+    assert gaps_of(members(f"-Xmx1g {flags}")) == [f"the members' Java flags {flags}"]
 
 
 @pytest.mark.parametrize(
@@ -104,7 +119,8 @@ def test_own_flags_are_written_and_those_of_a_start_script_are_not_missing(
 def test_a_flag_that_may_not_suit_a_new_host_is_listed_as_missing(flag: str) -> None:
     found = members(f"-Xmx1g {flag}")
     assert new_host(found).jvm_flags == ()
-    assert gaps_of(found) == [f"the members' Java flags {flag.partition('=')[0]}"]
+    assert gaps_of(found) == [f"the members' Java flags {public_flag(flag)}"]
+    assert "c4nary" not in gaps_of(found)[0]
 
 
 def test_flags_that_fit_only_one_heap_are_left_out_if_the_heaps_differ() -> None:

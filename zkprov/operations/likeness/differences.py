@@ -1,0 +1,96 @@
+"""How a planned start differs from running servers, as lines of a plan: a new server from the members, a member from itself.
+
+Every line of zoo.cfg and every flag counts as it is written, unless `is_replaced` says that the server gets it otherwise.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence, Set
+
+from zkprov.checks.changes.inventory_mismatch import common_settings, may_be_copied
+from zkprov.model.config.jvm_flags import is_for_any_start
+from zkprov.model.config.system_properties import comparable_value
+from zkprov.model.disclosure import public_value
+from zkprov.model.security.login_names import setting_of
+from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, flags_in
+from zkprov.plan.difference import Difference, difference_of
+
+_REPLACED = re.compile(
+    r"-(cp|classpath|server|Xmx.*|XX:(\+Exit)?OnOutOfMemoryError.*)"
+    r"|-D(java\.awt\.headless|kafka\.logs\.dir|log(back|4j2?)\.configuration\w*"
+    r"|zookeeper\.(log|root|console|tracelog|auditlog|jmx|datadir)\..+)(=.*)?"
+)
+"""Every start sets these in its own way: its jars, its heap, its log, and its end without memory."""
+_JMX = "-Dcom.sun.management.jmxremote"
+_GROUPS = {"JMX": (_JMX, "-Djava.rmi."), "GC log": ("-Xlog", "-verbose:gc"), "agent": ("-javaagent:", "-agent")}
+"""What an operator calls a group of flags → how they begin."""
+_OWN_LOG = re.compile(r"-Xlog(?:gc|:[^:]*):(?:file=)?(/[^:]*)/[^:/]+(:.*)?")
+_FAMILIES = re.compile(r"netty(?!-tcnative)|jetty|jackson|logback|slf4j|simpleclient|.*")
+"""The jars of a family have one version."""
+
+
+def is_replaced(flag: str, flags: Sequence[str]) -> bool:
+    """Whether a server misses nothing without this one of its `flags`. Without a port, JMX is local, and needs no flag."""
+    is_local_jmx = flag.startswith(_JMX) and not any(other.startswith(f"{_JMX}.port=") for other in flags)
+    return is_local_jmx or not is_for_any_start(flag) or _REPLACED.fullmatch(flag) is not None
+
+
+def logs_into(flag: str, folder: str) -> bool:
+    """Whether the flag names a GC log in this folder, which zkprov creates for a new server."""
+    log = _OWN_LOG.fullmatch(flag)
+    return log is not None and log[1] == folder
+
+
+def described(flags: Sequence[str], zoo_cfg: Mapping[str, str] = {}, lines: Set[str] = frozenset()) -> dict[str, str]:
+    """Name in a plan → value. `lines`: the keys of zoo.cfg to compare. A flag for one of them stands for that line."""
+    found: dict[str, str] = {}
+    settings = {}
+    for flag in dict.fromkeys(flag for flag in flags if not is_replaced(flag, flags)):
+        name, _, value = flag.removeprefix("-D").partition("=")
+        key = setting_of(name)
+        if key and (key in lines or not may_be_copied(key)):
+            settings[key] = value
+        elif group := next((group for group, starts in _GROUPS.items() if flag.startswith(starts)), ""):
+            found[group] = f"{found.get(group, '')} {flag}".strip()
+        else:
+            found |= {f"{FLAGS} {name}": value for name, value in flags_in(flag).items()}
+    settings |= zoo_cfg
+    return {f"{ZOO_CFG} {key}": value for key, value in settings.items() if may_be_copied(key)} | found
+
+
+def differences(own: Mapping[str, str], models: Sequence[Mapping[str, str]]) -> Iterator[Difference]:
+    """What no model has as `own` has it, and what all models have and `own` lacks. Each is as from `described`."""
+    common = common_settings(models)
+    in_all = [name for name in models[0] if all(name in model for model in models)] if models else []
+    for name in dict.fromkeys((*own, *in_all)) if models else ():
+        new = own.get(name)
+        if any(_is_same(model.get(name), new) for model in models):
+            continue
+        old = common.get(name, "differs between the members" if new is None else None)
+        file, _, key = name.partition(" ")
+        if file == ZOO_CFG:
+            if name not in common and new is None:
+                continue  # it is about one host, and the notes name those that the members keep
+            old, new = (None if value is None else public_value(key, value) for value in (old, new))
+        yield difference_of(name, old, new, is_hidden=old == new)
+
+
+def _is_same(one: str | None, other: str | None) -> bool:
+    return (one is None) == (other is None) and comparable_value(one) == comparable_value(other)
+
+
+def older_libraries(
+    running: Mapping[str, str], following: Mapping[str, str] | None, release: str
+) -> Iterator[Difference]:
+    """Each is name → version. `following`: those of the `release` that the server gets; None if they are unknown."""
+    for name, version in running.items():
+        family = f"library {next(_FAMILIES.finditer(name))[0]}"
+        if following is None:
+            yield Difference("~", family, version, f"that of {release}, which may be older")
+        elif name in following and _numbers(following[name]) < _numbers(version):
+            yield Difference("~", family, version, f"{following[name]}, which is older")
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(number) for number in re.findall("[0-9]+", version)]

@@ -23,6 +23,7 @@ from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
 from ..process.systemd import runs_systemd, systemctl
 from ..process.working_folder import has_relative_path, with_full_paths, working_folder
+from ..server.unit_flags import planned_drop_in
 from ..shell.words import UNKNOWN, file_test
 from ..software.jar_places import RELEASE_DROP_IN, RELEASE_DROP_INS, jar_places, jars_in_folder, places_of_unit
 from ..software.releases import folder_of, is_installed, starts_current
@@ -43,6 +44,7 @@ from ..software.unit_command import (
 )
 from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
 from .mounted_jars import classpath_with_release, reaches_mount, replace_release
+from .options import words_of
 from .preparation import UNLESS_PREPARED, Preparation
 
 TYPE_CHECKING = False
@@ -204,7 +206,8 @@ class StartCommand:
         if self.wanted["as_before_adoption"]:
             self.settings = unit_settings(unit, without=[RELEASE_DROP_IN], also=[parked_drop_in_path(unit)])
         else:
-            self.settings = unit_settings(unit, planned=self.planned.get("unit", ""))
+            texts = planned_drop_in(unit, self.planned)
+            self.settings = unit_settings(unit, planned=self.planned.get("unit", ""), texts=texts)
         self.preparation = Preparation(unit, self.settings)
         self.has_own_mounts = any(own_settings.get(key) for key in (*MOUNT_SETTINGS, "RootDirectory", "RootImage"))
         if self.has_own_mounts:
@@ -333,8 +336,7 @@ class StartCommand:
 
     def present_flags(self) -> "List[str]":
         """The options of the running server, with those that its files have now."""
-        words = self.server.words[1:] if self.server else []
-        return [flag for word in words for flag in expanded(os.fsdecode(word))]
+        return [flag for word in (words_of(self.server) if self.server else []) for flag in expanded(word)]
 
 
 def has_hidden_entry(classpath: "List[str]") -> bool:

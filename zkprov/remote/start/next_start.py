@@ -20,6 +20,7 @@ from ..read.at_boot import NAMES_SERVER, may_start_at_boot
 from ..read.jvm import describe_flags
 from ..read.volatile_places import volatile_places
 from ..secrets.disclosure import public_flag, public_value
+from ..server.unit_flags import JAVA_DROP_IN, VARIABLE, variable_in
 from ..shell.trace import SERVER_CLASS
 from ..shell.words import UNKNOWN, file_test
 from ..software.server_software import variables_of_process
@@ -251,6 +252,8 @@ class StartSurvey(StartCommand):
             return None
 
         variables = dict(variables_of_process(self.pid), PWD=working_folder_of(self.pid))
+        if JAVA_DROP_IN in self.planned:
+            variables[VARIABLE] = with_specifiers(" ".join(variable_in(self.settings)), self.unit)
         running = start_of_command([*map(os.fsdecode, self.server.words), SERVER_CLASS], variables)
         running.java_path = self.facts.get("java") or running.java_path
         running.classpath = start.classpath if knows_jars else running.classpath
@@ -330,7 +333,7 @@ class StartSurvey(StartCommand):
 
     def read_lost_flags(self) -> None:
         """Notes each flag about logins that the running server has, and that zkprov would not give it again."""
-        decides_flags = "jvm_flags" in self.planned or "unit" in self.planned or self.wanted["java_command"]
+        decides_flags = self.planned.keys() & {"jvm_flags", "unit", JAVA_DROP_IN} or self.wanted["java_command"]
         flags = self.next_flags()
         if not decides_flags or flags is None:
             return

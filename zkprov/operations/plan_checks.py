@@ -140,12 +140,13 @@ def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) ->
             measuring.result()  # such a server gets one question at a time
         clients = _read_clients(ensemble, topology, plan)
         readiness = measuring.result()
+    verdicts, losses = starts.result()
     plan, refusal = _in_turn(
-        plan,
+        msgspec.structs.replace(plan, differences=(*plan.differences, *losses)),
         None,
-        partial(with_start_checks, verdicts=starts.result()),
+        partial(with_start_checks, verdicts=verdicts),
         partial(_check_readiness, topology, readiness),
-        partial(_with_waived, topology, starts.result(), readiness),
+        partial(_with_waived, topology, verdicts, readiness),
         partial(with_possible_election, ensemble, topology),
         partial(with_server_settings, topology=topology, command=traits_of(plan).command(plan)),
         partial(_check_clients, observation, clients),

@@ -22,6 +22,8 @@ from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.survey.facts import Fact
 from zkprov.operations.configure.diff import FLAGS, UNIT, ZOO_CFG, settings_in
 from zkprov.operations.configure.request import drop_in_for, render_files, unit_of
+from zkprov.operations.likeness.differences import lost_flags
+from zkprov.plan.difference import Difference
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import (
     READ_FROM_HOST,
@@ -39,14 +41,19 @@ from zkprov.system.tasks import at_once
 HOOKS_BEFORE_FIRST_START = ("before-configure", "after-configure", "before-start")
 
 
-def judge_planned_starts(ensemble: Ensemble, observation: Observation, plan: Plan) -> dict[PlannedStart, StartVerdict]:
-    """For each server that the plan stops: whether it would start again, and with the planned release."""
+def judge_planned_starts(
+    ensemble: Ensemble, observation: Observation, plan: Plan
+) -> tuple[dict[PlannedStart, StartVerdict], list[Difference]]:
+    """For each server that the plan stops: whether it would start again, and with the planned release; and what it loses."""
     starts = planned_starts(plan)
     if not starts:
-        return {}
+        return {}, []
     topology = observation.topology
     readings = at_once(ensemble.tasks, partial(read_planned_start, ensemble, observation.status()), starts)
-    return {start: judge_planned(topology, start, facts) for start, facts in zip(starts, readings, strict=True)}
+    read = dict(zip(starts, readings, strict=True))
+    flags = {start.host: facts.value.flags for start, facts in read.items() if facts.value and facts.value.flags}
+    losses = [loss for name, both in flags.items() for loss in lost_flags(name, *both, plan.differences)]
+    return {start: judge_planned(topology, start, facts) for start, facts in read.items()}, losses
 
 
 def read_planned_start(ensemble: Ensemble, health: Health, start: PlannedStart) -> Fact[StartFacts]:

@@ -165,7 +165,15 @@ def next_start(machine: Machine, change: StartChange) -> StartFacts:
         settings=_data_settings(machine, change),
         data=_data_facts(machine),
         jvm=None if server else _jvm_with(machine, flags_of_start(host, machine.files)),
+        flags=(server.flags, flags_of_start(host, _files_after(machine, change))) if server else None,
     )
+
+
+def _files_after(machine: Machine, change: StartChange) -> dict[str, str]:
+    host = machine.host
+    files = machine.files | {place_of(host, name): text for name, text in change.files if name in NAMES}
+    asked = dict(change.files).get(JAVA_DROP_IN)
+    return files if asked is None else with_drop_in(host, files, asked.split())
 
 
 def _data_facts(machine: Machine) -> DataFacts:
@@ -183,11 +191,7 @@ def _data_settings(machine: Machine, change: StartChange) -> DataSettings:
     def properties_in(files: dict[str, str]) -> dict[str, str]:
         return relevant(list(flags_of_start(host, files)), properties(files.get(host.zoo_cfg, "")))
 
-    planned = {place_of(host, name): text for name, text in change.files if name in NAMES}
     present = properties_in(machine.files)
     has_ttl = present.get("zookeeper.extendedTypesEnabled") == "true"
     needs = DataNeeds({Content.TTL: "/lease"} if has_ttl else {})
-    files = machine.files | planned
-    if (asked := dict(change.files).get(JAVA_DROP_IN)) is not None:
-        files = with_drop_in(host, files, asked.split())
-    return DataSettings(present, properties_in(files), needs)
+    return DataSettings(present, properties_in(_files_after(machine, change)), needs)

@@ -53,6 +53,22 @@ def test_new_servers_are_compared_with_the_members(flags: str, edit: str, lines:
     assert lines_of(scene, ADD) == [f"{line} (on zk4, zk5)" for line in lines]
 
 
+@pytest.mark.parametrize("command", ["restart", UPGRADE])
+def test_members_are_compared_with_their_next_start(command: str) -> None:
+    scene = Scene("healthy 3", "release 3.8.6")
+    assert lines_of(scene, command) == []
+    for name in MEMBERS:
+        scene[name].server.flags += tuple(OPEN_JMX.split())
+    assert lines_of(scene, command) == [f"- JMX: {OPEN_JMX} (on zk1, zk2, zk3)"]
+
+
+def test_a_flag_that_leaves_the_inventory_has_one_line() -> None:
+    scene = Scene("healthy 3", f"edit all jvm_flags={GC_LOG}", "sync")
+    for name in MEMBERS:
+        scene[name].host = replace(scene[name].host, jvm_flags=())
+    assert lines_of(scene, "sync") == [f"- jvm_flags {GC_LOG} (on zk1, zk2, zk3)"]
+
+
 def with_library(jar: str) -> Scene:
     scene = Scene("healthy 3", "release 3.8.6", "spare zk4, zk5")
     for name in MEMBERS:

@@ -151,6 +151,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     `learner`: as in `LoginFiles`
     `ports`: the settings and system properties that will decide its ports; None if they were not read
     `jvm`: its flags, with their secrets hidden; None if a server runs, or if some are unknown
+    `flags`: those of the running server and of its unit's next start, with their secrets hidden; None if either is unknown
     `passed`: None unless a trial has just passed
     """
 
@@ -173,6 +174,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     passed: PassedTrial | None = None
     volatile: tuple[VolatilePlace, ...] = ()
     jvm: Jvm | None = None
+    flags: tuple[tuple[str, ...], tuple[str, ...]] | None = None
     unchanged_limits: JavaLimits | None = None
     supervision: Supervision = Supervision()
 

@@ -8,8 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence, Set
 
+from msgspec.structs import replace
+
 from zkprov.checks.changes.inventory_mismatch import common_settings, may_be_copied
-from zkprov.model.config.jvm_flags import is_for_any_start
+from zkprov.model.config.jvm_flags import is_for_any_start, is_property_flag
 from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.disclosure import public_value
 from zkprov.model.security.login_names import setting_of
@@ -74,6 +76,16 @@ def differences(own: Mapping[str, str], models: Sequence[Mapping[str, str]]) -> 
                 continue  # it is about one host, and the notes name those that the members keep
             old, new = (None if value is None else public_value(key, value) for value in (old, new))
         yield difference_of(name, old, new, is_hidden=old == new)
+
+
+def lost_flags(
+    host: str, running: Sequence[str], following: Sequence[str], shown: Sequence[Difference]
+) -> list[Difference]:
+    """What a member's next start lacks, as after an edit of its unit. `shown`: the lines that the plan has already."""
+    names = {line.what.partition(" ")[2] for line in shown if host in line.hosts}
+    unmentioned = [flag for flag in running if names.isdisjoint(flags_in(flag)) and not is_property_flag(flag)]
+    found = differences(described(following), [described(unmentioned)])
+    return [replace(line, hosts=(host,)) for line in found if line.sign == "-"]
 
 
 def _is_same(one: str | None, other: str | None) -> bool:

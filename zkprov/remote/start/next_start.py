@@ -117,6 +117,9 @@ class StartSurvey(StartCommand):
         flags = self.next_flags()
         if flags is not None and not self.server and "java" in self.facts:
             self.facts["jvm"] = describe_flags([public_flag(flag) for flag in flags if UNKNOWN not in flag])
+        elif flags is not None and self.server and self.unit:
+            both = (self.present_flags(), [flag.replace(UNKNOWN, "?") for flag in flags])
+            self.facts["flags"] = [[public_flag(flag) for flag in one if flag.startswith("-")] for one in both]
 
     def read_limits(self) -> None:
         """The options for the heap, and whether they differ from those of the running server."""

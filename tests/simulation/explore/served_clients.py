@@ -14,7 +14,9 @@ from zkprov.model.cluster.server import HostPort
 STRANDED_CLIENTS = "stranded-clients"
 """The value of `--accept` that gives clients up."""
 AFTER_MOVE = "resume --playbooks …"
-"""A run suggests this when it stops because no old member stays."""
+"""A run without the hook suggests this when it stops because no old member stays."""
+CONFIRMS_MOVE = "confirms that they are moved"
+"""The purpose of `resume` after that stop, also with the hook."""
 
 
 def accepts_stranded(words: Sequence[str]) -> bool:

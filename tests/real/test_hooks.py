@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
-from tests.real.driver import QUICK, Zkprov, events_in, live_config
+from tests.real.driver import QUICK, Zkprov, events_in, live_config, mode
 from zkprov.lab.lab import Lab
+from zkprov.operations.hook_checks import ALL_PHASES
 
 pytestmark = pytest.mark.real
+HOOK = r"(?:before|after)-[a-z-]+"
 
 
 @pytest.fixture
@@ -82,3 +85,38 @@ def test_a_plan_is_bound_to_its_hooks_on_this_machine_too(lab: Lab, tmp_path: Pa
     zkprov("plan", "add-node", "zk2", "--out", str(plan), "--settle", "0", *given).expect(0)
     hook(hooks, "before-promote", "false")
     zkprov("apply", str(plan), "--yes", *given).expect(6, "playbooks")
+
+
+def logging_hooks(lab: Lab, folder: Path, names: list[str], calls: Path, first_line: str = "") -> None:
+    """Each hook writes its name, its run, and whether a process has the zoo.cfg of its host."""
+    folder.mkdir(exist_ok=True)
+    files = " ".join(f"{host.name}) file={host.zoo_cfg};;" for host in lab.hosts)
+    state = f'case $ZKPROV_HOST in {files} esac; pgrep -f "QuorumPeerMain.* $file" >/dev/null && s=up || s=down'
+    for name in names:
+        hook(folder, name, f'{first_line}\n{state}\necho {name} "$ZKPROV_RUN" $s >>{calls}')
+
+
+@pytest.mark.timeout(400)
+def test_a_lab_calls_the_listed_hooks_but_no_playbook_for_real_hosts(make_lab, tmp_path: Path) -> None:
+    lab = make_lab(3)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hooks = tmp_path / "hooks"
+    calls = tmp_path / "calls"
+    logging_hooks(lab, hooks, [f"{when}-{phase}" for when in ("before", "after") for phase in ALL_PHASES], calls)
+    play = f"- {{hosts: all, gather_facts: false, tasks: [{{command: touch {tmp_path}/patched}}]}}"
+    (hooks / "after-stop.yml").write_text(play)
+
+    follower = next(host.name for host in lab.founders if mode(host) == "follower")
+    for change in (("add-node", "zk4"), ("remove-node", "zk4"), ("restart", follower)):
+        calls.write_text("")
+        said = zkprov(*change, *QUICK, "--settle", "1s", "--playbooks", str(hooks)).expect(0).said
+        run = re.search(r"Plan (\w+) on", said)[1]
+        listed = re.findall(HOOK, re.search(rf"hooks in\s+\S+:((?:\s+{HOOK},?)+)", said)[1])
+        called = [line.split() for line in calls.read_text().splitlines()]
+        assert sorted(call[:2] for call in called) == [[name, run] for name in sorted(listed)], said
+
+    assert [f"{name} {state}" for name, _, state in called if "settle" not in name] == [
+        *("before-restart up", "before-stop up", "after-stop down"),
+        *("before-start down", "after-start up", "after-restart up"),
+    ]
+    assert "not in a lab: after-stop.yml" in said and not (tmp_path / "patched").exists()

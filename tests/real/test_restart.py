@@ -141,7 +141,9 @@ def test_the_machine_on_which_zkprov_runs_is_not_rebooted(three: Zkprov, tmp_pat
     assert pids(three.lab) == before
 
 
-def test_a_lab_rehearses_the_manuals_patch_runbook_and_runs_no_hook(three: Zkprov, tmp_path: Path) -> None:
+def test_a_lab_rehearses_the_manuals_patch_runbook_and_runs_no_hook_for_real_hosts(
+    three: Zkprov, tmp_path: Path
+) -> None:
     hooks = tmp_path / "patching"
     hooks.mkdir()
     ran = tmp_path / "ran"
@@ -160,8 +162,9 @@ def test_a_lab_rehearses_the_manuals_patch_runbook_and_runs_no_hook(three: Zkpro
 
     for name in ("before-reboot.yml", "after-reboot.yml", "before-restart.yml"):
         (hooks / name).write_text(play.replace("MODULE", "ansible.builtin.command"))
-    three("restart", "--reboot", "--playbooks", str(hooks), "--dry-run").expect(0, "only checks the syntax of hooks")
-    done = three("runbook", "run", str(book), timeout_s=280).expect(0, "no reboot and no hook in a lab")
+    left_out = "not in a lab: before-restart.yml, after-restart, before-reboot.yml, after-reboot.yml"
+    three("restart", "--reboot", "--playbooks", str(hooks), "--dry-run").expect(0, "does not reboot", left_out)
+    done = three("runbook", "run", str(book), timeout_s=280).expect(0, "no reboot in a lab")
     assert "rebooted" not in done.said and "will not run" not in done.said
     assert not set(pids(three.lab).values()) & set(before.values())
     assert not ran.exists()

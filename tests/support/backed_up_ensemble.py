@@ -30,10 +30,14 @@ class Here(Ensemble):
             server.log(f"log.{ZXID:x}", log(ZXID))
             places = {f"{kind}_dir": str(folder / host.name / kind) for kind in ("config", "data", "data_log")}
             hosts.append(msgspec.structs.replace(host, **places))
-        machines = FakeMachines(LocalHost, hooks=("before-backup", "after-backup"))
+        machines = FakeMachines(lambda host: LocalHost(host, self), hooks=("before-backup", "after-backup"))
         super().__init__(inventory_of(*hosts), servers=FixedServers(made.survey), machines=machines)
         self.made = made
         self.hooked = machines.hooked
+
+    def hooks(self, when: str, phase: str, host: str, run: str) -> bool:
+        """Its hosts call this for their hooks."""
+        return self.hosts.run_hooks(when, phase, host, run)
 
 
 @pytest.fixture(autouse=True)

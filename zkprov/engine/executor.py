@@ -140,6 +140,7 @@ class Executor(ActiveRun):
         self._prepared: set[int] = set()
         """The servers for which this attempt has run the hook before their removal."""
         self.ensemble.on_play = self._on_play_event
+        self.ensemble.is_patch_run = self.plan.options.reboot
 
     @property
     def handler(self) -> Handler:
@@ -253,10 +254,8 @@ class Executor(ActiveRun):
 
     def _run_hook(self, when: Literal["before", "after"], step: Step) -> bool:
         """Runs the operator's hook `before` or `after` a step. Returns whether there is one."""
-        if not self.handler.runs_hooks_of(self.plan, step, self.ensemble.inventory):
+        if not self.handler.runs_hooks_of(self.plan, step):
             return False
-        if self.plan.options.reboot and self.ensemble.inventory.rehearses_reboots:
-            return False  # any hook of a patch job may install packages
         if has_run := self.run_hook(when, str(step.kind), step.host, self.plan.options.step_timeout_s):
             self.gates.drop_kept()
         return has_run

@@ -67,10 +67,7 @@ class StepHandler(NamedTuple):
     undo: Callable[[ActiveRun, Step, UndoCause], Undone | Remains] = cannot_undo
     """See `Handler.undo`."""
     hooks: Literal["all", "local", "none"] = "all"
-    """The hosts for which the engine itself runs the operator's hooks.
-
-    `local`: only for hosts on this machine. Over SSH, the playbooks of such a step run the hooks.
-    """
+    """Whether the engine runs hooks that are named after the step. `local`: no, the host runs those of its acts."""
 
 
 class Summary(NamedTuple):
@@ -125,14 +122,11 @@ class Handler:
         """The functions for this step. A kind that is not in `steps` belongs to the plan's `QuorumlessRun`."""
         return self.steps.get(step.kind, StepHandler(reject_quorumless_step))
 
-    def runs_hooks_of(self, plan: Plan, step: Step, inventory: Inventory) -> bool:
+    def runs_hooks_of(self, plan: Plan, step: Step) -> bool:
         """Whether the engine runs the hooks that are named after the kind of this step."""
         handler = self.for_step(step)
         if not plan.has_hooks_for(step) or handler.act is reject_quorumless_step:
             return False
-        if handler.hooks == "local":
-            host = inventory.host(step.host)
-            return host is not None and host.is_local
         return handler.hooks == "all"
 
     def is_responsible(self, plan: Plan, step: Step) -> bool:

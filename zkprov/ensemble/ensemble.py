@@ -87,6 +87,8 @@ class Ensemble:
         """Is called for each task of a playbook. A run sets its own function."""
         self.connect_string = ""
         """What hooks get. A run sets it to the members that it will leave."""
+        self.is_patch_run = False
+        """Whether the run has `--reboot`. A lab then guards against each of its hooks."""
         self.is_rebuilt = False
         """Whether this command has started its first server. An addition then restores its tolerance of failures."""
         self.serving_jvms: tuple[Survey | None, dict[str, Jvm]] = None, {}
@@ -204,7 +206,7 @@ class Ensemble:
 
     def play_settings(self) -> PlaySettings:
         found = tuple(host for host in self.inventory.hosts if host.found_beside)
-        return PlaySettings(self.playbooks, self.stop, self.on_play, found, self.connect_string)
+        return PlaySettings(self.playbooks, self.stop, self.on_play, found, self.connect_string, self.is_patch_run)
 
     def templates_digest(self) -> str:
         """The digest of the operator's templates and playbooks."""

@@ -16,7 +16,7 @@ from zkprov.engine.preconditions.staleness import END_RUN
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.own_files import bound_files_digest, is_comparable
 from zkprov.hosts.ssh.events import HookPlay
-from zkprov.hosts.ssh.playbooks import HOOKS, find_hooks, hook_name, is_changed
+from zkprov.hosts.ssh.playbooks import HOOKS, find_hooks, hook_name, is_changed, may_run_in_lab
 from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput, StaleError
 from zkprov.model.limits import OWN_FOLDER
@@ -48,7 +48,7 @@ def check_hooks(folder: Path, plan: Plan, ensemble: Ensemble) -> Plan:
     if warning := unused_hooks_text(folder, phases.possible):
         plan = plan.with_warnings(warning)
     # a plan with reboots has a note of its own for this hook
-    if any(hook_name(path) != "before-reboot" for path in hooks):
+    if any(phases.in_lab or hook_name(path) != "before-reboot" for path in hooks):
         plan = plan.with_notes(hooks_text(folder, phases))
     return plan.with_notes(*check_plays(ensemble, phases.possible))
 
@@ -86,11 +86,11 @@ def check_plays(ensemble: Ensemble, phases: Set[str]) -> list[str]:
     and `NotHealthyError` if Ansible cannot load a hook.
     """
     hooks = _hooks_in(ensemble.playbooks, phases) if ensemble.playbooks else []
-    is_rehearsal = REBOOT in phases and ensemble.inventory.rehearses_reboots  # it runs no hook
+    left_out = _left_out_by_lab(hooks, phases) if ensemble.inventory.rehearses_reboots else []
     notes = []
     for hook in (hook for hook in hooks if hook.suffix):
         plays = _plays_of(ensemble, hook)
-        if is_rehearsal:
+        if hook in left_out:
             continue
         if empty := [play.pattern for play in plays if play.is_empty]:
             remedy = "correct its `hosts`, or the inventory; see `zkprov help change/hooks hosts-of-a-play`"
@@ -121,10 +121,17 @@ def _plays_of(ensemble: Ensemble, hook: Path) -> Sequence[HookPlay]:
 
 def hooks_text(folder: Path, phases: Phases) -> str:
     """A line that names the hooks of these phases."""
-    lists = [_names(_hooks_in(folder, phases.certain))]
-    if if_needed := _names(_hooks_in(folder, phases.if_needed)):
+    left_out = _left_out_by_lab(_hooks_in(folder, phases.possible), phases.possible) if phases.in_lab else []
+    lists = [_names(path for path in _hooks_in(folder, phases.certain) if path not in left_out)]
+    if if_needed := _names(path for path in _hooks_in(folder, phases.if_needed) if path not in left_out):
         lists.append(f"if needed: {if_needed}")
+    if left_out:
+        lists.append(f"not in a lab: {_names(left_out)} (see `zkprov help change/hooks rehearse-hooks-in-a-lab`)")
     return f"hooks in {folder}: {'; '.join(filter(None, lists)) or 'none'}"
+
+
+def _left_out_by_lab(hooks: Iterable[Path], phases: Set[str]) -> list[Path]:
+    return [hook for hook in hooks if not may_run_in_lab(hook, is_patch_run=REBOOT in phases)]
 
 
 def unused_hooks_text(folder: Path, phases: Set[str]) -> str:

@@ -25,7 +25,7 @@ _PLAYBOOKS: dict[StepKind, tuple[str, ...]] = {
     StepKind.FREEZE: (BACKUP,),
     StepKind.LAY_OUT: ("release",),
 }
-"""The playbooks of a step on a host over SSH. Each has hooks."""
+"""The playbooks of a step on a host. Each has hooks."""
 _PLAYBOOKS_IF_NEEDED: dict[StepKind, tuple[str, ...]] = {
     **dict.fromkeys((StepKind.RETURN, StepKind.REFILL, StepKind.FENCE), ("stop",)),
     **dict.fromkeys((StepKind.DEMOTE, StepKind.ELECT), ("stop", "start")),
@@ -38,6 +38,7 @@ class Phases(NamedTuple):
 
     certain: frozenset[str] = frozenset()
     if_needed: frozenset[str] = frozenset()
+    in_lab: bool = False
 
     @property
     def possible(self) -> frozenset[str]:
@@ -52,7 +53,7 @@ def phases_of_plan(plan: Plan, inventory: Inventory) -> Phases:
     for part in each_part(plan):
         handler = of_whole_plan.for_part(part)
         for step in part.steps:
-            if handler.runs_hooks_of(part, step, inventory):
+            if handler.runs_hooks_of(part, step):
                 certain.add(str(step.kind))
             if step.kind is StepKind.BACKUP:
                 certain.add(BACKUP)
@@ -62,13 +63,13 @@ def phases_of_plan(plan: Plan, inventory: Inventory) -> Phases:
                 phases = _playbooks_on(host, part, step)
                 certain |= phases.certain
                 if_needed |= phases.if_needed
-    return Phases(frozenset(certain), frozenset(if_needed - certain))
+    return Phases(frozenset(certain), frozenset(if_needed - certain), inventory.rehearses_reboots)
 
 
 def _hosts_with_playbooks(plan: Plan, step: Step, inventory: Inventory) -> Iterator[InventoryHost]:
     names = step.hosts or ((step.host,) if step.host else plan.hosts)
     for host in map(inventory.host, names):
-        if host is not None and not host.is_local and not host.is_pod:
+        if host is not None and not host.is_pod:
             yield host
 
 

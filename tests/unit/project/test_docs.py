@@ -206,6 +206,7 @@ def test_every_environment_variable_is_documented() -> None:
         "ZKPROV_BASE_FOLDER",
         "ZKPROV_HOOK",
         "ZKPROV_HOST",
+        "ZKPROV_LAB",
         "ZKPROV_PHASE",
         "ZKPROV_RUN",
     }

@@ -47,6 +47,7 @@ class PlaySettings(NamedTuple):
     `on_event`: is called for each task
     `found`: the hosts that Ansible does not find in the inventory's file
     `connect_string`: for hooks
+    `is_patch_run`: whether the run has `--reboot`
     """
 
     playbooks: Path | None
@@ -54,6 +55,7 @@ class PlaySettings(NamedTuple):
     on_event: Callable[[dict[str, Any]], None] | None
     found: tuple[InventoryHost, ...] = ()
     connect_string: str = ""
+    is_patch_run: bool = False
 
 
 class Machines(Protocol):

@@ -94,7 +94,7 @@ class RealMachines:
         if host.is_local:
             from zkprov.hosts.local.host import LocalHost
 
-            return LocalHost(host)
+            return LocalHost(host, self._plays(settings) if settings.playbooks else None)
         if host.container:
             from zkprov.hosts.container.host import ContainerHost
 
@@ -134,9 +134,10 @@ class RealMachines:
         return _on_all(hosts, check)
 
     def _plays(self, settings: PlaySettings) -> Plays:
-        from zkprov.hosts.ssh.playbooks import Plays
+        from zkprov.hosts.ssh.playbooks import Plays, may_run_in_lab
         from zkprov.hosts.ssh.variables import inventory_for_ansible
 
+        is_own_machine = self._inventory.rehearses_reboots
         return Plays(
             self._inventory.path,
             playbooks=settings.playbooks,
@@ -145,6 +146,8 @@ class RealMachines:
             stop=settings.stop,
             connect_string=settings.connect_string,
             members=[host.name for host in self._inventory.hosts],
+            is_lab=self._inventory.lab,
+            may_run=lambda hook: not is_own_machine or may_run_in_lab(hook, is_patch_run=settings.is_patch_run),
             further_inventory=inventory_for_ansible(self._inventory.ensemble, settings.found)
             if settings.found
             else None,

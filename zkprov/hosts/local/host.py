@@ -11,18 +11,19 @@ from zkprov.hosts.local.releases import LocalReleases
 from zkprov.hosts.local.server import LocalServer
 from zkprov.hosts.local.service import LocalNewServer, LocalService
 from zkprov.hosts.local.transport import LocalTransport
+from zkprov.hosts.parts.hooks import HookRunner
 from zkprov.model.inventory.hosts import InventoryHost
 
 
 class LocalHost(Host):
-    """The `Host` for `ansible_connection: local`."""
+    """The `Host` for `ansible_connection: local`. `plays`: runs the operator's hooks."""
 
-    runs_hooks = False
+    runs_hooks = True
 
-    def __init__(self, host: InventoryHost) -> None:
+    def __init__(self, host: InventoryHost, plays: HookRunner | None = None) -> None:
         control = Path(f"{host.config_dir}.zkprov")
         self._server = LocalServer(host, control)
-        transport = LocalTransport(host, str(control), self._server.software)
+        transport = LocalTransport(host, str(control), self._server.software, plays)
         service = LocalService(transport, self._server)
         super().__init__(transport, service, LocalNewServer(transport, service), LocalReleases(transport, service))
 

@@ -37,8 +37,11 @@ class LocalReleases(HostReleases):
         return installed_releases(self._host)
 
     def install(self, release: str, holder: FenceHolder, *, any_unit: bool = False) -> None:
-        with Exchange(self._host.name, "check the new release and Java"):
-            self._transport.check_fence(holder)
+        self._transport.check_fence(holder)
+        with (
+            self._transport.hooks.around("release", holder.run),
+            Exchange(self._host.name, "check the new release and Java"),
+        ):
             source = source_of(self._host, release)
             check_installed(self._host, source)
             check_java(self._host, source, release)

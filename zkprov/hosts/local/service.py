@@ -12,7 +12,7 @@ from zkprov.hosts.host import NewServer
 from zkprov.hosts.local import releases
 from zkprov.hosts.local.server import LocalServer
 from zkprov.hosts.local.transport import LocalTransport, disk_of
-from zkprov.hosts.parts.service import Service
+from zkprov.hosts.parts.hooks import HookedService
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.transport import NO_HOLDER, FenceHolder
 from zkprov.model.errors import NotHealthyError
@@ -23,10 +23,11 @@ from zkprov.remote.server import disabled_marker
 from zkprov.remote.server.data_folders import holds_data
 
 
-class LocalService(Service):
+class LocalService(HookedService):
     """Checks the fence and the file `disabled`, and leaves the process to `LocalServer`."""
 
     def __init__(self, transport: LocalTransport, server: LocalServer) -> None:
+        super().__init__(transport.hooks)
         self._transport = transport
         self._server = server
         self._host = transport.host
@@ -50,6 +51,10 @@ class LocalService(Service):
 
     def start(self, flags: tuple[str, ...] | None = None) -> None:
         """`flags`: in place of those of the inventory."""
+        with self._between_start_hooks():
+            self._start_server(flags)
+
+    def _start_server(self, flags: tuple[str, ...] | None) -> None:
         name = self._host.name
         if self._transport.holder != NO_HOLDER:
             self.enable_after_repair()
@@ -68,13 +73,16 @@ class LocalService(Service):
                 self._check_fence()
                 self._server.start(flags)
 
-    def stop(self, timeout_s: float) -> None:
+    def _stop_server(self, timeout_s: float) -> None:
         self._check_fence()
         with Exchange(self._host.name, "stop the server", Shown.TWICE):
             self._server.stop(timeout_s)
 
+    def _keep_stopped(self, timeout_s: float) -> None:
+        self._stop_server(timeout_s)
+
     def involves_operator(self) -> bool:
-        return bool(self._host.stop_command or self._host.start_command)
+        return super().involves_operator() or bool(self._host.stop_command or self._host.start_command)
 
     def restart(self, timeout_s: float) -> None:
         self.stop(timeout_s)
@@ -108,8 +116,15 @@ class LocalNewServer(NewServer):
         self._service = service
         self._host = transport.host
 
+    def prepare_install(self, holder: FenceHolder) -> None:
+        if not self._host.start_command:
+            self._transport.hooks.run_hooks("before", "install", holder.run)
+            self.check_installable()
+
     def install(self) -> None:
-        self.check_installable()
+        if not self._host.start_command:
+            with self._transport.hooks.around("install"):
+                self.check_installable()
 
     def check_installable(self, *, replaces_unit: bool = True) -> None:
         if self._host.start_command:
@@ -121,6 +136,10 @@ class LocalNewServer(NewServer):
             releases.check_java(self._host, source, self._host.release or "")
 
     def configure(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:
+        with self._transport.hooks.around("configure", holder.run):
+            self._write_files(files, holder)
+
+    def _write_files(self, files: Mapping[str, str | bytes], holder: FenceHolder) -> None:
         host = self._host
         places = {place_of(host, name): content for name, content in files.items()}
         self._transport.check_fence(holder)

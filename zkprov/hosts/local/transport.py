@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any, cast
 
 from zkprov.debug_log import Exchange
 from zkprov.hosts.acts import files as acts
-from zkprov.hosts.acts.backup import SLOW_S, BackupAct, LoadBackup
+from zkprov.hosts.acts.backup import SLOW_S, BackupAct, CopyBackup, LoadBackup
 from zkprov.hosts.acts.server import LayoutChange, NoteReboot, ReadBoot, ReadLayout, Reboot
+from zkprov.hosts.parts.hooks import HookRunner, HostHooks
 from zkprov.hosts.parts.machine import boot_here, this_machine
 from zkprov.hosts.transport import Act, FenceHolder, Result, Transport, problem_of
 from zkprov.model.errors import BadInput, NotHealthyError
@@ -40,9 +41,12 @@ class LocalTransport(Transport):
     `software`: finds the Java and the jars of the server.
     """
 
-    def __init__(self, host: InventoryHost, control: str, software: Callable[[], ReleaseSource]) -> None:
+    def __init__(
+        self, host: InventoryHost, control: str, software: Callable[[], ReleaseSource], plays: HookRunner | None
+    ) -> None:
         super().__init__(host, control)
         self._software = software
+        self.hooks = HostHooks(self, plays)
 
     def arguments(self, act: Act[Any]) -> Server:
         return super().arguments(act) | {"user": ""}
@@ -51,7 +55,8 @@ class LocalTransport(Transport):
         logged_as = act.change
         if isinstance(act, BackupAct | acts.StandaloneAct):
             logged_as = f"run {act.program} {act.tag}"
-        with Exchange(self.host.name, logged_as) if logged_as else nullcontext():
+        hooks = self.hooks.around("backup", act.run) if isinstance(act, CopyBackup) and act.data else nullcontext()
+        with hooks, Exchange(self.host.name, logged_as) if logged_as else nullcontext():
             return act.result_in(self._reply_to(act), self.host.name)
 
     def _reply_to(self, act: Act[Any]) -> object:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from zkprov.hosts.ssh.playbooks import PlayFailed, PlayResult, Plays, find_hooks, has_hook, is_changed
+from zkprov.hosts.parts.hooks import HostHooks
+from zkprov.hosts.ssh.playbooks import PlayFailed, PlayResult, Plays, find_hooks, is_changed
 from zkprov.hosts.ssh.variables import HostPython, variables_of
 from zkprov.hosts.transport import Transport
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
@@ -12,20 +13,15 @@ from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 _FENCE_ERRORS: dict[str, type[ZkprovError]] = {"busy": BusyError, "interrupted": InterruptedRun}
 
 
-class HostPlays:
+class HostPlays(HostHooks):
     """Each play gets the holder of the fence and checks it, because a play continues if zkprov is killed."""
 
+    _plays: Plays
+
     def __init__(self, transport: Transport, plays: Plays, interpreter: HostPython) -> None:
+        super().__init__(transport, plays)
         self._host = transport.host
-        self._transport = transport
-        self._plays = plays
         self.interpreter = interpreter
-
-    def has_hook(self, name: str) -> bool:
-        return has_hook(self._plays.playbooks, name)
-
-    def has_hooks_around(self, phase: str) -> bool:
-        return self.has_hook(f"before-{phase}") or self.has_hook(f"after-{phase}")
 
     def has_hook_playbook(self, name: str) -> bool:
         folder = self._plays.playbooks
@@ -42,10 +38,6 @@ class HostPlays:
     def allow_time(self, timeout_s: float) -> None:
         """Raises the time limit of all later plays to at least `timeout_s`."""
         self._plays.timeout_s = max(self._plays.timeout_s, timeout_s)
-
-    def run_hooks(self, when: str, phase: str) -> bool:
-        """Runs the hook `<when>-<phase>`. Returns whether the operator has it."""
-        return self._plays.hooks(when, phase, self._host.name, self._transport.holder.run)
 
     def run_with_hooks(self, playbook: str, variables: Mapping[str, object] | None = None) -> PlayResult:
         self.run_hooks("before", playbook)

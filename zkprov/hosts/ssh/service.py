@@ -11,7 +11,8 @@ from threading import Event
 
 from zkprov.hosts.acts import server as acts
 from zkprov.hosts.host import NewServer
-from zkprov.hosts.parts.service import HOOKS_WHILE_STOPPED, FailedBeforeStart, Service
+from zkprov.hosts.parts.hooks import HookedService
+from zkprov.hosts.parts.service import HOOKS_WHILE_STOPPED, FailedBeforeStart
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.ssh.transport import SshTransport
 from zkprov.hosts.ssh.variables import least_java
@@ -19,7 +20,7 @@ from zkprov.hosts.transport import Act, FenceHolder
 from zkprov.model.errors import NotHealthyError, ZkprovError
 
 
-class SshService(Service):
+class SshService(HookedService):
     """What a systemd unit and a container share: programs start and stop the server, between the operator's hooks."""
 
     stop_more_s = 50.0
@@ -28,13 +29,10 @@ class SshService(Service):
     """For a unit that systemd starts slowly. A server that starts is not waited for."""
 
     def __init__(self, transport: SshTransport) -> None:
+        super().__init__(transport.plays)
         self._transport = transport
         self._plays = transport.plays
         self._host = transport.host
-        self._has_run_stop_hook = False
-        self._has_run_start_hook = False
-        self._held_hooks: tuple[str, ...] = ()
-        self._owes_hook_after_stop = False
 
     def is_active(self) -> bool:
         return self._transport.perform(acts.IsActive())
@@ -53,23 +51,8 @@ class SshService(Service):
         self._transport.perform(acts.EnableAfterRepair(self._transport.holder))
 
     def start(self, *, recreates: bool = False) -> None:
-        if not self._has_run_start_hook:
-            self.run_hook_before_start()
-        self._has_run_start_hook = False
-        self._start_server(recreates)
-        self._held_hooks = ()
-        self._owes_hook_after_stop = False
-        self.run_hook_after_start()
-
-    def run_hook_after_start(self) -> None:
-        self._plays.run_hooks("after", "start")
-
-    def run_hook_before_start(self) -> bool:
-        self._has_run_start_hook = not self._held_hooks and self._plays.run_hooks("before", "start")
-        return self._has_run_start_hook
-
-    def involves_operator(self) -> bool:
-        return self._has_own("stop") or self._has_own("start")
+        with self._between_start_hooks():
+            self._start_server(recreates)
 
     def check_can_return(self, *, reboots: bool) -> None:
         # Ansible logs in and calls sudo in a way of its own
@@ -83,41 +66,6 @@ class SshService(Service):
 
     def _needs_playbook(self, phase: str) -> bool:
         return False
-
-    def run_hook_before_stop(self) -> bool:
-        if self._has_run_stop_hook or not self._plays.has_hook("before-stop") or not self._needs_stop():
-            return False
-        has_run = self._plays.run_hooks("before", "stop")
-        self._has_run_stop_hook = True
-        return has_run
-
-    def stop(self, timeout_s: float) -> None:
-        # without a running server, no playbook is needed, and only a hook that is owed
-        if self._has_own("stop") and not self._needs_stop():
-            self._has_run_stop_hook = False
-            self._keep_stopped(timeout_s)
-        else:
-            self.run_hook_before_stop()
-            self._has_run_stop_hook = False
-            self._stop_server(timeout_s)
-            self.owe_hook_after_stop()
-        if not self._held_hooks:
-            self.release_hooks()
-
-    def owe_hook_after_stop(self) -> None:
-        self._owes_hook_after_stop = True
-
-    def hold_hooks(self) -> tuple[str, ...]:
-        self._held_hooks = tuple(filter(self._plays.has_hook, HOOKS_WHILE_STOPPED))
-        return self._held_hooks
-
-    def release_hooks(self) -> bool:
-        were_held = bool(self._held_hooks)
-        self._held_hooks = ()
-        if self._owes_hook_after_stop:
-            self._owes_hook_after_stop = False
-            self._plays.run_hooks("after", "stop")
-        return were_held
 
     def stop_observer(self, watch: acts.ObserverWatch, timeout_s: float, ready: Event) -> bool:
         if self._has_own("stop"):
@@ -142,15 +90,8 @@ class SshService(Service):
     def _stop_server(self, timeout_s: float) -> None:
         self._transport.perform(acts.Stop(self._transport.holder, timeout_s), limit_s=timeout_s + self.stop_more_s)
 
-    def _keep_stopped(self, timeout_s: float) -> None:
-        """The stop of a server that is at rest already."""
-
     def _needs_stop(self) -> bool:
         return not self._transport.perform(acts.IsAtRest())
-
-    def _has_own(self, phase: str) -> bool:
-        """Whether the operator adds anything to `start` or `stop`."""
-        return self._plays.has_hooks_around(phase)
 
 
 class SystemdService(SshService):

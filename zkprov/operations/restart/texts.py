@@ -26,7 +26,7 @@ def result_text(run: ActiveRun, step: Step, health: Health, downtime: str, *, ha
     if step.reboots:
         parts.append("host rebooted")
     elif run.plan.options.reboot:
-        parts.append("no reboot and no hook in a lab")
+        parts.append("no reboot in a lab")
     parts.append(downtime)
     if run.plan.only_starts and same_config(health.topology, Purpose.CHANGE, not_serving(health.topology)).stops:
         parts.append("is in sync")  # the gates have left out the others

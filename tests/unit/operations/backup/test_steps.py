@@ -32,7 +32,7 @@ def test_backs_up_every_host_and_the_data_of_one(tmp_path: Path) -> None:
     )
     data = made.data
     assert data is not None and len(data.looks) == 2 and data.digests and (data.by, data.run) == ("op@host", "4f1c2a")
-    assert world.hooked == [("before", f"zk{i}") for i in (1, 2, 3)] + [("after", f"zk{i}") for i in (1, 2, 3)]
+    assert world.hooked == [("before", "zk2"), ("after", "zk2")], "only around the copy of the data, as over SSH"
     assert backups.list_backups(world.host("zk4")) == (), "it is no member"
 
 

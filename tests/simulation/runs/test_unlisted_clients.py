@@ -76,3 +76,13 @@ def test_a_session_that_expires_in_a_try_has_not_moved(monkeypatch: pytest.Monke
 def test_a_session_that_its_client_closes_in_a_try_stops_no_run() -> None:
     scene = Scene("healthy 4", "client app knows zk1", "remove zk1", "at after reconfig: client app ends")
     assert scene.last.exit_code == 0
+
+
+@pytest.mark.guard
+def test_a_server_whose_clients_stay_unseen_after_a_restart_keeps_its_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = Scene("healthy 3", "client app knows zk1", "edit zk1 client_port=2182", checked=False)
+    scene.play("zkprov plan set-address zk1 --out plan.json")
+    hide(monkeypatch, {"unanswered": frozenset({"zk1"}), "sessions": {}})
+    stopped = scene.play("zkprov apply plan.json")
+    assert stopped.exit_code == 7 and "cannot list the clients of zk1" in stopped.result.headline
+    assert "restart zk1" in scene.acts and scene["zk1"].server.client_port == 2181

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.drawing import SEED, Matrix, left_out, needs_servers, not_quick
+from tests.support.drawing import SEED, Matrix, left_out, needs_servers, not_checked, not_quick
 from tests.support.pace import VARIABLE, patient, set_pace
 from tests.support.server_logs import keep_logs
 
@@ -37,7 +37,7 @@ LEFT_OUT = pytest.StashKey[dict[str, str]]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("zkprov")
     group.addoption("--whole", action="store_true", help="whole matrices and many examples, instead of a sample")
-    group.addoption("--part", choices=("quick", "rest"), help="only this part of the sample")
+    group.addoption("--part", choices=("check", "quick", "rest"), help="only this part of the sample")
     group.addoption("--seed", type=int, help=f"draws the sample (default: $ZKPROV_SEED, else {SEED})")
     group.addoption("--tally", metavar="FILE", help="append what becomes of each test to FILE, as JSON lines")
     group.addoption("--only", metavar="FILE", help="run only the tests in FILE, which has one on each line")
@@ -113,6 +113,8 @@ def _in_other_part(items: list[pytest.Item], config: pytest.Config) -> set[str]:
     if config.option.part is None:
         return set()
     markers = {item.nodeid: {mark.name for mark in item.iter_markers()} for item in items}
+    if config.option.part == "check":
+        return not_checked(markers, config.option.seed)
     rest = not_quick(markers, config.option.seed)
     if config.option.part == "rest":
         return markers.keys() - rest.keys()

@@ -13,6 +13,8 @@ WITHOUT_SERVERS = ("unit", "cases", "simulation")
 """Of all other suites, a sample has only the tests that are marked `always`."""
 SIMULATION_STRIDE = 5
 """The quick part has one of so many tests of each file of the simulation, and all that are marked `guard`."""
+CHECK_STRIDE = 10
+"""`make check` has one of so many tests of the simulation that the quick part has drawn, and all that are marked `guard`."""
 
 
 class Matrix(NamedTuple):
@@ -61,3 +63,11 @@ def not_quick(markers: Mapping[str, Set[str]], seed: int) -> dict[str, str]:
         elif file.startswith("tests/simulation/") and not is_drawn:
             reasons[test] = "of the simulation"
     return reasons
+
+
+def not_checked(markers: Mapping[str, Set[str]], seed: int) -> set[str]:
+    """The tests that `make check` lacks. It has a part of the quick ones."""
+    others = not_quick(markers, seed).keys()
+    of_simulation = (test for test in markers if test.startswith("tests/simulation/") and test not in others)
+    drawn = [test for test in of_simulation if "guard" not in markers[test]]
+    return others | set(drawn).difference(drawn[seed % CHECK_STRIDE :: CHECK_STRIDE])

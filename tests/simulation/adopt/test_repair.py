@@ -51,6 +51,7 @@ def test_a_second_overwrite_stops_the_step(lines: tuple[str, ...], step: int) ->
     assert scene.acts == (LEFT_OUT_ARE_STOPPED if lines is LEFT_OUT else [])
 
 
+@pytest.mark.guard
 @both_ways
 def test_a_second_overwrite_stops_a_resumed_step(meanwhile: str) -> None:
     scene = interrupted_while_starting(meanwhile, "old list zk4, zk5")

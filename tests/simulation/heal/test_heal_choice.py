@@ -97,6 +97,7 @@ def test_the_letter_of_a_side_that_has_merged_is_refused_however_often_it_is_tri
     assert "earlier, side A was zk1\n" in scene.play("zkprov heal --keep A").text and not scene.acts
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("showing", ["heal --plan", "plan heal --output json", "heal"])
 @pytest.mark.parametrize(("letter", "servers"), [("A", OLD_SERVERS), ("b", NEW_SERVERS)])
 def test_a_letter_that_was_shown_works_for_a_day(showing: str, letter: str, servers: set[str], tmp_path: Path) -> None:
@@ -134,6 +135,7 @@ def test_a_letter_that_was_not_shown_is_refused_with_commands_that_work(output: 
     assert [kept(scene.play(f"zkprov {command} --plan")) for command in refused.commands] == [OLD_SERVERS, NEW_SERVERS]
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("line", "typed", "expected"),
     [

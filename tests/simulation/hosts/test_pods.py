@@ -104,6 +104,7 @@ def test_a_pod_that_was_replaced_after_the_survey_is_left_alone(outdated: Deploy
     assert outdated.evicted == ["zk2", "zk3"]
 
 
+@pytest.mark.guard
 def test_a_budget_is_waited_for(outdated: Deployed) -> None:
     def use_up_budget() -> None:
         outdated.is_budget_used_up = True

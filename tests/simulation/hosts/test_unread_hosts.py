@@ -124,6 +124,7 @@ def test_a_dead_minority_and_a_spare_that_is_off_do_not_block_a_start(layout):
     assert scene.play("restart --only zk1,zk2").exit_code == 0
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("restarts", ["restart zk1", "restart zk1|restart zk2"])
 def test_new_static_servers_are_not_taken_for_the_ensemble_that_the_journal_has(restarts):
     scene = scene_of(f"{NEW_SERVERS.replace('restart zk1', restarts)}|cut off zk1, zk2, zk3")
@@ -221,6 +222,7 @@ def test_a_rescue_completes_no_quorum_with_a_voter_that_may_be_empty(fault, star
     assert choose_rescue(topology, may_start={2}, returning=set(), deposed=set()).start == starts
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("hosts", ["zk3", "zk2, zk3"])
 @pytest.mark.parametrize("unread", UNREAD)
 def test_the_only_copy_is_not_started_under_an_unread_leader(unread, hosts):

@@ -112,6 +112,7 @@ def test_the_joiners_start_is_reported() -> None:
     assert "follows zk3" in results_of_steps(scene)[0]
 
 
+@pytest.mark.guard
 def test_resume_does_not_start_a_joiner_again_that_is_a_member_already() -> None:
     scene = Scene(*THREE, "add zk4 --role observer", "after step 1: kill", "wait 10s", "manually add zk4", "wait 5s")
     scene.play("resume --step-timeout 5s")

@@ -52,6 +52,7 @@ def test_a_failed_login_hides_only_its_own_host(command, monkeypatch):
     assert refusal.next[0] == ("", "(1) zk4: cure it")
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("command", ["zkprov plan add-node zk4", "zkprov plan replace-node zk1 zk4"])
 def test_without_sudo_the_login_user_looks(command, monkeypatch):
     scene = Scene("healthy 3", "spare zk4", "lose java zk4")

@@ -35,6 +35,7 @@ def scene(plan):
     return scene
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("options", ["", "--wait"])
 def test_a_new_rule_refuses_the_plan(scene, monkeypatch, options):
     add_rule(monkeypatch)

@@ -51,6 +51,7 @@ def test_each_trial_gets_the_myid_that_the_step_writes(monkeypatch) -> None:
     assert {change.files for change in changes if change.is_tried} == {(("myid", "1\n"),)}
 
 
+@pytest.mark.guard
 def test_a_new_static_host_needs_the_files_of_the_others() -> None:
     scene = Scene("static 3", *EMPTY, checked=False)
     del scene["zk1"].files[scene["zk1"].host.zoo_cfg]
@@ -62,6 +63,7 @@ ONLY_COPY = ("crash zk2", "wait 5s", "clients write", *DAMAGED, "wipe zk3", "sta
 AFTER_NEWCOMER = ("crash zk2", "wipe zk2", "wait 5s", "replace zk2 --same-host", *DAMAGED)
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("lines", "why"),
     [

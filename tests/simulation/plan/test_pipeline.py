@@ -175,6 +175,7 @@ def test_a_later_merge_makes_the_plan_stale_and_a_new_plan_is_applied(commands: 
     pipeline.assert_in_sync()
 
 
+@pytest.mark.guard
 def test_a_cancelled_change_is_aborted_by_another_job(commands: dict[str, list[str]]) -> None:
     pipeline = Pipeline(commands, "empty 5", "unlist zk4, zk5")
     pipeline.create_three()

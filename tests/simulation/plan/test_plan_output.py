@@ -54,6 +54,7 @@ def test_each_outcome_of_planning_is_markdown(command: str, exit_code: int, head
     assert "saved to" not in outcome.text
 
 
+@pytest.mark.guard
 def test_a_run_has_no_markdown() -> None:
     scene = Scene("healthy 3")
     outcome = scene.play(f"restart {MARKDOWN}")

@@ -53,6 +53,7 @@ def test_formats_have_the_same_facts(change):
     assert lacking([*changed, *titles], shown(scene, change.command, "")) == []
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     "command", ["add zk5", "remove zk1", "restart", "restart --only zk1", "zkprov upgrade --to 3.9.5", "sync"]
 )

@@ -122,6 +122,7 @@ def test_an_interrupted_run_says_what_state_it_leaves(command, point, state):
     assert f" now {state}" in words(outcome)
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("option", ["--reason", "--as", "--events"])
 def test_an_option_that_swallows_the_only_server_does_not_restart_all(option):
     outcome = Scene("healthy 3").play(f"zkprov restart --yes {option} zk1")

@@ -108,6 +108,7 @@ def test_an_invalid_option_is_refused_before_any_change(line: str, words: tuple[
     expect(run_without_effect(Scene("healthy 3", "spare zk4"), line), 2, *words)
 
 
+@pytest.mark.guard
 def test_a_refusal_is_one_case_that_failed(tmp_path: Path) -> None:
     junit = tmp_path / "junit.xml"
     expect(Scene("healthy 3").play(f"remove zk1 zk2 zk3 --junit {junit}"), 3, "Refused (R4)")

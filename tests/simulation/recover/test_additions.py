@@ -169,6 +169,7 @@ def test_the_journal_has_the_first_server_as_the_members_although_no_other_was_a
     assert last_members(scene.journal, "main").ids == {1}
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("fault", "way_on", "state"),
     [

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.simulation.edges import host_backups
 from tests.simulation.support.scene import Scene
 
@@ -20,6 +22,7 @@ def with_damaged_logs(monkeypatch, *names: str) -> Scene:
     return Scene("healthy 3", "crash zk2", "wipe zk2")
 
 
+@pytest.mark.guard
 def test_the_data_of_the_next_member_is_saved(monkeypatch) -> None:
     scene = with_damaged_logs(monkeypatch, "zk1")
     assert scene.play(REPAIR).exit_code == 0

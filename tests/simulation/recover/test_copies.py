@@ -278,6 +278,7 @@ def test_a_backup_does_not_hinder_an_ordinary_start(past: str) -> None:
     expect(scene, advice(scene, "restart"), 0)
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("layout", ["healthy", "adopted"])
 @pytest.mark.parametrize("removed", ["wait 1s", "crash zk1"])
 def test_the_advice_leads_to_a_removed_server_with_the_last_data(layout: str, removed: str) -> None:

@@ -29,6 +29,7 @@ def never_sync(statefulset: Deployed, size: int) -> None:
     statefulset.scene.play(f"partition zk{size}", "wait 30s")
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("only", ["", " --only zk1"])
 @pytest.mark.parametrize("evicts", [True, False], ids=["pods", "containers"])
 @pytest.mark.parametrize("grow", [stay_pending, crash, never_sync])

@@ -96,6 +96,7 @@ def test_the_check_warns_only_of_an_upgrade_without_a_way_back() -> None:
     assert "rollback" not in str(chart.check(Values(release="3.9.3", heap="2g")).notes)
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     "wanted", [replace(BUNDLE, image="bundle:3.0.8"), Values(release="3.8.6")], ids=["tag", "older"]
 )

@@ -16,6 +16,7 @@ def make_volatile(scene: Scene, name: str, content: Content = Content.DATA, when
     scene[name].volatile = (VolatilePlace(content, "/tmp/zookeeper", when, "a rule"),)
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("content", Content)
 def test_no_override_allows_the_reboot(content: Content) -> None:
     scene = Scene("healthy 3", checked=False)

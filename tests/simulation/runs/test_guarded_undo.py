@@ -111,6 +111,7 @@ def test_an_undo_reads_the_files_after_the_hook():
     assert scene["zk2"].server is None
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("faults", [(), ("crash zk3", "wait 20s")])
 def test_former_files_that_would_delete_ttl_znodes_are_not_started(monkeypatch, faults):
     scene = Scene(*ZK2_IS_STOPPED, *faults)
@@ -152,6 +153,7 @@ def test_a_running_voter_with_a_gap_must_not_win_a_tie(monkeypatch):
     assert scene.play("crash zk3", "restart zk1 zk2").exit_code == 0
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("others", [(), ("power off zk1",)], ids=["with a quorum", "without one"])
 @pytest.mark.parametrize(("fault", "why"), [("lose myid", "myid is missing"), ("damage log", "damaged")])
 def test_resume_says_once_why_the_server_stays_down(fault, why, others):

@@ -17,6 +17,7 @@ def said(outcome: CommandOutcome) -> str:
     return " ".join(outcome.text.split())
 
 
+@pytest.mark.guard
 def test_a_pause_stops_a_run_and_refuses_changes_with_its_reason() -> None:
     scene = Scene("healthy 3", "spare zk4, zk5")
     stopped = scene.play("add zk4", "at after start zk4: zkprov pause --reason fire")

@@ -154,6 +154,7 @@ def test_leave_leaves_no_list() -> None:
     assert listed(scene) == []
 
 
+@pytest.mark.guard
 def test_without_a_quorum_the_journal_is_shown_with_a_note() -> None:
     scene = scene_of("healthy 3|restart zk1|power off zk1, zk2")
     began = scene.world.now
@@ -172,6 +173,7 @@ def test_a_damaged_list_fails_nothing_and_is_replaced(damage: bytes) -> None:
     assert outcomes(listed(scene)) == ["restart done"]
 
 
+@pytest.mark.guard
 def test_the_list_of_a_newer_zkprov_is_kept() -> None:
     scene = scene_of("healthy 3|restart zk1")
     newer = b'{"format":2,"zkprov":"9.0.0"}'

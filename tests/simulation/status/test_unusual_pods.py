@@ -15,6 +15,7 @@ from tests.simulation.hosts.test_manifests import said
 OWN_FLAGS = "-Djute.maxbuffer=10485760 -Dzookeeper.extendedTypesEnabled=true"
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("start", "edit"), [("program", {"heap": "2g"}), ("program", {"replicas": 4}), ("variables", {"memory": "2Gi"})]
 )

@@ -127,6 +127,7 @@ def test_new_files_that_fail_on_a_later_member_lead_to_a_corrected_inventory() -
 # -- a backup without a snapshot
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize("command", [UPGRADE, "remove zk4", "replace zk4 zk5"])
 def test_a_plan_does_not_begin_with_a_backup_that_lacks_a_snapshot(
     command: str, monkeypatch: pytest.MonkeyPatch

@@ -50,7 +50,7 @@ explore: $(STAMP) ## Simulate every kind of change with every kind of fault
 	@$(PY) -m tests.simulation.explore $(if $(POINTS),--points $(POINTS)) $(if $(SCENARIOS),--scenarios $(SCENARIOS)) \
 	  $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED))
 
-# For a part: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.
+# It tries 2 % of them. For more of one file: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.
 mutants: $(STAMP) $(VENV)/.mutants-installed ## Count the planted defects that the fast tests catch
 	@$(PY) -m tests.mutants $(FILES) $(if $(SAMPLE),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(EFFORT),--effort $(EFFORT))

@@ -120,3 +120,28 @@ def test_a_lab_calls_the_listed_hooks_but_no_playbook_for_real_hosts(make_lab, t
         *("before-start down", "after-start up", "after-restart up"),
     ]
     assert "not in a lab: after-stop.yml" in said and not (tmp_path / "patched").exists()
+
+
+@pytest.mark.timeout(400)
+def test_a_lab_rehearses_a_patch_run_with_hooks_that_know_about_labs(make_lab, tmp_path: Path) -> None:
+    lab = make_lab(3)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hooks = tmp_path / "hooks"
+    calls = tmp_path / "calls"
+    logging_hooks(lab, hooks, ["after-stop"], calls)
+    fails_on_second = f"[ $(wc -l <{calls}) != 3 ] || exit 3"
+    logging_hooks(lab, hooks, ["after-reboot"], calls, f'[ "$ZKPROV_LAB" = true ] && {fails_on_second}')
+    tasks = (
+        f"[{{command: touch {tmp_path}/patched, when: not zkprov_lab}}, {{shell: echo before-reboot - - >>{calls}}}]"
+    )
+    (hooks / "before-reboot.yml").write_text(f"- {{hosts: all, gather_facts: false, tasks: {tasks}}}")
+
+    failed = zkprov("restart", "--reboot", *QUICK, "--playbooks", str(hooks), timeout_s=240)
+    failed.expect(7, "not in a lab: after-stop", "the hook after-reboot failed with exit code 3", "zkprov resume")
+    assert all(map(mode, lab.founders))
+
+    zkprov("resume", "--yes", timeout_s=240).expect(0, "no reboot in a lab")
+    called = [line.split()[::2] for line in calls.read_text().splitlines()]
+    before, after = ["before-reboot", "-"], ["after-reboot", "down"]
+    assert called == [before, after, before, before, after, before, after]
+    assert not (tmp_path / "patched").exists()

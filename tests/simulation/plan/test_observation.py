@@ -121,6 +121,7 @@ def test_a_host_is_asked_again(setup, command, question):
     assert scene.world.answers.asked[asked, host] > 1
 
 
+@pytest.mark.guard
 @pytest.mark.usefixtures("_large_data")
 @pytest.mark.parametrize(("setup", "command", "question"), HOST_QUESTIONS)
 def test_no_plan_is_made_without_the_answer_of_a_living_host(setup, command, question):

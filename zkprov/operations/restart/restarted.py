@@ -26,9 +26,15 @@ def process_of(survey: Survey, name: str) -> str:
     return STOPPED if disk.active is False and not facts.up else ""
 
 
+def rehearsed_hooks(run: PlanRun) -> tuple[str, ...]:
+    """The hooks of a reboot, if a lab runs them without one while the server is stopped."""
+    is_rehearsal = run.plan.options.reboot and run.ensemble.inventory.rehearses_reboots
+    return ("before-reboot", "after-reboot") if is_rehearsal else ()
+
+
 def has_hooks_to_record(run: PlanRun, step: Step) -> bool:
     """Whether the operator has hooks that only another stop of the server could make up for."""
-    has_hooks = any(map(run.ensemble.hosts.has_hook, ("before-stop", *HOOKS_WHILE_STOPPED)))
+    has_hooks = any(map(run.ensemble.hosts.has_hook, ("before-stop", *HOOKS_WHILE_STOPPED, *rehearsed_hooks(run))))
     return has_hooks and any(run.ensemble.host(name).runs_hooks for name in step.hosts or (step.host,))
 
 

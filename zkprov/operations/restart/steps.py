@@ -69,6 +69,7 @@ from zkprov.operations.restart.restarted import (
     has_hooks_to_record,
     may_lack_hook_before_start,
     process_of,
+    rehearsed_hooks,
     was_restarted,
 )
 from zkprov.operations.restart.static_change import blocker_during_change
@@ -258,7 +259,7 @@ class _Restart:
             return self._continue_after_start()
         because = self._reason_to_stop(health)
         others_are_quorum = self._watch_leader(health)
-        changes_host = bool(step.reboots or step.release or step.files or step.settings)
+        changes_host = bool(step.reboots or rehearsed_hooks(run) or step.release or step.files or step.settings)
         outage = _Outage(began_at=run.clock.monotonic(), handed_over=hands_over)
         if step.begun:
             repair_interrupted_sync(run, host, health.topology.survey)
@@ -290,6 +291,7 @@ class _Restart:
                 reboot_steps.reboot(run, host, step, others_are_quorum=others_are_quorum)
                 self._note_hooks_done()
                 return outage
+            self._rehearse_reboot()
             run.events.emit(Acting(what=f"{step.host}: start"))
             start = Start(step.host, run.plan.server(step.server), step.after)
             with explaining_start(run, step) as started_at:
@@ -479,6 +481,11 @@ class _Restart:
         if step.files or step.settings:
             recorded = run.plan.step_numbered(step.number)
             run.plan = run.plan.with_step(msgspec.structs.replace(recorded, files_written=True))
+
+    def _rehearse_reboot(self) -> None:
+        run = self._run
+        for hook in rehearsed_hooks(run):
+            run.run_hook(hook.removesuffix("-reboot"), "reboot", self._step.host, run.plan.options.reboot_timeout_s)
 
     def _note_hooks_done(self) -> None:
         recorded = self._run.plan.step_numbered(self._step.number)
